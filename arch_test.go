@@ -23,7 +23,7 @@ const module = "github.com/trunkline-edge/trunkline"
 var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"wire", `^(net|os|time|sync|context|math/rand|log)(/|$)`, "wire has no socket, no goroutine and no clock"},
 	{"placement", `^(net|os|math/rand|crypto/rand|log)(/|$)`, "the table must be deterministic"},
-	{"internal/delivery", `^(net|os|time|context|math/rand|log)(/|$)|^sync$|^\./([^w]|w[^i])`, "the simulation runs it in virtual time"},
+	{"internal/protocol/delivery", `^(net|os|time|context|math/rand|log)(/|$)|^sync$|^\./([^w]|w[^i])`, "the simulation runs it in virtual time"},
 	{"wire placement", `^\./([^w]|w[^i])|^\w+\.`, "almost every package imports them, and would inherit their dependencies"},
 	{"sdk tunnel agent examples", `^\./(admin|auth|cluster|edge|placement|server)|hashicorp|prometheus`, "a backend must not depend on the node"},
 	{"sdk tunnel agent examples", `^\./sdk/sdktest`, "it links the node, so only tests may import it"},
@@ -79,7 +79,7 @@ func TestImportsFollowTheRules(t *testing.T) {
 // The table and the rules of delivery must give the same result on every node and at any time.
 func TestPurePackagesUseNoGoroutineAndNoClock(t *testing.T) {
 	for _, s := range sources(t) {
-		if !s.isSourceOf("wire placement internal/delivery") {
+		if !s.isSourceOf("wire placement internal/protocol/delivery") {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {
@@ -237,11 +237,11 @@ func TestEverySetIsEmitted(t *testing.T) {
 		for n := range ast.Preorder(s.file) {
 			switch n := n.(type) {
 			case *ast.TypeSpec:
-				if fields, ok := n.Type.(*ast.StructType); ok && s.isSourceOf("internal/metrics") && fields.Fields.List[0].Tag != nil {
+				if fields, ok := n.Type.(*ast.StructType); ok && s.isSourceOf("internal/base/metrics") && fields.Fields.List[0].Tag != nil {
 					sets = append(sets, n.Name.Name)
 				}
 			case *ast.CompositeLit:
-				if name, ok := n.Type.(*ast.Ident); ok && s.isSourceOf("internal/metrics") {
+				if name, ok := n.Type.(*ast.Ident); ok && s.isSourceOf("internal/base/metrics") {
 					listed[name.Name] = true
 				}
 			case *ast.SelectorExpr:

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
 // metricHelp maps the name of each metric, without the prefix, to its help text.

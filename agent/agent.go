@@ -29,8 +29,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/trunkline-edge/trunkline/internal/agenthooks"
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/protocol/agenthooks"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )

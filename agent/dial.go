@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 )
 
 // answerTimeout is how long a server has for the request of upstream.answers.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
-	"github.com/trunkline-edge/trunkline/internal/rawurl"
-	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 )
 
 // pathMap translates between a client's URLs and the server's, for one request.

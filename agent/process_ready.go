@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // This file asks a new process at ProcessConfig.ReadyPath whether it is ready.

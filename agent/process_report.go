@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
-	"github.com/trunkline-edge/trunkline/internal/agenthooks"
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/protocol/agenthooks"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
-	"github.com/trunkline-edge/trunkline/internal/agenthooks"
+	"github.com/trunkline-edge/trunkline/internal/protocol/agenthooks"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/gobwas/ws"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // Limits of the queues, in bytes.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/websocket"
-	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )

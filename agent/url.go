@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/rawurl"
+	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
 )
 
 const roomPlaceholder = "{room}"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
 const (

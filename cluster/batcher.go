@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // outcomeWait is how long a caller whose context has ended still waits for a proposal that has left. A known outcome saves the

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
 // Layout of the data directory. Both raftDir and nodeDir hold secrets, so only their owner may access them.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/distance"
+	"github.com/trunkline-edge/trunkline/cluster/distance"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/distance"
+	"github.com/trunkline-edge/trunkline/cluster/distance"
 )
 
 // A report of round trips has this format. Later releases may append more.

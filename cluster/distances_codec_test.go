@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/distance"
+	"github.com/trunkline-edge/trunkline/cluster/distance"
 )
 
 func TestReportOfDistancesFitsInAPacket(t *testing.T) {

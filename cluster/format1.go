@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
 // This file migrates a data directory of format 1, which the release 06d001e9 wrote.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/internal/distance"
+	"github.com/trunkline-edge/trunkline/cluster/distance"
 )
 
 // worthMoving is the gain below which the leader's own region counts as the best, so that jitter does not change the advice.

@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
-	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
 // Collect emits the metrics of the control plane.

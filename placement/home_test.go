@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/distance"
+	"github.com/trunkline-edge/trunkline/cluster/distance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/outbound"
+	"github.com/trunkline-edge/trunkline/internal/network/outbound"
 )
 
 const maxResponse = 64 << 10

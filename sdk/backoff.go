@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/redial"
-	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket"
+	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
 )
 
 // maxUrgentBackoff replaces redial.MaxDelay while a backend has rooms, because their clients are waiting.

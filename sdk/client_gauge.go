@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/homing"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 )
 
 // probeResult is what a probe has found out about a node. rtt counts only if the node is ready.

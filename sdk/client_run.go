@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
-	"github.com/trunkline-edge/trunkline/internal/redial"
+	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )

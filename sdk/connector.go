@@ -14,9 +14,9 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/fakenet"
-	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 )
 

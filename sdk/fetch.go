@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/outbound"
-	"github.com/trunkline-edge/trunkline/internal/rawurl"
+	"github.com/trunkline-edge/trunkline/internal/network/outbound"
+	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
 )
 
 // serverTokenLifetime leaves time for clocks that differ.

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/rawurl"
+	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/trunkline-edge/trunkline/internal/roomnames"
+	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

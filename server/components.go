@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // lastStopWait is how long stop waits for the components after it has canceled all of them.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge"
-	"github.com/trunkline-edge/trunkline/internal/crashes"
-	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
 )
 
 // maxCrashingRooms limits the series of one app, whose bad deploy may affect all its rooms.

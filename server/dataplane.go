@@ -20,13 +20,13 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/static"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
-	"github.com/trunkline-edge/trunkline/internal/loop"
-	"github.com/trunkline-edge/trunkline/internal/memory"
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
-	"github.com/trunkline-edge/trunkline/internal/overload"
-	"github.com/trunkline-edge/trunkline/internal/processors"
-	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/overload"
+	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/network/loop"
+	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
+	"github.com/trunkline-edge/trunkline/internal/system/cpus"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
@@ -108,9 +108,9 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 }
 
 func (p *dataPlane) initAdmission(log *slog.Logger) {
-	p.slots = overload.NewSlots(processors.Slots(), overload.NewQuota(processors.Quota, processors.Used))
+	p.slots = overload.NewSlots(cpus.Slots(), overload.NewQuota(cpus.Quota, cpus.Used))
 	p.loops = loop.NewGroup(loop.Config{
-		MaxLoops: processors.Cores(), KeepsProcessor: processors.AreReserved(), OnPanic: func(r any) { p.client.LogPanic(r) },
+		MaxLoops: cpus.Cores(), KeepsProcessor: cpus.AreReserved(), OnPanic: func(r any) { p.client.LogPanic(r) },
 	})
 	p.load = overload.NewMonitor(p.slots, p.loops.Delay, log)
 }

@@ -2,8 +2,8 @@ package server
 
 import (
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/roomnames"
-	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
+	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/edge/webtransport"
-	"github.com/trunkline-edge/trunkline/internal/overload"
+	"github.com/trunkline-edge/trunkline/internal/limits/overload"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

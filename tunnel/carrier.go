@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/lease"
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
+	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
 )
 
 // Config has the limits and timeouts for either end of a tunnel.

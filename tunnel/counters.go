@@ -3,7 +3,7 @@ package tunnel
 import (
 	"cmp"
 
-	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
 // Counters has the metrics of all tunnels in a process. The zero value is ready to use. A nil *Counters counts nothing.

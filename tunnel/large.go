@@ -1,7 +1,7 @@
 package tunnel
 
 import (
-	"github.com/trunkline-edge/trunkline/internal/inflight"
+	"github.com/trunkline-edge/trunkline/internal/protocol/inflight"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -3,7 +3,7 @@ package tunnel
 import (
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

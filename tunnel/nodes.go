@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -3,7 +3,7 @@ package tunnel
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
 // This file keeps the kernel's queue of a tunnel short. There, frames can neither take turns with other rooms nor be dropped.

@@ -16,8 +16,8 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/trunkline-edge/trunkline/internal/osfile"
-	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/base/panics"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
 // The file has the following buckets. All numbers are big-endian.

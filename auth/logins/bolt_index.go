@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
 // boltIndex is one transaction's view of the buckets segments and origins.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // This file serves and follows the stores of releases up to 0.2.0, which do not use package spread. Such a store long-polls every

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
 // maxPageSegments keeps a page with maxExportRecords of the longest records below 1 MiB.

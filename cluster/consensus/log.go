@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
 // segmentSize is the size of a segment file in bytes. Tests lower it.

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 )
 
 // dialFar makes cfg dial connections with the given round trip, and counts their writes.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 

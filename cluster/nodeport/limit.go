@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
 // pendingSet tracks connections from peers that are not known to be members. It holds at most maxPendingPerAddr connections from

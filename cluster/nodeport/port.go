@@ -12,9 +12,9 @@ import (
 	"net/netip"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
 // ErrClosed is returned by Dial after Run has returned.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/base/panics"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 )
 
 // Server serves the calls of other nodes.

@@ -12,7 +12,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
 // Identity is a node's Ed25519 key pair. It includes a self-signed certificate, because TLS needs a certificate to carry the

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/osfile"
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
 var (

@@ -20,7 +20,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/quic-go/quic-go"
 
-	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 )
 
 func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {

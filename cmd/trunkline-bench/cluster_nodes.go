@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -29,11 +29,11 @@ const (
 
 // servedCluster is a cluster of `trunkline serve` processes with their data on disk, and one app.
 type servedCluster struct {
-	nodes  []*process.Dev
+	nodes  []*subprocess.Dev
 	secret string // of the app
 	client *http.Client
-	leader *process.Dev // nil before findLeader
-	term   float64      // the Raft term at the last findLeader
+	leader *subprocess.Dev // nil before findLeader
+	term   float64         // the Raft term at the last findLeader
 }
 
 // start launches the nodes. flags returns those of node i, including its addresses.
@@ -90,7 +90,7 @@ func (c *servedCluster) api(i int) sdk.API {
 func (c *servedCluster) findLeader(ctx context.Context) error {
 	return retry(ctx, setupTimeout, func() error {
 		for _, n := range c.nodes {
-			metrics, err := process.Get(ctx, "http://"+n.Admin+"/metrics")
+			metrics, err := subprocess.Get(ctx, "http://"+n.Admin+"/metrics")
 			if err != nil {
 				return fmt.Errorf("%w; output of the node: %s", err, n.Tail())
 			}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // contest is one row of the benchmark `peers`: a load, the servers that run it, and the result that Trunkline aims for.
@@ -171,7 +171,7 @@ func (c *peersCommand) runScript(ctx context.Context, e *environment, l contestL
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout+c.Warmup+c.Duration)
 	defer cancel()
 	const jitWarmup = time.Second
-	p, err := e.group.Start(ctx, process.Command{Name: c.Script, Path: "node", WaitReady: true, Args: []string{
+	p, err := e.group.Start(ctx, subprocess.Command{Name: c.Script, Path: "node", WaitReady: true, Args: []string{
 		c.Script, "--server", server, "--binary", binary, "--warmup", fmt.Sprint((jitWarmup + c.Warmup).Milliseconds()),
 		"--duration", fmt.Sprint(c.Duration.Milliseconds()), fmt.Sprint(l.conns), fmt.Sprint(l.window),
 	}})

@@ -12,8 +12,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 const (
@@ -136,8 +136,8 @@ type crowdMeasurement struct {
 	*crowdCommand
 	crowdCluster
 	result *crowdResult
-	empty  usage        // of the nodes before the first room
-	killed *process.Dev // nil before killNode
+	empty  usage           // of the nodes before the first room
+	killed *subprocess.Dev // nil before killNode
 }
 
 func (m *crowdMeasurement) runPhases(ctx context.Context) error {
@@ -258,7 +258,7 @@ func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	}
 	victim := m.leader
 	if !m.Leader {
-		others := slices.DeleteFunc([]*process.Dev{m.nodes[2], m.nodes[0]}, func(n *process.Dev) bool { return n == m.leader })
+		others := slices.DeleteFunc([]*subprocess.Dev{m.nodes[2], m.nodes[0]}, func(n *subprocess.Dev) bool { return n == m.leader })
 		victim = others[0]
 	}
 	m.killed = victim

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -28,12 +28,12 @@ const oneThread = "GOMAXPROCS=1"
 type crowdCluster struct {
 	servedCluster
 	env      *environment
-	backends []*process.Process
+	backends []*subprocess.Process
 	clients  []clientProcess
 }
 
 type clientProcess struct {
-	*process.Process
+	*subprocess.Process
 	orders net.Conn
 }
 
@@ -80,7 +80,7 @@ func (c *crowdCluster) startBackends(ctx context.Context, users int) error {
 }
 
 // backendsOf returns the backends that have attached to a node at their start.
-func (c *crowdCluster) backendsOf(n *process.Dev) (backends []uint32) {
+func (c *crowdCluster) backendsOf(n *subprocess.Dev) (backends []uint32) {
 	for i := slices.Index(c.nodes, n); i < len(c.backends); i += len(c.nodes) {
 		if c.backends[i].Running() {
 			backends = append(backends, uint32(i))
@@ -180,7 +180,7 @@ func (r *crowdReport) add(other crowdReport) {
 }
 
 // kill sends SIGKILL, and waits until the process can answer no more messages. It returns the time of the signal.
-func kill(p *process.Process) time.Time {
+func kill(p *subprocess.Process) time.Time {
 	at := time.Now()
 	p.Kill()
 	<-p.Done()

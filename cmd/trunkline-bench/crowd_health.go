@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // healthTimeout limits the wait for an overloaded node's status and metrics.
@@ -21,7 +21,7 @@ type nodeHealth struct {
 	electionsWon   int
 }
 
-func readHealth(ctx context.Context, n *process.Dev) (nodeHealth, error) {
+func readHealth(ctx context.Context, n *subprocess.Dev) (nodeHealth, error) {
 	operator, err := admin.NewClient(n.Admin, "", nil)
 	if err != nil {
 		return nodeHealth{}, err
@@ -30,7 +30,7 @@ func readHealth(ctx context.Context, n *process.Dev) (nodeHealth, error) {
 	if err != nil {
 		return nodeHealth{}, err
 	}
-	metrics, err := process.Get(ctx, "http://"+n.Admin+"/metrics")
+	metrics, err := subprocess.Get(ctx, "http://"+n.Admin+"/metrics")
 	value := func(name string) float64 { return numberAfter(metrics, "\ntrunkline_"+name+" ") }
 	return nodeHealth{
 		leaseID:        status.LeaseID,
@@ -42,8 +42,8 @@ func readHealth(ctx context.Context, n *process.Dev) (nodeHealth, error) {
 }
 
 // health asks all nodes except the killed one.
-func (m *crowdMeasurement) health(ctx context.Context) (map[*process.Dev]nodeHealth, error) {
-	all := map[*process.Dev]nodeHealth{}
+func (m *crowdMeasurement) health(ctx context.Context) (map[*subprocess.Dev]nodeHealth, error) {
+	all := map[*subprocess.Dev]nodeHealth{}
 	for _, n := range m.nodes {
 		if n == m.killed {
 			continue
@@ -60,7 +60,7 @@ func (m *crowdMeasurement) health(ctx context.Context) (map[*process.Dev]nodeHea
 }
 
 // addHealth reports the elections and the lost leases between two readings.
-func (r *crowdResult) addHealth(before, after map[*process.Dev]nodeHealth, leaderKilled bool) {
+func (r *crowdResult) addHealth(before, after map[*subprocess.Dev]nodeHealth, leaderKilled bool) {
 	var elections, won, lost, failedRenewals int
 	for n, now := range after {
 		elections = max(elections, now.term-before[n].term)

@@ -10,8 +10,8 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
-	"github.com/trunkline-edge/trunkline/internal/redial"
+	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -113,8 +113,8 @@ func TestCrowdFailsForElectionsAndLostLeases(t *testing.T) {
 		"expired lease":     {nodeHealth{}, false, 1},
 		"new lease":         {nodeHealth{leaseHeld: true, leaseID: 1}, false, 1},
 	} {
-		node, result := new(process.Dev), new(crowdResult)
-		result.addHealth(map[*process.Dev]nodeHealth{node: {leaseHeld: true}}, map[*process.Dev]nodeHealth{node: c.after}, c.leaderKilled)
+		node, result := new(subprocess.Dev), new(crowdResult)
+		result.addHealth(map[*subprocess.Dev]nodeHealth{node: {leaseHeld: true}}, map[*subprocess.Dev]nodeHealth{node: c.after}, c.leaderKilled)
 		if len(result.failures) != c.wantFailures {
 			t.Errorf("%s causes the failures %v", name, result.failures)
 		}

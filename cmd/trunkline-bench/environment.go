@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -25,7 +25,7 @@ const setupTimeout = time.Minute
 type environment struct {
 	name  string // label of the measurement in the report
 	dir   string
-	group process.Group
+	group subprocess.Group
 }
 
 func newEnvironment(name string) (*environment, error) {
@@ -89,14 +89,14 @@ func (e *environment) startApp(ctx context.Context, s *server, tr transport, bac
 }
 
 // startAgent runs `trunkline agent` for a new app, and returns the app's secret.
-func (e *environment) startAgent(ctx context.Context, s *server, args ...string) (*process.Process, sdk.Secret, error) {
+func (e *environment) startAgent(ctx context.Context, s *server, args ...string) (*subprocess.Process, sdk.Secret, error) {
 	secret := rand.Text()
 	secretFile := filepath.Join(e.dir, "app.secret")
 	if err := os.WriteFile(secretFile, []byte(secret), 0o600); err != nil {
 		return nil, "", err
 	}
 	args = append([]string{"agent", "--app-secret-file", secretFile, "--node", s.tunnelAddr}, args...)
-	agent, err := e.group.Start(ctx, process.Command{Name: "agent", Path: e.group.Trunkline, Args: args})
+	agent, err := e.group.Start(ctx, subprocess.Command{Name: "agent", Path: e.group.Trunkline, Args: args})
 	return agent, sdk.Secret(secret), err
 }
 
@@ -122,15 +122,15 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 }
 
 // startChild runs a hidden subcommand of this program in a child process, and waits for the child's first line of output.
-func (e *environment) startChild(ctx context.Context, args []string, env ...string) (*process.Process, error) {
+func (e *environment) startChild(ctx context.Context, args []string, env ...string) (*subprocess.Process, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	return e.group.Start(ctx, process.Command{Name: args[0], Args: args, Env: env, WaitReady: true})
+	return e.group.Start(ctx, subprocess.Command{Name: args[0], Args: args, Env: env, WaitReady: true})
 }
 
 // exitWithParent exits this process when ctx is canceled or the parent process dies.
 func exitWithParent(ctx context.Context) {
-	process.WaitForParent(ctx)
+	subprocess.WaitForParent(ctx)
 	os.Exit(0)
 }
 

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 const (
@@ -87,7 +87,7 @@ func (c *idleCommand) measureIdle(ctx context.Context, t *target, before float64
 // Left alone, an idle Go process would collect garbage only every two minutes.
 func (c *idleCommand) memoryAfterGC(ctx context.Context, s *server) (float64, error) {
 	for _, admin := range s.adminURLs {
-		if _, err := process.Get(ctx, admin+"/debug/pprof/heap?gc=1"); err != nil {
+		if _, err := subprocess.Get(ctx, admin+"/debug/pprof/heap?gc=1"); err != nil {
 			return 0, err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // clusterPlan describes the nodes of a benchmark.
@@ -22,7 +22,7 @@ type clusterPlan struct {
 
 // launch starts a cluster, and waits until it is ready. Nodes start one at a time, because they all dial from 127.0.0.1, and a node
 // limits the handshakes from one address.
-func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*process.Dev, _ error) {
+func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*subprocess.Dev, _ error) {
 	e.group.Trunkline = plan.binary
 	dir, err := os.MkdirTemp(e.dir, "nodes-")
 	if err != nil {
@@ -41,7 +41,7 @@ func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*pr
 		if i > 0 {
 			flags = append(flags, "--join", nodes[0].Node)
 		}
-		var n *process.Dev
+		var n *subprocess.Dev
 		if plan.serve {
 			n, err = e.startServe(ctx, dir, name, flags)
 		} else {
@@ -51,7 +51,7 @@ func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*pr
 			return nil, err
 		}
 		nodes = append(nodes, n)
-		if err := process.WaitForCluster(ctx, nodes); err != nil {
+		if err := subprocess.WaitForCluster(ctx, nodes); err != nil {
 			return nil, cmp.Or(checkRunning(nodes), fmt.Errorf("%w; output of %s: %s", err, name, n.Tail()))
 		}
 	}
@@ -59,16 +59,16 @@ func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*pr
 }
 
 // startServe starts `trunkline serve` without TLS, and waits until it listens.
-func (e *environment) startServe(ctx context.Context, dir, name string, flags []string) (*process.Dev, error) {
+func (e *environment) startServe(ctx context.Context, dir, name string, flags []string) (*subprocess.Dev, error) {
 	portsFile := filepath.Join(dir, name+".json")
 	args := slices.Concat([]string{"serve", "--tls=off", "--ports-file", portsFile}, flags)
-	p, err := e.group.Start(ctx, process.Command{Name: name, Path: e.group.Trunkline, Args: args})
+	p, err := e.group.Start(ctx, subprocess.Command{Name: name, Path: e.group.Trunkline, Args: args})
 	if err != nil {
 		return nil, err
 	}
-	n := &process.Dev{Process: p}
+	n := &subprocess.Dev{Process: p}
 	err = retry(ctx, setupTimeout, func() (err error) {
-		n.Ports, err = process.ReadPorts(portsFile)
+		n.Ports, err = subprocess.ReadPorts(portsFile)
 		return err
 	})
 	if err != nil {
@@ -77,7 +77,7 @@ func (e *environment) startServe(ctx context.Context, dir, name string, flags []
 	return n, nil
 }
 
-func checkRunning(nodes []*process.Dev) error {
+func checkRunning(nodes []*subprocess.Dev) error {
 	for _, n := range nodes {
 		if !n.Running() {
 			return fmt.Errorf("the node at %s has exited: %s", n.Node, n.Tail())

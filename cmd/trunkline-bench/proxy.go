@@ -17,7 +17,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // program is a third-party server.
@@ -180,7 +180,7 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 	if s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls, upstreamTLS}); err != nil {
 		return nil, err
 	}
-	proc, err := e.group.Start(ctx, process.Command{Name: p.name, Path: path, Args: p.args, Dir: e.dir})
+	proc, err := e.group.Start(ctx, subprocess.Command{Name: p.name, Path: path, Args: p.args, Dir: e.dir})
 	if err != nil {
 		return nil, err
 	}

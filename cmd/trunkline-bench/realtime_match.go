@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -23,7 +23,7 @@ type match struct {
 	script string // the JavaScript backend, or empty for Go
 
 	nodeURL        string
-	backend, spare *process.Process
+	backend, spare *subprocess.Process
 	gamers         []*gamer
 	from           time.Time // start of the time that is measured
 }
@@ -90,12 +90,12 @@ func (m *match) setUp(ctx context.Context, binary string, rooms int) error {
 }
 
 // startBackend returns when the backend has attached. Its first line is the URL of its controls.
-func (m *match) startBackend(ctx context.Context) (*process.Process, error) {
+func (m *match) startBackend(ctx context.Context) (*subprocess.Process, error) {
 	config, err := json.Marshal(m.game)
 	if err != nil {
 		return nil, err
 	}
-	command := process.Command{Name: "backend", Args: []string{"game-backend"}, Env: []string{"BENCH_GAME=" + string(config)}, WaitReady: true}
+	command := subprocess.Command{Name: "backend", Args: []string{"game-backend"}, Env: []string{"BENCH_GAME=" + string(config)}, WaitReady: true}
 	if m.script != "" {
 		command.Path, command.Args = "node", []string{m.script}
 	}
@@ -184,7 +184,7 @@ func (m *match) observe(ctx context.Context, t trial) (r matchResult, err error)
 
 // takeCalls returns the calls that the rooms have made to the store since the last takeCalls.
 func (m *match) takeCalls(ctx context.Context) (calls map[string]int, err error) {
-	body, err := process.Get(ctx, m.backend.ReadyLine()+"/calls")
+	body, err := subprocess.Get(ctx, m.backend.ReadyLine()+"/calls")
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +201,7 @@ func playFor(d time.Duration) func(*match, context.Context) error {
 
 // stallStore covers the stall, and the commits that catch up after it.
 func (m *match) stallStore(ctx context.Context) error {
-	if _, err := process.Get(ctx, m.backend.ReadyLine()+"/stall"); err != nil {
+	if _, err := subprocess.Get(ctx, m.backend.ReadyLine()+"/stall"); err != nil {
 		return err
 	}
 	return playFor(millis(m.game.StallMs)+sendInterval)(m, ctx)

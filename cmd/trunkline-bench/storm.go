@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 const (
@@ -98,7 +98,7 @@ func (c *stormCommand) measure(ctx context.Context, e *environment, binary strin
 
 // measureStorm records the round trips that are due in the storm's first l.Duration, however late they end. The players go on
 // until all clients are back.
-func (l *workload) measureStorm(s *server, clients *process.Process) (sample, error) {
+func (l *workload) measureStorm(s *server, clients *subprocess.Process) (sample, error) {
 	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)
 	}

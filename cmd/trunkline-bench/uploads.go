@@ -16,7 +16,7 @@ import (
 	"github.com/gobwas/ws"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -103,7 +103,7 @@ func (c *uploadsCommand) measure(ctx context.Context, e *environment, chain prox
 	defer chat.close()
 
 	before := chain.memoryMiB("VmRSS")
-	uploader, err := e.group.Start(chat.ctx, process.Command{
+	uploader, err := e.group.Start(chat.ctx, subprocess.Command{
 		Name: "uploader", Args: []string{"uploader", chain.addr, fmt.Sprint(c.Conns), fmt.Sprint(c.Megabytes)},
 		Env: []string{"BENCH_TOKEN=" + chain.token}, WaitReady: true,
 	})

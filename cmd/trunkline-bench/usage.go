@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // ticksPerSecond is USER_HZ, the unit of CPU times in /proc.
@@ -34,7 +34,7 @@ func (s *server) readUsage(ctx context.Context) (usage, error) {
 	if len(s.pids) > 0 || len(s.adminURLs) == 0 {
 		return u, nil
 	}
-	metrics, err := process.Get(ctx, s.adminURLs[0]+"/metrics")
+	metrics, err := subprocess.Get(ctx, s.adminURLs[0]+"/metrics")
 	u.cpuSeconds = numberAfter(metrics, "\nprocess_cpu_seconds_total ")
 	u.memoryBytes = numberAfter(metrics, "\nprocess_resident_memory_bytes ")
 	return u, err
@@ -116,7 +116,7 @@ func (s *server) writeProfiles(ctx context.Context, dir string, d time.Duration)
 func (s *server) saveProfiles(ctx context.Context, dir, path string) error {
 	prefix := strings.NewReplacer(",", "", ":", "", " ", "-").Replace(s.name)
 	return runParallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {
-		profile, err := process.Get(ctx, s.adminURLs[i]+"/debug/pprof/"+path)
+		profile, err := subprocess.Get(ctx, s.adminURLs[i]+"/debug/pprof/"+path)
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 )
 
 // dialWebSocket opens a WebSocket connection. It returns the raw socket for the legacy protocol, and a webSocketStream for

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/usertext/texttest"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext/texttest"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

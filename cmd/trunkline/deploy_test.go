@@ -107,7 +107,7 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 			continue
 		}
 		if !admin.HasHelp(name) {
-			t.Errorf("deploy uses %s, which internal/metrics does not declare", name)
+			t.Errorf("deploy uses %s, which internal/base/metrics does not declare", name)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/drill"
-	"github.com/trunkline-edge/trunkline/internal/oldjson"
+	"github.com/trunkline-edge/trunkline/internal/base/oldjson"
 )
 
 // This file holds the commands, flags, variables and JSON fields of release 06d001e9. Help shows none of them.

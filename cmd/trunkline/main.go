@@ -15,7 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/agent"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
-	"github.com/trunkline-edge/trunkline/internal/outbound"
+	"github.com/trunkline-edge/trunkline/internal/network/outbound"
 )
 
 const (

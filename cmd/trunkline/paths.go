@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
 // cleanPath trims a path and expands its ~. If the path exists as written, it stays in use, with a warning.

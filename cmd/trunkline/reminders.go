@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/roomnames"
+	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 )
 
 type roomOverdueCommand struct {

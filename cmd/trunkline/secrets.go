@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/trunkline-edge/trunkline/internal/processors"
-	"github.com/trunkline-edge/trunkline/internal/reclaim"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/reclaim"
+	"github.com/trunkline-edge/trunkline/internal/system/cpus"
 	"github.com/trunkline-edge/trunkline/server"
 )
 
@@ -27,7 +27,7 @@ func (c *serveCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	if !slices.Contains(givenFlags(k), "profile") {
 		c.Profile = "" // the default is no reason for a warning
 	}
-	processors.Reserve()
+	cpus.Reserve()
 	defer startReclaiming(ctx)()
 	return server.Serve(ctx, &c.Config, proc)
 }
@@ -53,7 +53,7 @@ func (c *devCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 		return usageError{err}
 	}
 	proc := w.serverProcess(c.LogFormat, c.LogLevel, c.Warnings(givenFlags(k)))
-	processors.Reserve()
+	cpus.Reserve()
 	defer startReclaiming(ctx)()
 	return server.Dev(ctx, &c.DevConfig, proc)
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
 // userIDFlag belongs to the commands that look up whether their argument is a display name.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/roomnames"
+	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 )
 
 type roomWhyCommand struct {

@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
 const (

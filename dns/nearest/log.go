@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
 // Log implements [spread.Log]. It supplies only this node's measurements. The data of a page is the origin in 8 bytes, followed

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/forwarded"
+	"github.com/trunkline-edge/trunkline/internal/network/forwarded"
 )
 
 // viaProxy serves a request of a trusted proxy. headers has one "Name: value" per line.

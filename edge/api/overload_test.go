@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/overload"
+	"github.com/trunkline-edge/trunkline/internal/limits/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

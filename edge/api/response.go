@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/overload"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/limits/overload"
 )
 
 // problem is an error with an HTTP status. The API sends it to the client as JSON.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/link"
-	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 )
 
 // This file stops the flows of an app while the node has no permit for it. A flow has one app, but a link carries the flows

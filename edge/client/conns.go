@@ -3,7 +3,7 @@ package client
 import (
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
 // connSet keeps count of a server's connections and goroutines, so that a stop misses none. The zero value is empty.

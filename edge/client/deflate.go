@@ -9,10 +9,10 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/websocket"
-	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket/deflate"
 )
 
 // FuzzFrames checks that the WebSocket decoder uses bounded memory, and that its output does not depend on how the input is

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/edge/request"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

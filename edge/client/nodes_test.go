@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

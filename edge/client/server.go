@@ -11,11 +11,11 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/request"
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/panics"
-	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/panics"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

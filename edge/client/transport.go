@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
+	"github.com/trunkline-edge/trunkline/internal/network/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )

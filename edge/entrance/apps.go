@@ -3,7 +3,7 @@ package entrance
 import (
 	"fmt"
 
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 )
 
 // host returns the Host that the backend gets. Servers build links from it, so it is trusted only if it leads to the app or the

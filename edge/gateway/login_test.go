@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

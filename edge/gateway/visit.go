@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 )
 
 // visit reads what a browser says about a request to a room's host. No page can forge Origin or a header that begins with Sec-.

@@ -3,7 +3,7 @@ package link
 import (
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 func TestOnlyTheCurrentConnectionIsDropped(t *testing.T) {

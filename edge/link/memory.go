@@ -3,8 +3,8 @@ package link
 import (
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
 // scarceAllowance is the most that a link leaves unacknowledged while half of the memory budget is in use.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
 // This file opens and retires the extra lanes of a link. Only the dialer does that, and the other end tells it what it needs.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
 // ring is a circular buffer of unacknowledged bytes. Positions are offsets from the start of the stream.

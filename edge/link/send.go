@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
 // This file implements the sending side of a link. Flows queue their frames in a stream's sender, and flush writes them

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // stallCheck is the interval at which the dialer of a long line looks for a stall.

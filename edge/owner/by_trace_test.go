@@ -3,7 +3,7 @@ package owner
 import (
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/crashes"
+	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
 // grownWindowsPerAddr is the number of connections of one address whose receive window may grow beyond its initial size.

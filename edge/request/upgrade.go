@@ -7,7 +7,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
-	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 )
 
 // Upgrade is the call of a WebSocket that the room's backend has to accept. The caller has the connection, and makes each attempt.

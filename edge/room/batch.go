@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/internal/lease"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
+	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
 // This file keeps the messages of a client without an SDK, so that the node can resend them to the backend.

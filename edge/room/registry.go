@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/internal/crashes"
+	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

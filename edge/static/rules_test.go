@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/trunkline-edge/trunkline/internal/usertext/texttest"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext/texttest"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

@@ -28,7 +28,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 )
 
 // Config has the settings of a Site. All fields are required.

@@ -12,7 +12,7 @@ import (
 	"github.com/pion/dtls/v4"
 	"go.uber.org/goleak"
 
-	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/base/panics"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )

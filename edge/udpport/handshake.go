@@ -16,8 +16,8 @@ import (
 	"github.com/pion/dtls/v4/pkg/protocol"
 	"github.com/pion/logging"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/panics"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
 // handlePlain passes an unencrypted packet to its connection, or replies with a new connection ID if its ID is 0.

@@ -8,9 +8,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/panics"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/base/panics"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
 // Native is the ALPN name of the native protocol.

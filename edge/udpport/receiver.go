@@ -3,7 +3,7 @@ package udpport
 import (
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
 const (

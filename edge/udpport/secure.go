@@ -11,7 +11,7 @@ import (
 	"github.com/pion/dtls/v4/pkg/protocol"
 	"github.com/pion/dtls/v4/pkg/protocol/recordlayer"
 
-	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/base/panics"
 )
 
 // A record begins with type u8, version u16, epoch u16 and number u48. The connection ID follows, if there is one.

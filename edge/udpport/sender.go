@@ -3,7 +3,7 @@ package udpport
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
 const (

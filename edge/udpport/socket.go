@@ -7,7 +7,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 	"golang.org/x/net/ipv4"
 )
 

@@ -20,8 +20,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/membucket"
-	"github.com/trunkline-edge/trunkline/internal/rawurl"
+	"github.com/trunkline-edge/trunkline/internal/fake/membucket"
+	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline"
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/server"
 )
 

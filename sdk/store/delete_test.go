@@ -13,7 +13,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/membucket"
+	"github.com/trunkline-edge/trunkline/internal/fake/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/membucket"
+	"github.com/trunkline-edge/trunkline/internal/fake/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )

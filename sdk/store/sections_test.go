@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/membucket"
+	"github.com/trunkline-edge/trunkline/internal/fake/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

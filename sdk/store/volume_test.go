@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/membucket"
+	"github.com/trunkline-edge/trunkline/internal/fake/membucket"
 )
 
 // Rule 26.2: Fencing depends on the order of a room's deletions, and not on their time.

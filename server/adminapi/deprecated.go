@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/oldjson"
+	"github.com/trunkline-edge/trunkline/internal/base/oldjson"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

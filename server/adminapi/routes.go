@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/oldjson"
+	"github.com/trunkline-edge/trunkline/internal/base/oldjson"
 )
 
 // access says which credentials open a route.

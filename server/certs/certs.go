@@ -22,8 +22,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
 // PollInterval is how often a node checks its certificate files for changes.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
 // NewListener returns a listener that accepts TLS connections, and also plain connections from addresses that allowPlain approves.

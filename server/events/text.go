@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/roomnames"
+	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 )
 
 // Describe returns the value of Event.Text.

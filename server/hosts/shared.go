@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 )
 
 // MayBeOtherSite reports whether a certificate of the node is valid for a Host header that names neither the cluster nor an app.

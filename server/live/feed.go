@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // A feed holds the current state and the recent past of one app, or of the cluster.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
 )
 
 // announceInterval is the time between two updates of the nodes that SDKs learn.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
 func TestRecreatedAppKeepsItsBudgetAndShowsNoFalseZero(t *testing.T) {

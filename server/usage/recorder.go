@@ -14,8 +14,8 @@ import (
 
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/fakenet"
-	"github.com/trunkline-edge/trunkline/internal/membucket"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
+	"github.com/trunkline-edge/trunkline/internal/fake/membucket"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 

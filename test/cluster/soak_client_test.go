@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -59,7 +59,7 @@ func (r *soakClients) Run() error {
 	all.Wait()
 	harness.Emit(event{Op: "left", User: r.Name})
 	// Keep the process alive, because its exit would hide connections that the clients have leaked.
-	process.WaitForParent(context.Background())
+	subprocess.WaitForParent(context.Background())
 	return nil
 }
 

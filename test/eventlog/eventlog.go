@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // Log is an append-only list that is safe for concurrent use. The zero value is empty.

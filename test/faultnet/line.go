@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 )
 
 // A line carries the traffic from one host to another. It is a link between namespaces, or a memnet.Line.

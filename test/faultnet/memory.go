@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/fakenet"
-	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
+	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 )
 
 // The regions of a World, named after the airports of Frankfurt, Washington and Sydney.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 )
 
@@ -20,7 +20,7 @@ var bootScript string
 
 // Machine is systemd on an overlay of this machine's files, in namespaces of its own. It leaves the host unchanged, and needs root.
 type Machine struct {
-	init   *process.Process
+	init   *subprocess.Process
 	cgroup string // exists until Close
 }
 
@@ -46,7 +46,7 @@ func BootMachine(router *faultnet.Host, addr, gateway, userData string) (*Machin
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(cgroup))
 	}
-	p, err := process.Start(cmd)
+	p, err := subprocess.Start(cmd)
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(cgroup))
 	}

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/memnet"
@@ -29,7 +29,7 @@ import (
 // Node is a trunkline process that can be restarted. Changes to its fields apply at the next start.
 type Node struct {
 	*Process
-	process.Ports
+	subprocess.Ports
 
 	Name, IP  string
 	Host      *faultnet.Host // nil if the node runs on a loopback address
@@ -59,7 +59,7 @@ func NewIP() string {
 // SetIP sets the addresses that the test uses to reach the node: ip with the default ports. The node's flags are unchanged.
 func (n *Node) SetIP(ip string) {
 	n.IP = ip
-	n.Ports = process.Ports{
+	n.Ports = subprocess.Ports{
 		Client: ip + ":8080", Tunnel: ip + ":7147", TCP: ip + ":7148", UDP: ip + ":7149", Admin: ip + ":7180", Node: ip + ":7947",
 	}
 	if n.Host != nil {
@@ -80,7 +80,7 @@ func NewDev(t testing.TB, flags ...string) *Node {
 // NewLocalDev configures `trunkline dev` with free ports on 127.0.0.1, for clients that expect localhost.
 func NewLocalDev(t testing.TB, flags ...string) *Node {
 	file := filepath.Join(t.TempDir(), "ports.json")
-	args := slices.Concat(process.DevArgs(file), []string{"--log-level=info"}, flags)
+	args := slices.Concat(subprocess.DevArgs(file), []string{"--log-level=info"}, flags)
 	return &Node{t: t, Name: "node", IP: "127.0.0.1", Args: args, portsFile: file}
 }
 
@@ -154,7 +154,7 @@ func (n *Node) WaitReady() {
 			n.t.Fatalf("%s exited: %v", n.Name, n.Wait())
 		}
 		if n.portsFile != "" {
-			ports, err := process.ReadPorts(n.portsFile)
+			ports, err := subprocess.ReadPorts(n.portsFile)
 			if err != nil {
 				return false
 			}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -54,15 +54,15 @@ type Process struct {
 // line of standard output instead. The test fails if the log contains a secret or a data race report.
 func Start(t testing.TB, name string, cmd *exec.Cmd, onLine func(string)) *Process {
 	t.Helper()
-	var child *process.Process
+	var child *subprocess.Process
 	p := StartProgram(t, name, func(log *os.File) Program {
 		defer log.Close()
 		cmd.Stdout, cmd.Stderr = log, log
 		if onLine != nil {
-			cmd.Stdout = process.LineWriter(onLine)
+			cmd.Stdout = subprocess.LineWriter(onLine)
 		}
 		var err error
-		child, err = process.Start(cmd)
+		child, err = subprocess.Start(cmd)
 		Check(t, err)
 		return child
 	})

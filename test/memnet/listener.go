@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // listener implements net.Listener. The network's lock guards its mutable fields.

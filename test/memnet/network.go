@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 )
 
 // Path describes the delay and loss of one direction between two hosts.

@@ -3,7 +3,7 @@ package memnet
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // wait releases the network's lock until the next change or the deadline, like sync.Cond. A zero time means no deadline.

@@ -36,8 +36,8 @@ var departureMutants = []mutant{
 }
 
 var learningMutants = []mutant{
-	{"a list stays in its scope", "internal/nodelist/nodelist.go", " && scopeOf(addr.Addr()) == scopeOf(reached.Addr())", "", "internal/nodelist", "TheScope"},
-	{"an SDK behind a proxy learns nothing", "internal/nodelist/nodelist.go", "slices.Contains(own, reached)", "len(own) > 0", "internal/nodelist", "TheScope"},
+	{"a list stays in its scope", "internal/protocol/nodelist/nodelist.go", " && scopeOf(addr.Addr()) == scopeOf(reached.Addr())", "", "internal/protocol/nodelist", "TheScope"},
+	{"an SDK behind a proxy learns nothing", "internal/protocol/nodelist/nodelist.go", "slices.Contains(own, reached)", "len(own) > 0", "internal/protocol/nodelist", "TheScope"},
 	{"TLS verifies the configured name", "tunnel/dial.go", "config.ServerName, a.Host)", "config.ServerName, nc.RemoteAddr().(*net.TCPAddr).IP.String())", "sdk", "TLSVerifiesTheConfigured"},
 	{"a learned node cannot stop a backend", "sdk/connector.go", "case isPermanentRejection(err):", "case false:", "sdk", "RejectionByALearned"},
 	{"a learned node cannot stop a client", "sdk/client_join.go", "j.mayBeAnotherCluster(err)", "false", "sdk", "RejectionByALearned"},

@@ -16,6 +16,6 @@ var deployMutants = []mutant{
 
 // sharingMutants switch off the rules that keep one party from taking a whole budget.
 var sharingMutants = []mutant{
-	{"the largest consumer of bodies loses", "internal/memory/reservation.go", "if victim == nil {", "if true {", "internal/memory", "BodiesOfWhoever"},
-	{"spare places are shared out", "internal/ratelimit/places.go", "return limit / 10", "return 0", "internal/ratelimit", "NoPartyTakesAll"},
+	{"the largest consumer of bodies loses", "internal/limits/memory/reservation.go", "if victim == nil {", "if true {", "internal/limits/memory", "BodiesOfWhoever"},
+	{"spare places are shared out", "internal/limits/ratelimit/places.go", "return limit / 10", "return 0", "internal/limits/ratelimit", "NoPartyTakesAll"},
 }

@@ -22,14 +22,14 @@ var mutants = []mutant{
 	{"a tunnel waits for the node's lease", "tunnel/receive.go", "!c.cfg.NodeLease.Wait(c.done)", "false", "tunnel", "Lease"},
 	{"a broadcast needs the room's epoch", "edge/owner/message.go", "epoch != h.epoch", "false", "edge", "OnAnotherNodeIsServed|Stray|Stale"},
 
-	{"a backend's lease ends with its node's", "internal/lease/deadline.go", "min(longest, d.Left())", "longest", "tunnel", "Lease"},
+	{"a backend's lease ends with its node's", "internal/protocol/lease/deadline.go", "min(longest, d.Left())", "longest", "tunnel", "Lease"},
 	{"a backend's lease counts from the request", "tunnel/lease.go", "start.Add(r.sent)", "start.Add(r.answered)", "tunnel", "Lease"},
 	{"a backend's lease ends with its tunnel", "tunnel/attachment.go", "defer a.renewer.end()", "", "tunnel", "Lease"},
 	{"a backend's lease is shorter than the grace", "tunnel/grace.go", "grace / 10 * 9", "grace", "edge", "Lease"},
 	{"the grace is long enough for a lease", "edge/internal/env/config.go", "c.Grace < minGrace", "false", "edge", "Lease"},
 	{"a handler waits for the backend's lease", "sdk/worker.go", "!w.b.lease.HeldAt(now)", "false", "sdk", "Lease"},
 	{"a backend ignores the grants of a replaced tunnel", "tunnel/lease.go", "!l.ignoresGrants.Load()", "true", "sdk", "UnansweredRegistration"},
-	{"the clock counts a suspension", "internal/lease/clock.go", "next.suspended = suspended", "", "internal/lease", "Clock"},
+	{"the clock counts a suspension", "internal/protocol/lease/clock.go", "next.suspended = suspended", "", "internal/protocol/lease", "Clock"},
 
 	{"a node's lease ends before the leader ends it", "cluster/leases.go", "t.ExpireAfter < minExpireAfter", "false", "cluster", "UnsafeTimes"},
 	{"a node's lease outlasts an election", "cluster/leases.go", "t.Lease < minLease", "false", "cluster", "UnsafeTimes"},

@@ -1,12 +1,12 @@
 package mutants
 
 var quorumMutants = []mutant{
-	{"an app without the setting pauses", "internal/lease/permit.go", " && p.Waived()", "", "edge", "Quorum"},
+	{"an app without the setting pauses", "internal/protocol/lease/permit.go", " && p.Waived()", "", "edge", "Quorum"},
 	{"the setting belongs to one app", "edge/internal/env/env.go", "e.Table.ServesWithoutQuorum(app)", "e.Table.AnyAppServesWithoutQuorum()", "edge", "Quorum"},
 	{"the setting belongs to one flow", "edge/internal/env/env.go", "e.Table.BackendServesWithoutQuorum(id)", "e.Table.AnyAppServesWithoutQuorum()", "edge", "Quorum"},
 	{"a tunnel has the permit of its own app", "edge/owner/listen.go", "return permit.Exempt()", "return permit.Node != nil", "edge", "Quorum"},
-	{"a node that gives up its lease serves no app", "internal/lease/permit.go", " && p.Node.until.Load() != nil", "", "edge", "Quorum"},
-	{"a serving app's backend gets whole leases", "internal/lease/permit.go", "granted < longest && p.Exempt()", "false", "edge", "Quorum"},
+	{"a node that gives up its lease serves no app", "internal/protocol/lease/permit.go", " && p.Node.until.Load() != nil", "", "edge", "Quorum"},
+	{"a serving app's backend gets whole leases", "internal/protocol/lease/permit.go", "granted < longest && p.Exempt()", "false", "edge", "Quorum"},
 	{"a postponed batch waits for the lease", "edge/bridge/lease.go", "!f.permit.Wait(f.later.env.Done())", "false", "edge", "Quorum"},
 	{"a paused app blocks no link", "edge/bridge/lease.go", "if keepsLinks {", "if false && keepsLinks {", "edge", "Quorum"},
 	{"a paused broadcast blocks no link", "edge/room/batch.go", "if !b.permit.Held() {\n\t\t\treturn false", "if !b.permit.Wait(b.Env.Done()) {\n\t\t\treturn false", "edge", "Quorum"},

@@ -101,15 +101,15 @@ var simulated = []string{
 }
 
 var deliveryMutants = []mutant{
-	{"the node drops messages until the resend", "internal/delivery/delivery.go", "next}, Repairing", "next}, Numbered", "edge", "NodeAsksFor"},
-	{"the node drops a second resend", "internal/delivery/delivery.go", "c.duplicates.Store(int64(want - next))", "", "edge", "NodeAsksFor"},
+	{"the node drops messages until the resend", "internal/protocol/delivery/delivery.go", "next}, Repairing", "next}, Numbered", "edge", "NodeAsksFor"},
+	{"the node drops a second resend", "internal/protocol/delivery/delivery.go", "c.duplicates.Store(int64(want - next))", "", "edge", "NodeAsksFor"},
 	{"a paused session of a peer counts no broadcast", "edge/bridge/remote.go", "if s.mayBeNumbered() {", "if false {", "edge", "NodeAsksFor"},
-	{"a client acknowledges only sent messages", "internal/delivery/delivery.go", " || seq > c.Delivered()", "", "edge", "BackendLearns"},
-	{"messages in flight are resent", "internal/delivery/delivery.go", "count > 0 {\n\t\treturn b.Rewind", "count > 0 && false {\n\t\treturn b.Rewind", "internal/delivery", "ToBackend"},
-	{"no message overtakes a resend", "internal/delivery/delivery.go", "b.state == rewound", "false", "internal/delivery", "ToBackend"},
-	{"a resend needs the backend's buffer", "internal/delivery/delivery.go", " && first <= want && mayResend", " && mayResend", "internal/delivery", "ToClient"},
-	{"a new session is a gap", "internal/delivery/delivery.go", "return Decision{Gap, next, next}\n\tcase sameSession", "return Decision{}\n\tcase sameSession", "internal/delivery", "ToClient"},
-	{"lost messages are a gap", "internal/delivery/delivery.go", "return Decision{Gap, from, next}", "return Decision{None, from, next}", "internal/delivery", "ToClient"},
+	{"a client acknowledges only sent messages", "internal/protocol/delivery/delivery.go", " || seq > c.Delivered()", "", "edge", "BackendLearns"},
+	{"messages in flight are resent", "internal/protocol/delivery/delivery.go", "count > 0 {\n\t\treturn b.Rewind", "count > 0 && false {\n\t\treturn b.Rewind", "internal/protocol/delivery", "ToBackend"},
+	{"no message overtakes a resend", "internal/protocol/delivery/delivery.go", "b.state == rewound", "false", "internal/protocol/delivery", "ToBackend"},
+	{"a resend needs the backend's buffer", "internal/protocol/delivery/delivery.go", " && first <= want && mayResend", " && mayResend", "internal/protocol/delivery", "ToClient"},
+	{"a new session is a gap", "internal/protocol/delivery/delivery.go", "return Decision{Gap, next, next}\n\tcase sameSession", "return Decision{}\n\tcase sameSession", "internal/protocol/delivery", "ToClient"},
+	{"lost messages are a gap", "internal/protocol/delivery/delivery.go", "return Decision{Gap, from, next}", "return Decision{None, from, next}", "internal/protocol/delivery", "ToClient"},
 	{"a new session starts at a random number", "sdk/sessions.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
 	{"a legacy backend gets no duplicate", "edge/internal/hathora/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
 }

@@ -20,7 +20,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 		[]string{"F10", "F26", "F37"},
 	},
 	{
-		"an SDK tries another node at once", "internal/redial/redial.go", "wait = s.delay/2 + rand.N(s.delay/2)", "wait = MaxDelay",
+		"an SDK tries another node at once", "internal/protocol/redial/redial.go", "wait = s.delay/2 + rand.N(s.delay/2)", "wait = MaxDelay",
 		[]string{"F29", "F32"},
 	},
 	{
@@ -58,7 +58,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 		[]string{"F17_LeaderExits"},
 	},
 	{
-		"an app with the setting plays without a quorum", "internal/lease/permit.go", " && p.Waived()", " && false",
+		"an app with the setting plays without a quorum", "internal/protocol/lease/permit.go", " && p.Waived()", " && false",
 		[]string{"F45"},
 	},
 	{

@@ -1,7 +1,7 @@
 package mutants
 
 const (
-	requestMachine = "internal/delivery/request.go"
+	requestMachine = "internal/protocol/delivery/request.go"
 	requestModel   = "test/simulation/request_test.go"
 	exchangeModel  = "test/simulation/exchange_test.go"
 )

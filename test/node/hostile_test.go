@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -54,7 +54,7 @@ func (h *connectionHolder) Run() error {
 		return err
 	}
 	harness.Emit(harness.Event{Op: "open"})
-	process.WaitForParent(context.Background())
+	subprocess.WaitForParent(context.Background())
 	return nil
 }
 

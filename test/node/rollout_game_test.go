@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"

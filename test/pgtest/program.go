@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // program is a server's process.
@@ -21,7 +21,7 @@ func start(ctx context.Context, cmd *exec.Cmd, readyText string) (*program, erro
 	var log strings.Builder // what the program has written until it was ready
 	ready := make(chan struct{})
 	isReady := false
-	cmd.Stderr = process.LineWriter(func(line string) {
+	cmd.Stderr = subprocess.LineWriter(func(line string) {
 		if isReady {
 			return
 		}

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/oldjson"
+	"github.com/trunkline-edge/trunkline/internal/base/oldjson"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -128,7 +128,7 @@ func TestQueryParametersRemain(t *testing.T) {
 // metrics returns the declared metrics.
 func (s source) metrics() offer {
 	o := offer{}
-	s.inspect("^internal/metrics/", func(_ string, n ast.Node) {
+	s.inspect("^internal/(base/)?metrics/", func(_ string, n ast.Node) {
 		if field, ok := n.(*ast.Field); ok && field.Tag != nil {
 			if name, _, _ := strings.Cut(stringOf(field.Tag), ":"); name != "labels" {
 				o.add("metric", "", name)

@@ -1,6 +1,6 @@
 package simulation
 
-import "github.com/trunkline-edge/trunkline/internal/delivery"
+import "github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 
 // This file checks the invariant "requests".
 

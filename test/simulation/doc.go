@@ -11,7 +11,7 @@
 //   - lease.Deadline, for nodes and backends, and lease.Permit, for an app that serves without a quorum
 //   - edge and tunnel: Config.Validate, the length and renewal interval of a backend's lease, and the timeouts for silence
 //   - edge/owner: the decision which rooms a returning backend keeps
-//   - internal/delivery: ToBackend and ToClient, which decide what a node sends, skips, has resent or reports as a gap
+//   - internal/protocol/delivery: ToBackend and ToClient, which decide what a node sends, skips, has resent or reports as a gap
 //   - delivery.Request, which decides whether an HTTP request waits, is repeated, is refused or fails
 //   - sdk/store: Open, Commit and Delete, over a bucket in memory
 //

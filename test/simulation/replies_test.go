@@ -1,7 +1,7 @@
 package simulation
 
 import (
-	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

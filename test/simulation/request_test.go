@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

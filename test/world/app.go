@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -40,7 +40,7 @@ type App struct {
 }
 
 // Backend is a backend process. It is given the address of only one node.
-type Backend struct{ *process.Process }
+type Backend struct{ *subprocess.Process }
 
 // NewApp creates an app without backends.
 func (w *World) NewApp(ctx context.Context) (*App, error) {
@@ -77,7 +77,7 @@ func (a *App) StartBackendAt(ctx context.Context, node *Node, name, sdk string) 
 	if err != nil {
 		return Backend{}, err
 	}
-	c := process.Command{Name: "backend " + name, Env: []string{configVariable + "=" + string(config)}, WaitReady: true}
+	c := subprocess.Command{Name: "backend " + name, Env: []string{configVariable + "=" + string(config)}, WaitReady: true}
 	if sdk == JavaScript {
 		c.Path, c.Args = "node", []string{a.world.config.Script}
 		c.Env = append(c.Env, "NODE_EXTRA_CA_CERTS="+a.world.certFile)

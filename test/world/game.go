@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
@@ -90,7 +90,7 @@ func RunBackend(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		process.WaitForParent(ctx)
+		subprocess.WaitForParent(ctx)
 		cancel()
 	}()
 	return backend.Run(ctx)

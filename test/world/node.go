@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 )
 
 // Node is a node. The first one of a region has that region's name.
 type Node struct {
-	*process.Process
+	*subprocess.Process
 	Name  string
 	Admin *admin.Client // bypasses the network
 
@@ -50,7 +50,7 @@ func (n *Node) startFirst(ctx context.Context, clusterKey string) (err error) {
 
 // Start starts the node, and waits until it is ready.
 func (n *Node) Start(ctx context.Context) (err error) {
-	n.Process, err = n.world.startOn(ctx, n.host, process.Command{Name: n.host.Name, Path: n.world.config.Binary, Args: n.args})
+	n.Process, err = n.world.startOn(ctx, n.host, subprocess.Command{Name: n.host.Name, Path: n.world.config.Binary, Args: n.args})
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // Wait is the time from a player's message until the room has answered it, or a later one.

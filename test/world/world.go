@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -47,7 +47,7 @@ type World struct {
 	dir       string
 	net       *faultnet.Network
 	distances faultnet.World
-	group     process.Group
+	group     subprocess.Group
 
 	certFile, keyFile string
 	roots             *x509.CertPool
@@ -222,7 +222,7 @@ func (w *World) CheckLeader(ctx context.Context, r *Region) error {
 }
 
 // startOn starts a child process on a host.
-func (w *World) startOn(ctx context.Context, host *faultnet.Host, c process.Command) (*process.Process, error) {
+func (w *World) startOn(ctx context.Context, host *faultnet.Host, c subprocess.Command) (*subprocess.Process, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cmd := host.Command(c.Path, c.Args...)

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 // This file deals with the kernel's OOM killer.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
@@ -65,7 +65,7 @@ func RunBackend(ctx context.Context, ready io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		process.WaitForParent(ctx)
+		subprocess.WaitForParent(ctx)
 		cancel()
 	}()
 	return backend.Run(ctx)

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,7 +25,7 @@ const (
 var errTimeout = fmt.Errorf("timed out after %v", stepTimeout)
 
 type node struct {
-	*process.Dev
+	*subprocess.Dev
 	name string
 }
 
@@ -39,7 +39,7 @@ type cluster struct {
 	goroutines sync.WaitGroup
 	secret     string
 	nodes      []*node
-	backends   map[string]*process.Process
+	backends   map[string]*subprocess.Process
 	pauses     []time.Duration // the longest wait of each client that a failure has affected
 	otherWait  time.Duration   // the longest wait of any other client during a failure
 
@@ -57,8 +57,8 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 		return fmt.Errorf("create a temporary directory: %w; check TMPDIR", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	cl := &cluster{Load: load, progress: progress, start: time.Now(), secret: rand.Text(), backends: map[string]*process.Process{}}
-	group := new(process.Group)
+	cl := &cluster{Load: load, progress: progress, start: time.Now(), secret: rand.Text(), backends: map[string]*subprocess.Process{}}
+	group := new(subprocess.Group)
 	defer group.Kill()
 	ctx, cl.fail = context.WithCancelCause(ctx)
 	defer cl.goroutines.Wait()
@@ -81,14 +81,14 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 	if err := cl.sleep(ctx, cl.Before); err != nil {
 		return err
 	}
-	if err := process.WaitForCluster(ctx, nodes); err != nil {
+	if err := subprocess.WaitForCluster(ctx, nodes); err != nil {
 		return err
 	}
 	return f(ctx, cl)
 }
 
 // startBackends attaches both backends to the second node. The first node leads, so each node has a different role.
-func (cl *cluster) startBackends(ctx context.Context, group *process.Group, dir string) error {
+func (cl *cluster) startBackends(ctx context.Context, group *subprocess.Group, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	storeDir, err := os.MkdirTemp(dir, "store-")
@@ -98,7 +98,7 @@ func (cl *cluster) startBackends(ctx context.Context, group *process.Group, dir 
 	tunnels := []string{cl.nodes[1].Tunnel, cl.nodes[2].Tunnel, cl.nodes[0].Tunnel}
 	for _, name := range []string{"alpha", "beta"} {
 		cfg, _ := json.Marshal(backendConfig{name, cl.secret, storeDir, tunnels}) // encoding strings cannot fail
-		p, err := group.Start(ctx, process.Command{
+		p, err := group.Start(ctx, subprocess.Command{
 			Name: "backend " + name, Args: []string{backendCommand}, Env: []string{backendVariable + "=" + string(cfg)}, WaitReady: true,
 		})
 		if err != nil {

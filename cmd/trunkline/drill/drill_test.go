@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // outcome describes a finished command. pids has the processes that the command has named, by name.
@@ -42,7 +42,7 @@ func runCommand(t *testing.T, binary string, onLine func(line string, command *o
 			}
 		}
 	}
-	cmd.Stdout, cmd.Stderr = process.LineWriter(progress(&stdout)), process.LineWriter(progress(&stderr))
+	cmd.Stdout, cmd.Stderr = subprocess.LineWriter(progress(&stdout)), subprocess.LineWriter(progress(&stderr))
 	_ = cmd.Run()
 	out.stdout, out.stderr, out.status = stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()
 	t.Log(out.stderr, out.stdout)

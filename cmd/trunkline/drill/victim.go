@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
 // These are the values of --kill.
@@ -21,7 +21,7 @@ const (
 
 // victim is a process to kill.
 type victim struct {
-	*process.Process
+	*subprocess.Process
 	description string
 	node        *node    // nil for a backend
 	backends    []string // the killed backend, or the backends with a tunnel on the killed node
@@ -97,7 +97,7 @@ func (cl *cluster) kill(ctx context.Context, role string) error {
 	return err
 }
 
-func (cl *cluster) killAndAwaitReplies(ctx context.Context, p *process.Process) error {
+func (cl *cluster) killAndAwaitReplies(ctx context.Context, p *subprocess.Process) error {
 	disconnects, sent := 0, map[*client]int{}
 	cl.eachClient(func(c *client) { disconnects -= c.Disconnects })
 	start := time.Now()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )

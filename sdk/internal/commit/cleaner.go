@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 

@@ -1,4 +1,4 @@
-// Decides when a backend returns to a nearer node. It has no I/O and no clock. internal/homing has the same rules.
+// Decides when a backend returns to a nearer node. It has no I/O and no clock. sdk/internal/homing has the same rules.
 // All times are in milliseconds.
 
 /** The smallest gain that is worth a move. A backend whose round trip is no longer than this has no reason to probe. */

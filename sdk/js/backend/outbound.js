@@ -1,4 +1,4 @@
-// Opens connections, directly or through the HTTP proxy that the environment names. internal/outbound has the same rules.
+// Opens connections, directly or through the HTTP proxy that the environment names. internal/network/outbound has the same rules.
 // No error contains the proxy's credentials.
 
 import http from "node:http";

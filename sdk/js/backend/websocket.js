@@ -1,4 +1,4 @@
-// Carries a tunnel's byte stream in the binary frames of a WebSocket, for a node's client port. internal/websocket does the same in Go.
+// Carries a tunnel's byte stream in the binary frames of a WebSocket, for a node's client port. internal/network/websocket does the same in Go.
 
 import { createHash, randomBytes, randomFillSync } from "node:crypto";
 import { Duplex } from "node:stream";

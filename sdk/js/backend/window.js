@@ -1,4 +1,4 @@
-// Sizes what may be in flight to a distant receiver. internal/inflight has the same rules.
+// Sizes what may be in flight to a distant receiver. internal/protocol/inflight has the same rules.
 
 import { Queue } from "./queue.js";
 

@@ -41,7 +41,7 @@ function signalOf(t) {
 }
 
 test("NO_PROXY has the same rules as in Go", () => {
-  const cases = readFileSync(new URL("../../../internal/outbound/testdata/no_proxy.txt", import.meta.url), "utf8").trim().split("\n");
+  const cases = readFileSync(new URL("../../../internal/network/outbound/testdata/no_proxy.txt", import.meta.url), "utf8").trim().split("\n");
   for (const line of cases.slice(1)) {
     const [way, address, ...list] = line.split(" ");
     assert.equal(bypassesProxy(parseAddress(address), list.join(" ")), way === "direct", line);

@@ -17,7 +17,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/fakenet"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 )
 

@@ -1,6 +1,6 @@
 /**
  * Decides whether an unreliable message would be stale by the time that it reaches the node. Node.js does not show the kernel's
- * queue, but the answer to a heartbeat confirms all bytes before it. internal/pipe/stale.go has the same times.
+ * queue, but the answer to a heartbeat confirms all bytes before it. internal/network/pipe/stale.go has the same times.
  */
 export declare class StaleFilter {
     #private;

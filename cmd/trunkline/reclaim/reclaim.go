@@ -1,0 +1,70 @@
+// Package reclaim returns the garbage of a burst to the operating system once the burst is over.
+//
+// Handshakes and joins allocate, and forwarding messages does not. After many clients have connected at once, nothing therefore
+// triggers a collection, and the runtime keeps up to twice the memory that they need for minutes. The package changes no setting
+// of the collector, and does not lower the peak. It starts no goroutines.
+package reclaim
+
+import (
+	"context"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+)
+
+const (
+	sampleInterval = 500 * time.Millisecond
+	// A burst is over when calmIntervals in a row each allocate less than the busiest one, divided by calmDivisor.
+	calmIntervals, calmDivisor = 2, 8
+	// A collection is worth its time if memory has grown by minGrowth bytes, and by its former size divided by growthDivisor.
+	minGrowth, growthDivisor = 4 << 20, 4
+	// In the long run, releases are as rare as the collections that the runtime forces on an idle process.
+	releaseInterval, releasesInARow = 2 * time.Minute, 3
+)
+
+// Run releases memory after each burst until ctx ends. It returns at once if GOGC is set, because the operator has then chosen
+// between memory and processor time. A process needs only one call.
+func Run(ctx context.Context) {
+	if os.Getenv("GOGC") == "" {
+		watch(ctx, readUsage, debug.FreeOSMemory)
+	}
+}
+
+// usage describes the memory of the Go runtime, in bytes.
+type usage struct {
+	allocated uint64 // since the process started
+	held      uint64 // mapped, and not returned to the operating system
+}
+
+func readUsage() usage {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+	}
+	metrics.Read(samples)
+	return usage{allocated: samples[0].Value.Uint64(), held: samples[1].Value.Uint64() - samples[2].Value.Uint64()}
+}
+
+func watch(ctx context.Context, read func() usage, release func()) {
+	limiter := rate.NewLimiter(rate.Every(releaseInterval), releasesInARow)
+	last := read()
+	lowest, busiest := last.held, uint64(0) // since the last release
+	for calm := 0; chans.Sleep(ctx, sampleInterval); {
+		now := read()
+		allocated := now.allocated - last.allocated
+		last, lowest, busiest = now, min(lowest, now.held), max(busiest, allocated)
+		if calm++; allocated >= busiest/calmDivisor {
+			calm = 0
+		}
+		grown := now.held-lowest >= max(minGrowth, lowest/growthDivisor)
+		if grown && calm >= calmIntervals && limiter.Allow() {
+			release()
+			last = read()
+			lowest, busiest = last.held, 0
+		}
+	}
+}

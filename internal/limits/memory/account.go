@@ -1,0 +1,173 @@
+package memory
+
+import (
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
+)
+
+// Owner is what uses the memory of an Account.
+type Owner interface {
+	// Backlog returns the bytes of the shared messages that the owner still has to send. They are not charged to its account, but
+	// its eviction may free them. Backlog is called under the Budget's lock, so it must take none.
+	Backlog() int64
+	// Evict must free all of the owner's memory. It is called at most once, in a goroutine of its own.
+	Evict()
+}
+
+// Account is the part of a Budget that one Owner uses. The owner has it by value, and names itself in each charge, so that an idle
+// connection pays for no reference back to itself. After Open, all methods are safe for concurrent use.
+type Account struct {
+	budget  *Budget      // constant after Open; if it is nil, the account counts nothing
+	state   atomic.Int32 // accountUnused, accountCharged or accountClosed; it only rises
+	evicted atomic.Bool  // the Budget has closed the account, and calls Owner.Evict
+
+	// Guarded by budget.mu.
+	consumer ratelimit.Consumer // against whom charged counts; ratelimit.Stranger until SetConsumer
+	charged  int64              // sum of the charges; 0 once the account is closed
+}
+
+// Values of Account.state. Most accounts are never charged, and close without locking the Budget.
+const (
+	accountUnused = iota
+	accountCharged
+	accountClosed
+)
+
+// Open makes the account a part of b, which may be nil. It must precede all other calls.
+func (a *Account) Open(b *Budget) {
+	a.budget = b
+	a.consumer = ratelimit.Stranger
+}
+
+// Budget returns the argument of Open.
+func (a *Account) Budget() *Budget { return a.budget }
+
+// Charge counts n more bytes against the Budget. A negative n releases bytes. If the charge exhausts the Budget, this owner or
+// another may be evicted. A closed account ignores the charge, because nothing would release it.
+func (a *Account) Charge(owner Owner, n int) {
+	b := a.budget
+	if b == nil || n == 0 {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a.state.CompareAndSwap(accountUnused, accountCharged)
+	if a.state.Load() == accountClosed {
+		return
+	}
+	a.charged += int64(n)
+	if a.charged == 0 {
+		delete(b.accounts, a) // evicting it would free no memory
+	} else {
+		b.accounts[a] = owner
+	}
+	b.add(a.consumer, int64(n))
+	if n > 0 {
+		b.evictToFit()
+	}
+}
+
+// SetConsumer sets the consumer against whom the account's memory counts, including its earlier charges.
+func (a *Account) SetConsumer(consumer ratelimit.Consumer) {
+	b := a.budget
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.add(a.consumer, -a.charged)
+	a.consumer = consumer
+	b.add(consumer, a.charged)
+}
+
+// Consumer returns the consumer against whom the account's memory counts, or the zero value without a Budget.
+func (a *Account) Consumer() ratelimit.Consumer {
+	if a.budget == nil {
+		return ratelimit.Consumer{}
+	}
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	return a.consumer
+}
+
+// Evicted reports whether the Budget has taken the memory back. Owner.Evict may not have run yet.
+func (a *Account) Evicted() bool { return a.evicted.Load() }
+
+// Close returns the account's memory to the Budget. Further calls do nothing.
+func (a *Account) Close() {
+	if a.budget == nil {
+		return
+	}
+	wasUnused := a.state.CompareAndSwap(accountUnused, accountClosed)
+	if wasUnused {
+		return
+	}
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	if a.state.Load() == accountCharged {
+		a.remove()
+	}
+}
+
+// evict closes the account and tells its owner. The caller holds the Budget's lock.
+func (a *Account) evict(owner Owner) {
+	b := a.budget
+	backlog := owner.Backlog()
+	b.evictions++
+	b.freeing += backlog
+	a.remove()
+	a.evicted.Store(true)
+	go func() { // Evict takes locks that the caller may hold
+		owner.Evict()
+		b.mu.Lock()
+		b.freeing -= backlog
+		b.mu.Unlock()
+	}()
+}
+
+func (a *Account) remove() {
+	b := a.budget
+	delete(b.accounts, a)
+	b.add(a.consumer, -a.charged)
+	a.charged = 0
+	a.state.Store(accountClosed)
+}
+
+// Charger pays for memory with its account. Both a connection and a StandaloneAccount do.
+type Charger interface {
+	// Charge counts n more bytes against the Budget. A negative n releases bytes.
+	Charge(n int)
+}
+
+// StandaloneAccount is an Account with its Owner, for memory that belongs to no connection alone. It is safe for concurrent use.
+type StandaloneAccount struct {
+	account Account
+	owner   funcOwner // the onClose of Budget.Account; never nil
+}
+
+// funcOwner is an Owner without shared messages.
+type funcOwner func()
+
+func (funcOwner) Backlog() int64 { return 0 }
+func (f funcOwner) Evict()       { f() }
+
+// Account returns an open StandaloneAccount. onClose runs when the account is evicted, and in each call of Close.
+func (b *Budget) Account(onClose func()) *StandaloneAccount {
+	s := &StandaloneAccount{owner: onClose}
+	s.account.Open(b)
+	return s
+}
+
+// Charge is like [Account.Charge].
+func (s *StandaloneAccount) Charge(n int) { s.account.Charge(s.owner, n) }
+
+// SetConsumer is like [Account.SetConsumer].
+func (s *StandaloneAccount) SetConsumer(consumer ratelimit.Consumer) { s.account.SetConsumer(consumer) }
+
+// Close implements io.Closer, and never fails. It calls onClose, and then returns the memory to the Budget.
+func (s *StandaloneAccount) Close() error {
+	s.owner()
+	s.account.Close()
+	return nil
+}

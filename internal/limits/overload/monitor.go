@@ -1,0 +1,136 @@
+package overload
+
+import (
+	"context"
+	"log/slog"
+	"math/bits"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
+)
+
+const (
+	sampleInterval = 100 * time.Millisecond
+	// A node is busy if busySamples of the last 16 samples exceed busyDelay. It stays so for busyFor, because the delay falls as soon as
+	// it postpones work.
+	busyDelay   = 20 * time.Millisecond
+	busySamples = 4
+	busyFor     = 100 // samples
+	// Each full overloadDelay of a sample adds one to the node's lateness, and each lower sample takes one back. At maxLateness, the node
+	// is overloaded. One pause of the process, however long, adds only maxPerSample.
+	overloadDelay = 100 * time.Millisecond
+	maxPerSample  = 3
+	maxLateness   = 10
+)
+
+// noticeInterval limits the log lines about states that can come and go for hours.
+const noticeInterval = 10 * time.Minute
+
+// Refusal is the reason that an overloaded node gives to a new client.
+const Refusal = "The node is overloaded. Try again later, or at another node."
+
+// Monitor measures how long the input of connected clients waits for a processor. A nil Monitor never finds the node busy.
+type Monitor struct {
+	slots     *Slots
+	loopDelay func() time.Duration
+	log       *slog.Logger
+
+	// Owned by Run.
+	recent   uint16 // a bit for each of the last samples, set if it exceeded busyDelay
+	busyLeft int    // samples
+	usage    usage
+	since    time.Time // when the node became overloaded
+	notices  *loglimit.Logger
+
+	lateness   atomic.Int32
+	busy       atomic.Bool
+	overloaded atomic.Bool
+	refused    atomic.Int64 // since the node became overloaded
+	counters   metrics.Delays
+}
+
+// NewMonitor returns a Monitor of Go's scheduler, and of the loops whose delay loopDelay returns.
+func NewMonitor(slots *Slots, loopDelay func() time.Duration, log *slog.Logger) *Monitor {
+	return &Monitor{slots: slots, loopDelay: loopDelay, log: log, notices: loglimit.New(log, noticeInterval), usage: usage{quota: slots.rests.quota}}
+}
+
+// IsBusy reports whether the node should postpone work that can wait. An overloaded node is busy too.
+func (m *Monitor) IsBusy() bool { return m != nil && m.busy.Load() }
+
+// IsLate reports whether input has just waited for long. That may explain why the node misses a deadline.
+func (m *Monitor) IsLate() bool { return m != nil && m.lateness.Load() > 0 }
+
+// IsOverloaded reports whether the node should refuse new clients.
+func (m *Monitor) IsOverloaded() bool { return m != nil && m.overloaded.Load() }
+
+// RefusesNewcomer is like IsOverloaded, and counts the refusal for the log.
+func (m *Monitor) RefusesNewcomer() bool {
+	if !m.IsOverloaded() {
+		return false
+	}
+	m.refused.Add(1)
+	return true
+}
+
+// Run takes samples until ctx ends.
+func (m *Monitor) Run(ctx context.Context) error {
+	for due := time.Now().Add(sampleInterval); chans.Sleep(ctx, time.Until(due)); due = time.Now().Add(sampleInterval) {
+		m.record(max(time.Since(due), m.loopDelay()))
+	}
+	return nil
+}
+
+func (m *Monitor) record(delay time.Duration) {
+	m.counters.Input.Observe(delay)
+	m.slots.rests.isLate.Store(delay >= overloadDelay)
+	m.usage.sample(time.Now())
+	m.updateBusy(delay)
+	m.updateOverloaded(delay)
+}
+
+func (m *Monitor) updateBusy(delay time.Duration) {
+	m.recent <<= 1
+	if delay > busyDelay {
+		m.recent |= 1
+	}
+	m.busyLeft = max(m.busyLeft-1, 0)
+	if bits.OnesCount16(m.recent) >= busySamples {
+		m.busyLeft = busyFor
+	}
+	if m.busyLeft > 0 && !m.IsBusy() {
+		m.notices.Log(slog.LevelInfo, "busy", "this node is busy, so it postpones usage records and measures fewer round trips")
+	}
+	m.busy.Store(m.busyLeft > 0)
+}
+
+func (m *Monitor) updateOverloaded(delay time.Duration) {
+	lateness := max(m.lateness.Load()-1, 0)
+	if delay >= overloadDelay {
+		lateness = min(m.lateness.Load()+int32(min(delay/overloadDelay, maxPerSample)), maxLateness)
+	}
+	m.lateness.Store(lateness)
+	switch {
+	case m.IsOverloaded() && (lateness == 0 || m.usage.isSlight()):
+		m.overloaded.Store(false)
+		m.log.Info("this node is no longer overloaded, and accepts new clients again",
+			"lasted", time.Since(m.since).Round(sampleInterval), "refused", m.refused.Swap(0))
+	case m.IsOverloaded() || lateness < maxLateness:
+	case m.usage.isSlight():
+		m.notices.Warn("this node waits for a processor although it uses little time, so it refuses nobody; check what else runs on its machine",
+			"delay", delay.Round(time.Millisecond))
+	default:
+		m.overloaded.Store(true)
+		m.since = time.Now()
+		m.log.Warn("this node is overloaded, so it postpones usage records and refuses new clients; add nodes or processors",
+			"delay", delay.Round(time.Millisecond))
+	}
+}
+
+// Collect emits the metrics of admission.
+func (m *Monitor) Collect(emit metrics.Emit) {
+	metrics.Collect(emit, &metrics.Load{Busy: m.IsBusy(), Overloaded: m.IsOverloaded(), Waiting: m.slots.Waiting()})
+	metrics.Collect(emit, &m.counters)
+}

@@ -1,0 +1,41 @@
+package pipe
+
+import (
+	"runtime"
+
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
+)
+
+// An Encoder returns the bytes to write for p, in a buffer from TakeBuffer.
+type Encoder func(p []byte) []byte
+
+// AppendEncoded is like Append with a shared message, but the Writer sends the result of encode. It calls encode when the piece is
+// due, without its lock and in a goroutine of its own, so that slow work delays only this connection. p may have up to 63 KiB.
+func (w *Writer) AppendEncoded(b, p []byte, m *memory.Shared, encode Encoder) []byte {
+	if w.err != nil || len(p) == 0 {
+		return b
+	}
+	b = w.Append(b, p, m)
+	l := w.backlog
+	l.nextInserts[len(l.nextInserts)-1].encode = encode
+	if l.charged == 0 && w.base != nil { // this backlog can grow without a pause, and the budget evicts only those that it has charged
+		l.charged = backlogOverhead
+		w.base.Charge(l.charged)
+	}
+	return b
+}
+
+// encodeAndContinue writes one piece, and then the rest of the batch.
+func (w *Writer) encodeAndContinue(encode Encoder, p []byte) {
+	runtime.Gosched() // or the goroutines of a long message would follow each other for a whole time slice
+	w.sendAndLock(encode(p), true)
+	_ = w.writeAndUnlock()
+}
+
+// nextEncoder returns the Encoder of the bytes that peekSpan returns, if they have one.
+func (l *backlog) nextEncoder() Encoder {
+	if l.next == len(l.inserts) || l.offset < l.inserts[l.next].offset {
+		return nil
+	}
+	return l.inserts[l.next].encode
+}

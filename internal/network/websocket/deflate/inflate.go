@@ -1,0 +1,87 @@
+package deflate
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gobwas/ws/wsflate"
+	"github.com/klauspost/compress/flate"
+	"github.com/trunkline-edge/trunkline/internal/limits/memory"
+)
+
+var (
+	// ErrTooBig means that the inflated message exceeds its limit.
+	ErrTooBig = errors.New("inflated message exceeds the size limit")
+	// ErrCorrupt means that a message has invalid DEFLATE data.
+	ErrCorrupt = errors.New("invalid compressed data")
+)
+
+const (
+	// flushTail ends the output of a flushed compressor. A message omits it.
+	flushTail = "\x00\x00\xff\xff"
+	// streamEnd makes a message a complete stream, with an empty final block.
+	streamEnd = flushTail + "\x01" + flushTail
+)
+
+// MaxCompressed returns how large a message of size bytes can be in compressed form. Fixed codes take up to 9 bits for a byte.
+func MaxCompressed(size int) int { return size + size/8 + 64 }
+
+// Inflater inflates the messages of one sender. The zero value is for a sender without context takeover, and keeps no state.
+type Inflater struct {
+	keepsWindow bool
+	window      []byte // the end of the earlier messages
+}
+
+// decompressor replaces wsflate.Reader, which cannot reuse its flate reader or give it a window.
+type decompressor struct {
+	source *bufio.Reader
+	flate  io.Reader
+}
+
+var decompressors = sync.Pool{New: func() any {
+	source := bufio.NewReader(nil)
+	return &decompressor{source, flate.NewReader(source)}
+}}
+
+// Inflate writes the content of a compressed message to w. It stops at ErrTooBig, ErrCorrupt or an error of w, and never writes
+// more than limit bytes.
+func (f *Inflater) Inflate(w io.Writer, message []byte, limit int) error {
+	if len(message) == 0 {
+		return nil
+	}
+	d := decompressors.Get().(*decompressor)
+	defer decompressors.Put(d)
+	d.source.Reset(io.MultiReader(bytes.NewReader(message), strings.NewReader(streamEnd)))
+	defer d.source.Reset(nil)
+	_ = d.flate.(flate.Resetter).Reset(d.source, f.window) // never fails
+	buffer := memory.TakeBuffer(wsflate.MaxLZ77WindowSize)
+	defer memory.ReturnBuffer(buffer)
+	for {
+		n, readErr := d.flate.Read(buffer[:wsflate.MaxLZ77WindowSize])
+		if n > limit {
+			return ErrTooBig
+		}
+		limit -= n
+		f.remember(buffer[:n])
+		_, err := w.Write(buffer[:n])
+		if err != nil || errors.Is(readErr, io.EOF) {
+			return err
+		}
+		if readErr != nil {
+			return ErrCorrupt
+		}
+	}
+}
+
+// remember adds p to the window, whose size it must not exceed.
+func (f *Inflater) remember(p []byte) {
+	if f.keepsWindow {
+		excess := max(0, len(f.window)+len(p)-wsflate.MaxLZ77WindowSize)
+		f.window = append(slices.Delete(f.window, 0, excess), p...)
+	}
+}

@@ -1,0 +1,100 @@
+// Package lease tracks how long a node or a backend may still act. Its clock keeps running while the machine is suspended.
+//
+// The holder of a lease compares its [Deadline] with the clock before it acts. A timer would not do, because a paused process
+// can run other goroutines first when it resumes. The package starts no goroutines.
+package lease
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+)
+
+// Forever is the duration of a lease that does not expire.
+const Forever = time.Duration(math.MaxInt64 / 2)
+
+// Deadline is the end of a lease. The zero value has expired, and a nil Deadline never expires. It is safe for concurrent use.
+type Deadline struct {
+	// Clock replaces [Now] if it is set.
+	Clock func() time.Time
+
+	until atomic.Pointer[time.Time]
+
+	mu       sync.Mutex
+	extended chans.Signal
+}
+
+// Now returns the time on the deadline's clock.
+func (d *Deadline) Now() time.Time {
+	if d.Clock != nil {
+		return d.Clock()
+	}
+	return Now()
+}
+
+// Extend records a granted renewal. sent is the time at which the holder asked for it, so the holder's deadline precedes the
+// granter's. Extend never shortens the lease, because responses may arrive out of order.
+func (d *Deadline) Extend(sent time.Time, granted time.Duration) {
+	until := sent.Add(granted)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if old := d.until.Load(); old != nil && !until.After(*old) {
+		return
+	}
+	d.until.Store(&until)
+	d.extended.Broadcast()
+}
+
+// End makes the lease expire now. A later Extend starts it again.
+func (d *Deadline) End() { d.until.Store(nil) }
+
+// Left returns the time until the lease expires, or 0 if it has expired.
+func (d *Deadline) Left() time.Duration {
+	if d == nil {
+		return Forever
+	}
+	if until := d.until.Load(); until != nil {
+		return max(until.Sub(d.Now()), 0)
+	}
+	return 0
+}
+
+// Grant returns the duration of a lease that d's holder may grant to another holder. That lease ends no later than d.
+func (d *Deadline) Grant(longest time.Duration) time.Duration { return min(longest, d.Left()) }
+
+// Held reports whether the lease is valid now.
+func (d *Deadline) Held() bool { return d == nil || d.HeldAt(d.Now()) }
+
+// HeldAt is like Held, for a caller that has just read the deadline's clock.
+func (d *Deadline) HeldAt(now time.Time) bool {
+	until := d.until.Load()
+	return until != nil && now.Before(*until)
+}
+
+// Expired returns nil while the lease is valid. Otherwise it returns a channel that is closed when the caller should check again.
+func (d *Deadline) Expired() <-chan struct{} {
+	if d.Held() {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.Held() {
+		return nil
+	}
+	return d.extended.Next()
+}
+
+// Wait blocks until the lease is valid. It returns false if done is closed first.
+func (d *Deadline) Wait(done <-chan struct{}) bool {
+	for extended := d.Expired(); extended != nil; extended = d.Expired() {
+		select {
+		case <-extended:
+		case <-done:
+			return false
+		}
+	}
+	return true
+}

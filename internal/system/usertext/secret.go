@@ -1,0 +1,58 @@
+package usertext
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/trunkline-edge/trunkline/internal/system/osfile"
+)
+
+// maxSecretFileBytes is large enough for a PEM key file that also contains a certificate chain.
+const maxSecretFileBytes = 1 << 20
+
+// Secret is the content of a file with a secret.
+type Secret struct {
+	// Text is the [Clean] text, without surrounding white space.
+	Text string
+	// Raw is the file's bytes without surrounding white space. Versions before 0.3.0 use it as the secret, so an existing app
+	// may have it.
+	Raw string
+	// Bytes is the whole file.
+	Bytes string
+}
+
+// ReadSecret reads a file with a secret. It rejects files that are empty, or accessible to other users without being a container's
+// secret. If only the decoding fails, the result has Raw.
+func ReadSecret(path string) (Secret, error) {
+	data, err := osfile.ReadSecret(path, maxSecretFileBytes)
+	if err != nil {
+		return Secret{}, err
+	}
+
+	text, err := Clean(data)
+	s := Secret{Text: Trim(text), Raw: strings.TrimSpace(string(data)), Bytes: string(data)}
+	if !utf8.ValidString(text) && !strings.HasPrefix(s.Raw, bom) { // random bytes resemble line ends only by chance
+		s.Text = s.Raw
+	}
+	switch {
+	case err != nil:
+		return s, fmt.Errorf("%s: %w", path, err)
+	case s.Text == "":
+		return Secret{}, fmt.Errorf("%s is empty; write the secret to this file", path)
+	}
+	return s, nil
+}
+
+// Difference names what Raw has and Text lacks, such as "a byte order mark (BOM)". It returns "" if they are equal.
+func (s Secret) Difference() string {
+	switch _, isUTF16 := detectUTF16([]byte(s.Raw)); {
+	case s.Raw == s.Text:
+		return ""
+	case isUTF16 || strings.Contains(s.Raw, "\x00"):
+		return "the encoding UTF-16"
+	case strings.HasPrefix(s.Raw, bom):
+		return "a byte order mark (BOM)"
+	}
+	return "invisible white space"
+}
