@@ -58,7 +58,7 @@ func TestOnlyANamedOriginOpensARoomInAFrame(t *testing.T) {
 // A browser would keep the stored page's policy, which names the origins of that time.
 func TestFrameNeverGetsItsPageConfirmedFromTheCache(t *testing.T) {
 	for destination, isConditional := range map[string]bool{"iframe": false, "document": true} {
-		call, problem := atFramedHost(t, "GET", "/", fetchHeaders("same-site", "navigate", destination)+fromParent+"\n"+loggedIn+
+		call, problem := atFramedHost(t, "GET", "/", fetchHeaders("same-origin", "navigate", destination)+"\n"+loggedIn+
 			"\nIf-None-Match: \"1\"\nIf-Modified-Since: Mon, 01 Jan 2024 00:00:00 GMT")
 		if problem != nil {
 			t.Fatal(problem)

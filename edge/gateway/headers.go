@@ -107,7 +107,7 @@ func (c *Call) isWithheld(folded []byte) bool {
 	case "cookie":
 		return c.Route == nil
 	case "if-none-match", "if-modified-since": // a 304 cannot carry the route's current frame ancestors; see isolate
-		return c.inNamedFrame
+		return c.Route != nil && len(c.Route.FrameAncestors) > 0 && visit{Request: c.request}.opensFrame()
 	}
 	return bytes.HasPrefix(folded, []byte("trunkline-")) || isOfConnection(folded)
 }

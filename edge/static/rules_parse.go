@@ -33,9 +33,12 @@ var (
 	pathLine = regexp.MustCompile(`^(/|[^\s:]+://)`)
 	// mistypedPath matches a line that is no header, and was probably meant as the start of a rule.
 	mistypedPath = regexp.MustCompile(`^([^\s:]*[/\\*.]|[^\s:!]+$)`)
-	headerName   = regexp.MustCompile(`^[\w-]+$`)
-	wildcard     = regexp.MustCompile(`\*|` + placeholder.String())
-	hostPattern  = regexp.MustCompile(`^([\w.*-]|` + placeholder.String() + `)+$`)
+	// trailingComment matches a value with a comment, outside of quotes.
+	trailingComment = regexp.MustCompile(`^[^"]*\s(#|//\s)`)
+
+	headerName  = regexp.MustCompile(`^[\w-]+$`)
+	wildcard    = regexp.MustCompile(`\*|` + placeholder.String())
+	hostPattern = regexp.MustCompile(`^([\w.*-]|` + placeholder.String() + `)+$`)
 )
 
 // rulesParser reads the lines of a file _headers.
@@ -86,13 +89,12 @@ func (p *rulesParser) startRule(line string) error {
 		return err
 	}
 
-	if strings.HasPrefix(line, "//") {
-		return errors.New("a path cannot begin with //, and a comment begins with #")
-	}
-
 	host, target, err := splitAddress(line)
 	if err != nil {
 		return err
+	}
+	if strings.Contains(target, "//") {
+		return errors.New("a path cannot have //, and a comment begins with #")
 	}
 	if strings.ContainsAny(target, "?#") {
 		return errors.New("a path cannot have ? or #, because rules ignore the query, and a comment needs a line of its own")
@@ -177,7 +179,7 @@ func (r *rule) parseHeader(line string) error {
 		r.removed = append(r.removed, name)
 	case value == "":
 		return fmt.Errorf("%s has no value; write '! %[1]s' to remove the header", name)
-	case strings.Contains(value, " # "): // other hosts send it as part of the value, which browsers then ignore
+	case trailingComment.MatchString(value): // other hosts send it as part of the value, which browsers then ignore
 		return fmt.Errorf("the value of %s has a comment, which needs a line of its own", name)
 	case !httpguts.ValidHeaderFieldValue(value):
 		return fmt.Errorf("the value of %s has a control character", name)

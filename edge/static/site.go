@@ -70,6 +70,7 @@ func (s *Site) Serves(r *http.Request) bool {
 func (s *Site) match(r *http.Request) (target string, isShared, ok bool) {
 	target, isShared, ok = s.cfg.Match(r)
 	for strings.Contains(target, "//") {
+		isShared = true // the merged path may be the node's, and a program must not take the site's page for its answer
 		target = strings.ReplaceAll(target, "//", "/")
 	}
 	return target, isShared, ok

@@ -152,6 +152,9 @@ func TestNothingHiddenOrOutsideIsServed(t *testing.T) {
 	}
 	f.expect("/inside.txt", 200, "a/x.txt")
 	f.expect("/a///x.txt", 200, "a/x.txt")
+	if f.site.Serves(httptest.NewRequest(http.MethodGet, "http://game.test//room/lobby/state", nil)) {
+		t.Error("a program gets the site's page for a path of the node with a repeated slash")
+	}
 	f.expect("/a/x.txt", 200, "a/x.txt", "Accept-Encoding: gzip")
 	if log := f.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "up.txt") {
 		t.Errorf("want one warning, of the first link:\n%s", log)

@@ -123,7 +123,8 @@ func checkNoRoomFrames(rooms, framed placement.Route) error {
 	_, isWildcard := hostroute.CutWildcard(rooms.Host)
 	for _, origin := range hostroute.SpecOfRules(framed.Rules).FrameAncestors {
 		if isWildcard && hostroute.TakesOrigin(rooms.Host, origin) {
-			return fmt.Errorf("the origin %s of the route %s would be the host of a room at the route %s, and no room may frame another",
+			return fmt.Errorf("the origin %s of the route %s would be the host of a room at the route %s, and no room may frame another; "+
+				"serve the page from a host outside %[3]s",
 				origin, framed.Host, rooms.Host)
 		}
 	}

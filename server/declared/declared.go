@@ -32,7 +32,7 @@ type Cluster interface {
 type CreateFunc func(context.Context, admin.CreateAppRequest) error
 
 // assignment matches a line that was copied whole from a file such as .env.
-var assignment = regexp.MustCompile(`^(export +)?[A-Z_]*SECRET=`)
+var assignment = regexp.MustCompile(`^(export +)?[A-Z0-9_]*SECRET[A-Z0-9_]* *[=:]`)
 
 // App is a valid declaration. It never changes.
 type App struct {

@@ -13,8 +13,9 @@ if [ -d "$folder/live/assets" ]; then
 fi
 cp -rL "$page/." "$new"
 chmod -R a+rX "$new"
-find "$new" -type f -regex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\)' -exec gzip --keep --force --no-name {} +
-find "$new" -name '*.br' -exec touch {} + # the node ignores a copy that is older than its file
+find "$new" -type f -iregex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\|ttf\|txt\|xml\)' -exec gzip --keep --force --no-name {} +
+# The node ignores a compressed copy that is older than its file, and cp has given the files new times in any order.
+(cd "$page" && find -L . -name '*.br' -print0) | (cd "$new" && xargs -0r touch)
 
 ln -sfn "$(basename "$new")" "$folder/next"
 mv -T "$folder/next" "$folder/live"
