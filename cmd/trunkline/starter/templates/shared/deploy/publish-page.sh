@@ -13,7 +13,8 @@ if [ -d "$folder/live/assets" ]; then
 fi
 cp -rL "$page/." "$new"
 chmod -R a+rX "$new"
-find "$new" -type f -iregex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\|ttf\|txt\|xml\)' -exec gzip --keep --force --no-name {} +
+find "$new" -type f -iregex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\|ttf\|txt\|xml\)' \
+  -exec gzip --keep --force --no-name {} +
 # The node ignores a compressed copy that is older than its file, and cp has given the files new times in any order.
 (cd "$page" && find -L . -name '*.br' -print0) | (cd "$new" && xargs -0r touch)
 
