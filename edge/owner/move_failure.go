@@ -15,9 +15,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file starts a move when a room fails on its backend: it cannot be loaded, its commits are rejected, or its handlers keep
-// failing. The fault may be the backend's or the room's, and only another backend can tell. Each backend gets one try, so a room
-// that fails everywhere comes to rest.
+// This file moves a room that has failed on its backend. The fault may be the backend's or the room's, and only another backend can
+// tell. Each backend gets one try, so a room that fails everywhere comes to rest.
+//
+// Every such move is a failureMove. The causes differ in who reports them, and in how the next backend is chosen:
+//   - The backend cannot load or commit the room, or its handlers keep failing. The room goes to a healthy backend.
+//   - An agent cannot start the room's process. The room goes to an agent with a free place (move_unstarted.go).
+//   - A new backend refuses the room in a rollout. The room returns to its former backend (move_trial.go).
 
 const (
 	// maxTriedBackends limits the backends that one room tries within triedTTL.
@@ -91,9 +95,14 @@ func (mv *mover) commitsFailed(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 // takeFromBackend moves a room whose backend cannot load or commit it. A loaded room loses what it has not committed, so it leaves
 // only for a backend whose store has just answered. unproven means that no backend has ever loaded the room.
 func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
-	mv.moveAfterFailure(h, "a backend cannot load or save a room", unproven, func(ctx context.Context, m *move, handover Handover) error {
-		handover.ProbesStore = isLoaded
-		_, err := mv.moveToHealthyTarget(ctx, h, m, handover, mv.forceRelease)
+	f := mv.beginMoveToHealthy(h, "a backend cannot load or save a room", unproven)
+	if f == nil {
+		return
+	}
+
+	f.handover.ProbesStore = isLoaded
+	mv.runAfterUnlock(f, func(ctx context.Context) error {
+		_, err := mv.moveToHealthyTarget(ctx, f, mv.forceRelease)
 		return err
 	})
 }
@@ -121,15 +130,21 @@ func (mv *mover) handlerFailed(t *Tunnel, failed failure) {
 
 // moveWithRelease turns the release that follows a handler's failure into a move. The backend first commits what it can.
 func (mv *mover) moveWithRelease(h *HostedRoom, handler wire.Handler) {
+	f := mv.beginMoveToHealthy(h, "a room's handler "+handler.String()+" keeps failing", false)
+	if f == nil {
+		return
+	}
+
 	key := h.room.Key
-	fault := "a room's handler " + handler.String() + " keeps failing"
-	mv.moveAfterFailure(h, fault, false, func(ctx context.Context, m *move, handover Handover) error {
-		m.tunnel.failures.await(ctx, key.ID)
-		to, err := mv.moveToHealthyTarget(ctx, h, m, handover, mv.awaitOrForceRelease)
+	source := f.move.tunnel
+	mv.runAfterUnlock(f, func(ctx context.Context) error {
+		source.failures.await(ctx, key.ID)
+		to, err := mv.moveToHealthyTarget(ctx, f, mv.awaitOrForceRelease)
 		if err != nil {
-			m.tunnel.releaser.reserveVersion(ctx, key.ID, h.epoch) // the release takes place after all
+			source.releaser.reserveVersion(ctx, key.ID, h.epoch) // the release takes place after all
 			return err
 		}
+
 		mv.failures.update(key, handler, func(s *failureSeries) { s.movedTo = to })
 		return nil
 	})
@@ -145,59 +160,100 @@ func (mv *mover) updateUnmovedRoom(t *Tunnel, id wire.RoomID, epoch wire.Epoch, 
 	})
 }
 
-// moveAfterFailure begins a move and runs its steps in the background, if a backend is left to try. The room must be locked, and have
-// a tunnel and no move. fault is for the log.
-func (mv *mover) moveAfterFailure(h *HostedRoom, fault string, unproven bool, steps func(context.Context, *move, Handover) error) {
-	key := h.room.Key
+// A failureMove takes a room from a backend on which it has failed. Its fields are constant once it runs.
+type failureMove struct {
+	hosted   *HostedRoom
+	move     *move    // always forced
+	fault    string   // what has failed, for the log
+	handover Handover // for the next backend, which it does not name yet
+}
+
+// beginFailureMove makes the room's new sessions wait. The room must be locked, and have a tunnel and no move. The caller must pass the
+// result to runFailureMove or runAfterUnlock.
+func (h *HostedRoom) beginFailureMove(fault string) *failureMove {
+	return &failureMove{
+		hosted:   h,
+		move:     h.beginMove(moveSaving, true),
+		fault:    fault,
+		handover: Handover{Key: h.room.Key, Store: h.tunnel.store},
+	}
+}
+
+// canTransfer reports whether this node can commit the room's transfer to another backend now.
+func (mv *mover) canTransfer(key room.Key) bool {
 	canCommit := mv.env.Table.Level() >= placement.TransferLevel && mv.env.Lease.Held()
-	if mv.deps.Targets == nil || !canCommit || mv.rooms.Row(key).Pending || mv.deps.RoomsEnd(key.App) {
-		return
-	}
-	target := mv.nextTarget(key, h.backend.id)
-	if target == 0 {
-		return
-	}
-	m := h.beginMove(moveSaving, true)
-	handover := Handover{Key: key, Store: h.tunnel.store, Unproven: unproven || h.tentative.Load()}
-	h.room.AfterUnlock(func() {
+	return canCommit && !mv.rooms.Row(key).Pending
+}
+
+// runAfterUnlock calls runFailureMove in the background, once the caller has unlocked the room.
+func (mv *mover) runAfterUnlock(f *failureMove, steps func(context.Context) error) {
+	f.hosted.room.AfterUnlock(func() {
 		mv.env.Go(func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
 			defer cancel()
-			err := mv.run(h, m, func() error { return steps(ctx, m, handover) })
-			mv.count("failed", err)
-			mv.logMoveAfterFailure(h, fault, err)
+			_ = mv.runFailureMove(f, func() error { return steps(ctx) }) // it has logged the error
 		})
 	})
+}
+
+// runFailureMove calls steps, which choose a target and call moveTo. It then ends the move, and counts and logs the outcome.
+func (mv *mover) runFailureMove(f *failureMove, steps func() error) error {
+	err := mv.run(f.hosted, f.move, steps)
+	mv.count("failed", err)
+	mv.logMoveAfterFailure(f.hosted, f.fault, err)
+	return err
 }
 
 // A releaseFunc makes a backend give up a room, and decides its move.
 type releaseFunc func(context.Context, *HostedRoom, *move)
 
-// moveToHealthyTarget returns the room's next backend.
-func (mv *mover) moveToHealthyTarget(ctx context.Context, h *HostedRoom, m *move, handover Handover, release releaseFunc) (wire.BackendID, error) {
-	to, err := mv.findTarget(ctx, h.backend.id, handover)
-	if err != nil {
-		return 0, err
-	}
-	handover.To = to
-	return to, mv.moveTo(ctx, h, m, handover, release)
-}
-
-// moveTo takes a room from its backend, and assigns it to handover.To.
-func (mv *mover) moveTo(ctx context.Context, h *HostedRoom, m *move, handover Handover, release releaseFunc) error {
+// moveTo takes a room from its backend, and assigns it to another one.
+func (mv *mover) moveTo(ctx context.Context, f *failureMove, to wire.BackendID, release releaseFunc) error {
+	h, m := f.hosted, f.move
 	key := h.room.Key
 	if mv.rooms.Row(key).Tentative { // only a firm row can be transferred
 		if err := mv.env.Placer.Confirm(ctx, key.App, key.ID, h.epoch); err != nil {
 			return err
 		}
 	}
+
 	release(ctx, h, m)
 	h.abortMove(m, errPanicked) // release has decided m, unless ctx has ended or its last step has panicked
 	if m.err != nil {
 		return m.err
 	}
+
+	handover := f.handover
+	handover.To = to
 	handover.Tried = mv.tried.of(key)
 	return mv.reassign(ctx, h, m, handover, mv.deps.Targets.HandOver)
+}
+
+// beginMoveToHealthy is like beginFailureMove, but returns nil if the room cannot move, or has no healthy backend left to try.
+// unproven means that no backend has ever loaded the room.
+func (mv *mover) beginMoveToHealthy(h *HostedRoom, fault string, unproven bool) *failureMove {
+	key := h.room.Key
+	if mv.deps.Targets == nil || !mv.canTransfer(key) || mv.deps.RoomsEnd(key.App) {
+		return nil
+	}
+
+	target := mv.nextTarget(key, h.backend.id)
+	if target == 0 {
+		return nil
+	}
+
+	f := h.beginFailureMove(fault)
+	f.handover.Unproven = unproven || h.tentative.Load()
+	return f
+}
+
+// moveToHealthyTarget returns the room's next backend.
+func (mv *mover) moveToHealthyTarget(ctx context.Context, f *failureMove, release releaseFunc) (wire.BackendID, error) {
+	to, err := mv.findTarget(ctx, f.hosted.backend.id, f.handover)
+	if err != nil {
+		return 0, err
+	}
+	return to, mv.moveTo(ctx, f, to, release)
 }
 
 // findTarget returns a backend other than source that responds, and has the room's store.

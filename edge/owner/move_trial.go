@@ -40,18 +40,11 @@ func (mv *mover) returnFromTrial(h *HostedRoom) {
 	key := arrivalKey{h.room.Key, h.backend.id}
 	source := mv.arrivals.expected.Take(key).returnTo // a room returns once
 
-	m := h.beginMove(moveSaving, true)
-	m.endsTrial = true
-	handover := Handover{Key: h.room.Key, To: source, Store: h.tunnel.store}
-	h.room.AfterUnlock(func() {
-		mv.env.Go(func(ctx context.Context) {
-			ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
-			defer cancel()
-			m.tunnel.failures.await(ctx, key.ID)
-			err := mv.run(h, m, func() error { return mv.moveTo(ctx, h, m, handover, mv.forceRelease) })
-			mv.count("failed", err)
-			mv.logMoveAfterFailure(h, "a backend has failed to take over a room in a rollout", err)
-		})
+	f := h.beginFailureMove("a backend has failed to take over a room in a rollout")
+	f.move.endsTrial = true
+	mv.runAfterUnlock(f, func(ctx context.Context) error {
+		f.move.tunnel.failures.await(ctx, key.ID)
+		return mv.moveTo(ctx, f, source, mv.forceRelease)
 	})
 }
 

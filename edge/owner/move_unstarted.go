@@ -8,15 +8,15 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
-	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file moves a room whose process has failed to start on an agent. It is a move after a failure (move_failure.go), with two
-// differences. The agent has accepted the room long before, so it asks for the move, and answers the clients itself if there is none.
-// And the room takes a note along, which has the body of its create and the agents that it has tried. A start can take minutes, so no
-// node remembers any of that.
+// This file moves a room whose process has failed to start on an agent. The move is a failureMove (move_failure.go), as after a failed
+// load, with two differences:
+//   - The agent has accepted the room long before. So the agent asks for the move, and answers the clients itself if the room stays.
+//   - The room takes a note along, with the body of its create and the agents that it has tried. A start can take minutes, which is
+//     longer than a node remembers the backends that a room has tried.
 
 // maxStarts limits the backends that one room tries. It also tries none after triedTTL.
 const maxStarts = 8
@@ -91,43 +91,40 @@ func (u unstartedMover) ask(q unstartedRoom) {
 // move returns the room's next backend, or 0.
 func (u unstartedMover) move(ctx context.Context, q unstartedRoom) (to wire.BackendID) {
 	mv := u.mover
-	h, m := u.begin(q)
-	if m == nil {
+	f := u.begin(q)
+	if f == nil {
 		return 0
 	}
-	handover := Handover{Key: q.Key, Store: q.tunnel.store}
-	err := mv.run(h, m, func() (err error) {
-		handover.To, err = u.findTarget(ctx, q)
+
+	err := mv.runFailureMove(f, func() (err error) {
+		to, err = u.findTarget(ctx, q)
 		if err != nil {
 			return err
 		}
-		return mv.moveTo(ctx, h, m, handover, mv.forceRelease)
+		return mv.moveTo(ctx, f, to, mv.forceRelease)
 	})
-	mv.count("failed", err)
-	mv.logMoveAfterFailure(h, "a room's process has failed to start", err)
 	if err != nil {
 		return 0
 	}
-	return handover.To
+	return to
 }
 
-// begin returns a nil move if the room has nowhere to go.
-func (u unstartedMover) begin(q unstartedRoom) (hosted *HostedRoom, m *move) {
+// begin returns nil if the room has nowhere to go.
+func (u unstartedMover) begin(q unstartedRoom) (f *failureMove) {
 	mv := u.mover
 	mayTry := q.note != nil && len(q.tried)+1 < maxStarts && q.waited < triedTTL
-	canCommit := mv.env.Table.Level() >= placement.TransferLevel && mv.env.Lease.Held()
-	if !mayTry || !canCommit || mv.deps.StartTargets == nil || mv.rooms.Row(q.Key).Pending {
-		return nil, nil
+	if !mayTry || mv.deps.StartTargets == nil || !mv.canTransfer(q.Key) {
+		return nil
 	}
 	if len(mv.deps.StartTargets.FreeTargets(q.Key, q.tried)) == 0 {
-		return nil, nil
+		return nil
 	}
+
 	mv.updateUnmovedRoom(q.tunnel, q.ID, q.epoch, func(h *HostedRoom) {
-		hosted = h
-		m = h.beginMove(moveSaving, true)
-		m.unstarted = true
+		f = h.beginFailureMove("a room's process has failed to start")
+		f.move.unstarted = true
 	})
-	return hosted, m
+	return f
 }
 
 // findTarget returns a backend that has taken the room's note. Each try that fails may cost the clients a whole --start-timeout. So
