@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/server/internal/recent"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -28,9 +29,7 @@ func (l *Disconnects) Add(e Event) {
 	if e.Disconnect.Rejected {
 		list = &l.rejected
 	}
-	if *list = append(*list, e.Disconnect); len(*list) > maxDisconnects {
-		(*list)[0], *list = nil, (*list)[1:]
-	}
+	*list = recent.Append(*list, e.Disconnect, maxDisconnects)
 }
 
 // All returns the disconnects in no particular order. The caller must not change them.

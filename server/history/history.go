@@ -8,13 +8,13 @@
 package history
 
 import (
-	"container/list"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/internal/recent"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -43,17 +43,19 @@ type History struct {
 	ended     map[wire.BackendID]*endedBackend // backends that are gone and still have rooms
 }
 
+// The history keeps an app's rooms in two groups, and drops the removed ones first.
+const (
+	placedRooms recent.Group = iota
+	removedRooms
+)
+
 type app struct {
-	rooms map[wire.RoomID]*room
-	// Each room is in one of these lists, least recently changed first. The app drops its removed rooms first.
-	removed, placed list.List
-	size            int
-	droppedAt       time.Time // when a room of the app was last dropped or refused
+	rooms     recent.Rooms[room]
+	size      int       // the assignments of all rooms
+	droppedAt time.Time // when a room of the app was last dropped or refused
 }
 
 type room struct {
-	id          wire.RoomID
-	element     *list.Element
 	assignments []admin.Assignment
 	droppedAt   time.Time // assignments that ended before this time may have been dropped
 	created     bool      // the first assignment has created the room, so nothing precedes it
@@ -176,7 +178,7 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 		return
 	}
 	if p == nil {
-		p = &app{rooms: map[wire.RoomID]*room{}, droppedAt: h.refusedAt}
+		p = &app{droppedAt: h.refusedAt}
 		h.apps[e.App] = p
 	}
 	r := p.findOrAdd(e)
@@ -188,11 +190,10 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 			r.droppedAt = start
 		}
 	}
-	p.unlink(r)
 	if a.Cause == "" {
-		r.element = p.placed.PushBack(r)
+		p.rooms.Touch(e.Room, placedRooms)
 	} else {
-		r.element = p.removed.PushBack(r)
+		p.rooms.Touch(e.Room, removedRooms)
 	}
 	if len(r.assignments) > before {
 		p.size++
@@ -204,33 +205,26 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 }
 
 func (p *app) findOrAdd(e *placement.Event) *room {
-	r := p.rooms[e.Room]
-	if r == nil {
-		r = &room{id: e.Room, created: isCreate(e)} // a created room has a new random ID
-		if !r.created {
-			r.droppedAt = p.droppedAt
-		}
-		p.rooms[e.Room] = r
+	r, isNew := p.rooms.FindOrAdd(e.Room)
+	if !isNew {
+		return r
+	}
+
+	r.created = isCreate(e)
+	if !r.created { // a created room has a new random ID, so the history cannot have dropped it before
+		r.droppedAt = p.droppedAt
 	}
 	return r
 }
 
-func (p *app) unlink(r *room) {
-	if r.element != nil { // Remove ignores an element of another list
-		p.removed.Remove(r.element)
-		p.placed.Remove(r.element)
-	}
-}
-
 // dropRoom drops one room, and returns the number of its assignments.
 func (p *app) dropRoom() int {
-	oldest := p.removed.Front()
-	if oldest == nil {
-		oldest = p.placed.Front()
+	group := removedRooms
+	if p.rooms.GroupLen(removedRooms) == 0 {
+		group = placedRooms
 	}
-	r := oldest.Value.(*room)
-	p.unlink(r)
-	delete(p.rooms, r.id)
+
+	r := p.rooms.DropOldest(group)
 	p.size -= len(r.assignments)
 	p.droppedAt = now()
 	return len(r.assignments)
@@ -248,12 +242,16 @@ func (h *History) RecordPause(appID wire.AppID, id wire.RoomID, epoch wire.Epoch
 // find returns a recorded assignment, or nil. The caller holds h.mu.
 func (h *History) find(appID wire.AppID, id wire.RoomID, epoch wire.Epoch) *admin.Assignment {
 	p := h.apps[appID]
-	if p == nil || p.rooms[id] == nil {
+	if p == nil {
 		return nil
 	}
-	assignments := p.rooms[id].assignments
-	if i, found := findEpoch(assignments, uint64(epoch)); found {
-		return &assignments[i]
+	r := p.rooms.Find(id)
+	if r == nil {
+		return nil
+	}
+
+	if i, found := findEpoch(r.assignments, uint64(epoch)); found {
+		return &r.assignments[i]
 	}
 	return nil
 }
@@ -270,7 +268,7 @@ func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory)
 	skippedAt, droppedAt := h.skippedAt, h.refusedAt
 	if p := h.apps[appID]; p != nil {
 		droppedAt = p.droppedAt
-		if r := p.rooms[id]; r != nil {
+		if r := p.rooms.Find(id); r != nil {
 			out.Assignments, droppedAt = slices.Clone(r.assignments), r.droppedAt
 			if r.created && r.assignments[0].Start.After(skippedAt) {
 				skippedAt = time.Time{}

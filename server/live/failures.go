@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/internal/recent"
 )
 
 // recentFailures has the last failed handler of each of at most admin.MaxLiveFailures rooms, oldest first. A room that fails every
@@ -20,7 +21,7 @@ func (l *recentFailures) add(failure admin.LiveFailure) {
 		failure.Name = cmp.Or(failure.Name, (*l)[i].Name)
 		*l = slices.Delete(*l, i, i+1)
 	}
-	*l = appendBounded(*l, failure, admin.MaxLiveFailures)
+	*l = recent.Append(*l, failure, admin.MaxLiveFailures)
 }
 
 // learnNames keeps the names for the time when the rooms are gone.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/server/internal/recent"
 )
 
 // A feed holds the current state and the recent past of one app, or of the cluster.
@@ -32,10 +33,10 @@ func (f *feed) update(state State, complete bool) {
 	f.failures.learnNames(names)
 	for _, event := range describeChanges(before, state, f.backlog) {
 		event.Time = now
-		f.events = appendBounded(f.events, event, admin.MaxLiveEvents)
+		f.events = recent.Append(f.events, event, admin.MaxLiveEvents)
 	}
 	if state.Counters != nil {
-		f.samples = appendBounded(f.samples, f.newSample(now, state), admin.MaxLiveSamples)
+		f.samples = recent.Append(f.samples, f.newSample(now, state), admin.MaxLiveSamples)
 	}
 	f.state, f.complete, f.backlog = state, complete, backlog{}
 	f.updated.Broadcast()
@@ -78,10 +79,6 @@ func (f *feed) since(after time.Time) admin.Live {
 		Nodes:   f.state.Nodes, Links: f.state.Links, Backends: f.state.Backends, Rooms: f.state.Rooms, Failures: f.failures.current(),
 		ProcessProblems: f.state.ProcessProblems,
 	}
-}
-
-func appendBounded[T any](list []T, item T, limit int) []T {
-	return append(list[max(0, len(list)+1-limit):], item)
 }
 
 // filter returns a new list, which is never nil.

@@ -1,7 +1,6 @@
 package processes
 
 import (
-	"container/list"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/server/internal/recent"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -20,13 +20,17 @@ const (
 	roomEventBurst, roomEventsPerMinute = 10, 1
 )
 
+// An app's rooms are in two groups, so that neither kind can displace all of the other.
+const (
+	healthyRooms recent.Group = iota
+	failedRooms               // one of the room's kept processes has failed
+)
+
 // app has the records of one app. Registry.mu guards it.
 type app struct {
-	isListed bool
-	rooms    map[wire.RoomID]*room
-	// Each room is in one of these lists, least recently reported first. So neither kind can displace all of the other.
-	failed, others list.List
-	withOutput     []*room // oldest failure first
+	isListed   bool
+	rooms      recent.Rooms[room]
+	withOutput []*room // oldest failure first
 
 	totals     metrics.RoomProcesses // only its counters
 	problems   problems
@@ -35,7 +39,7 @@ type app struct {
 }
 
 func newApp() *app {
-	return &app{rooms: map[wire.RoomID]*room{}, eventLimit: rate.NewLimiter(appEventsPerMinute/60.0, appEventBurst)}
+	return &app{eventLimit: rate.NewLimiter(appEventsPerMinute/60.0, appEventBurst)}
 }
 
 // receive returns the event for the report, or nil.
@@ -60,8 +64,8 @@ func (a *app) receiveProcess(report edge.ProcessReport, now time.Time) *admin.Ev
 	if err := state.Decode([]byte(report.Body)); err != nil {
 		return nil
 	}
-	r := a.findOrAdd(report.Room)
-	defer a.touch(r)
+	r, _ := a.rooms.FindOrAdd(report.Room)
+	defer a.touch(report.Room)
 	p := r.update(report, state, now)
 	event := &admin.Event{Time: now, Room: report.Room.String(), Epoch: uint64(report.Epoch), Backend: report.BackendName}
 	switch {
@@ -92,7 +96,7 @@ func (a *app) receiveProcess(report edge.ProcessReport, now time.Time) *admin.Ev
 }
 
 func (a *app) receiveOutput(report edge.ProcessReport) {
-	r := a.rooms[report.Room]
+	r := a.rooms.Find(report.Room)
 	if r == nil || len(r.output) >= wire.MaxOutputLines {
 		return
 	}
@@ -106,16 +110,16 @@ func (a *app) receiveOutput(report edge.ProcessReport) {
 }
 
 func (a *app) receiveRefusal(report edge.ProcessReport, now time.Time) {
-	r := a.findOrAdd(report.Room)
+	r, _ := a.rooms.FindOrAdd(report.Room)
 	r.refusal = &admin.AgentRefusal{Time: now, Epoch: uint64(report.Epoch), BackendName: report.BackendName}
-	a.touch(r)
+	a.touch(report.Room)
 	a.totals.Refusals++
 	a.problems.add(problemOf(report, admin.ProblemAgentFull, "", now))
 }
 
 // receiveProof blames an agent for the last start that the room has failed there.
 func (a *app) receiveProof(report edge.ProcessReport, now time.Time) {
-	r := a.rooms[report.Room]
+	r := a.rooms.Find(report.Room)
 	if r == nil {
 		return
 	}
@@ -133,41 +137,24 @@ func problemOf(report edge.ProcessReport, kind, reason string, now time.Time) ad
 	}
 }
 
-// findOrAdd must be followed by touch.
-func (a *app) findOrAdd(id wire.RoomID) *room {
-	if a.rooms[id] == nil {
-		a.rooms[id] = &room{id: id}
+// touch makes a room the last one that its group drops.
+func (a *app) touch(id wire.RoomID) {
+	group := healthyRooms
+	if a.rooms.Find(id).lastFailure() != nil {
+		group = failedRooms
 	}
-	return a.rooms[id]
+	a.rooms.Touch(id, group)
 }
 
-// touch makes r the last one to be dropped of its kind.
-func (a *app) touch(r *room) {
-	a.unlink(r)
-	if r.lastFailure() != nil {
-		r.element = a.failed.PushBack(r)
-	} else {
-		r.element = a.others.PushBack(r)
-	}
-}
-
-func (a *app) unlink(r *room) {
-	if r.element != nil { // Remove ignores an element of another list
-		a.failed.Remove(r.element)
-		a.others.Remove(r.element)
-	}
-}
-
-// dropRoom forgets the oldest room of the longer list.
+// dropRoom forgets the oldest room of the larger group.
 func (a *app) dropRoom() {
-	longer := &a.others
-	if a.failed.Len() > a.others.Len() {
-		longer = &a.failed
+	larger := healthyRooms
+	if a.rooms.GroupLen(failedRooms) > a.rooms.GroupLen(healthyRooms) {
+		larger = failedRooms
 	}
-	r := longer.Front().Value.(*room)
-	a.unlink(r)
+
+	r := a.rooms.DropOldest(larger)
 	a.dropOutput(r)
-	delete(a.rooms, r.id)
 }
 
 func (a *app) dropOutput(r *room) {

@@ -77,15 +77,15 @@ func (r *Registry) record(report edge.ProcessReport, isListed bool) *admin.Event
 
 // change keeps the totals while f changes a.
 func (r *Registry) change(a *app, f func()) {
-	rooms, outputs := len(a.rooms), len(a.withOutput)
+	rooms, outputs := a.rooms.Len(), len(a.withOutput)
 	f()
-	r.rooms += len(a.rooms) - rooms
+	r.rooms += a.rooms.Len() - rooms
 	r.outputs += len(a.withOutput) - outputs
 }
 
 func (r *Registry) enforceLimits() {
 	if r.rooms > maxRooms {
-		a := r.largest(func(a *app) int { return len(a.rooms) })
+		a := r.largest(func(a *app) int { return a.rooms.Len() })
 		r.change(a, a.dropRoom)
 	}
 	if r.outputs > maxOutputs {
@@ -108,7 +108,7 @@ func (r *Registry) DropApp(id wire.AppID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a := r.apps[id]; a != nil {
-		r.rooms -= len(a.rooms)
+		r.rooms -= a.rooms.Len()
 		r.outputs -= len(a.withOutput)
 		delete(r.apps, id)
 	}
@@ -119,8 +119,8 @@ func (r *Registry) Room(app wire.AppID, id wire.RoomID) Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.apps[app]
-	if a == nil || a.rooms[id] == nil {
+	if a == nil || a.rooms.Find(id) == nil {
 		return Record{}
 	}
-	return a.rooms[id].describe()
+	return a.rooms.Find(id).describe()
 }

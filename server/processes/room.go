@@ -1,7 +1,6 @@
 package processes
 
 import (
-	"container/list"
 	"slices"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/server/internal/recent"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -20,8 +20,6 @@ const (
 
 // room has the last processes of one room. Registry.mu guards it.
 type room struct {
-	id         wire.RoomID
-	element    *list.Element       // in app.failed or app.others
 	processes  []*process          // at most maxProcesses, oldest first
 	output     []string            // of lastFailure, as the agent has sent it; nil unless the room is in app.withOutput
 	refusal    *admin.AgentRefusal // the last one, or nil; never changed in place
@@ -60,10 +58,7 @@ func (r *room) add(p *process) {
 	if n := len(r.processes); n > 0 && r.processes[n-1].End.IsFailure() {
 		p.Restarts = r.processes[n-1].Restarts + 1
 	}
-	if len(r.processes) == maxProcesses {
-		r.processes = slices.Delete(r.processes, 0, 1)
-	}
-	r.processes = append(r.processes, p)
+	r.processes = recent.Append(r.processes, p, maxProcesses)
 }
 
 // lastFailure returns nil if none of the kept processes has failed.
