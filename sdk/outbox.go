@@ -18,7 +18,6 @@ type roomOutbox struct {
 	lastCounter uint64       // only rises
 	posts       []store.Post // in order; checkpoints share the array, so its elements never change
 	size        int          // of the posts' data
-	frozen      bool         // the room's last commit has begun
 }
 
 func (o *roomOutbox) restore(stored store.Outbox) {
@@ -34,15 +33,9 @@ func (o *roomOutbox) replace(posts []store.Post) {
 	}
 }
 
-// checkSpace returns an error unless count further posts fit, whose data has this size in all.
-func (o *roomOutbox) checkSpace(count, size int) error {
-	switch {
-	case o.frozen:
-		return ErrGone
-	case len(o.posts)+count > maxOutboxPosts || o.size+size > maxOutboxBytes:
-		return ErrBacklog
-	}
-	return nil
+// hasSpace reports whether count further posts fit, with size bytes of data in total.
+func (o *roomOutbox) hasSpace(count, size int) bool {
+	return len(o.posts)+count <= maxOutboxPosts && o.size+size <= maxOutboxBytes
 }
 
 // add appends a post for which there is space.

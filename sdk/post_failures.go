@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"errors"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
@@ -53,10 +54,10 @@ func (s *postSender) retryKey(q *postQueue) retryKey {
 func (s *postSender) callHandler(q *postQueue) {
 	post, failure := q.takeFailure()
 	s.remove(post)
-	err := s.room.callPostFailed(failure)
+	err := s.runHandler(failure)
 	if err == nil {
 		s.commitRemoval(q)
-		if !s.room.isDeleting() && !s.inPhase(phaseGone) {
+		if !s.deletion.isAsked() && !s.inPhase(phaseGone) {
 			err = s.stored.TakeCheckpoint() // changes that Save rejects make the handler fail too
 		}
 	}
@@ -79,6 +80,18 @@ func (s *postSender) callHandler(q *postQueue) {
 		s.log("the handler PostFailed has failed, retrying", failure, "in", retry.pause, "err", err)
 	}
 	s.room.releaseAfterPanic(wire.HandlerPostFailed)
+}
+
+// runHandler calls Handlers.PostFailed. It returns nil unless the room is abandoned.
+func (s *postSender) runHandler(failure PostFailure) error {
+	err := s.failures.call("PostFailed", nil, func() error {
+		s.room.callPostFailed(failure)
+		return nil
+	})
+	if errors.Is(err, errContinued) {
+		return nil
+	}
+	return err
 }
 
 func (s *postSender) commitRemoval(q *postQueue) {

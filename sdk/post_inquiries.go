@@ -115,5 +115,14 @@ func (s *postSender) waiting() wire.Waiting {
 		})
 	}
 	slices.SortFunc(posts, func(a, b wire.WaitingPosts) int { return cmp.Compare(a.First, b.First) })
-	return wire.Waiting{Posts: posts[:min(len(posts), wire.MaxWaitingTargets)], Alarm: s.room.failedAlarm()}
+	return wire.Waiting{Posts: posts[:min(len(posts), wire.MaxWaitingTargets)], Alarm: s.failedAlarm()}
+}
+
+// failedAlarm describes the room's alarm if its handler has failed. Otherwise it returns nil.
+func (s *postSender) failedAlarm() *wire.WaitingAlarm {
+	alarm := s.alarm.get()
+	if alarm.Retries == 0 {
+		return nil
+	}
+	return &wire.WaitingAlarm{Failures: int(alarm.Retries), Since: alarm.Time}
 }

@@ -29,6 +29,7 @@ type postReceiver struct {
 	*roomEnv
 	room     receivingRoom
 	requests *roomRequests
+	failures *failures
 
 	senders senderList
 }
@@ -196,7 +197,7 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 	if !p.room.mayBlockKind() {
 		p.requests.expiry.markWanted()
 	}
-	err := p.room.callPost(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
+	err := p.runHandler(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
 	refusal, isRefusal := errors.AsType[*CloseError](err)
 	switch {
 	case err == nil:
@@ -217,6 +218,26 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 		return false
 	}
 	return true
+}
+
+// runHandler calls Handlers.Post. It returns nil or a *CloseError if the handler has decided, and errContinued if the handler has failed
+// and the room goes on. After any other error, the room is abandoned.
+func (p *postReceiver) runHandler(post Post) error {
+	err := p.failures.call("Post", nil, func() error { return p.room.callPost(post) })
+	_, isRefusal := errors.AsType[*CloseError](err)
+	if err == nil || isRefusal || errors.Is(err, errContinued) || errors.Is(err, errPanic) {
+		return err
+	}
+
+	// The handler has returned an error of its own, which Handlers.Error has yet to see.
+	goesOn := p.failures.report(Failure{Handler: "Post", Err: err})
+	if goesOn {
+		return errContinued
+	}
+
+	p.logger().Error("a post's handler has failed, so its room is reloaded", "from", post.From, "err", err)
+	p.commits.Abandon()
+	return err
 }
 
 // record adds a post's number to the checkpoint that has the handler's changes.

@@ -19,7 +19,7 @@ func (s *postSender) start() {
 
 // finishTries lets a released room try its posts and learn the results before its last commit, unless anybody waits for it.
 func (s *postSender) finishTries() {
-	if s.stored == nil || len(s.committed.Posts) == 0 && !s.unsaved() || s.room.isDeleting() {
+	if s.stored == nil || len(s.committed.Posts) == 0 && !s.unsaved() || s.deletion.isAsked() {
 		return
 	}
 	s.noteChange()
@@ -57,5 +57,5 @@ func (s *postSender) reportLate() {
 
 func (s *postSender) mayStay() bool {
 	canCommit := s.hasLease() && !s.stored.Abandoned() && !s.inPhase(phaseGone)
-	return canCommit && !s.room.isDeleting() && !s.room.hasCaller() && !s.room.hasDueAlarm() && !s.b.messagesStopped.Load()
+	return canCommit && !s.deletion.isAsked() && !s.room.hasCaller() && !s.alarm.isDue() && !s.b.messagesStopped.Load()
 }

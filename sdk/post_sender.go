@@ -28,29 +28,29 @@ var (
 
 // postingRoom is what a postSender needs of its room.
 type postingRoom interface {
-	callPostFailed(PostFailure) error
+	callPostFailed(PostFailure)
 	releaseAfterPanic(wire.Handler)
 	hasCaller() bool
-	isDeleting() bool
-	hasDueAlarm() bool
-	failedAlarm() *wire.WaitingAlarm
 }
 
-// postSender sends the committed posts of a room's outbox, and tells the room of those that fail. It never blocks an active room. Without
-// a store it has nothing to do. The room's worker calls the methods that do not say otherwise.
+// postSender keeps a room's unsent posts, sends the committed ones, and tells the room of those that fail. It never blocks an active room.
+// Without a store it has nothing to do. The room's worker calls the methods that do not say otherwise.
 type postSender struct {
 	// These never change.
 	*roomEnv
 	room     postingRoom
 	worker   *worker
 	expiry   *expiry
-	outbox   *roomOutbox
-	reminder *reminder
+	alarm    *roomAlarm // has the reminder, which wakes the room for its posts too
+	deletion *deletion
+	failures *failures
 
 	// Guarded by mu. Only the worker changes the first one, so it may read that without the lock.
 	committed store.Outbox               // what the store has
+	outbox    roomOutbox                 // what the next checkpoint will have
 	results   map[uint64]wire.PostResult // the node's answers that the worker has yet to see, by try
 	posted    bool                       // an evPosts is in the inbox
+	frozen    bool                       // the room's last commit has begun, so it takes no further posts
 	inquiries []*request                 // of operators, some of which may have ended
 
 	// Owned by the room's worker.
@@ -116,6 +116,24 @@ func (s *postSender) unsaved() bool {
 	return s.outbox.lastCounter > s.committed.LastCounter
 }
 
+// outboxState returns the outbox for a checkpoint.
+func (s *postSender) outboxState() store.Outbox {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.outbox.state(s.name.get())
+}
+
+// hurry starts a commit at once if the room has posts, and reports whether it has. Any goroutine may call it.
+func (s *postSender) hurry() (hasPosts bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	hasPosts = len(s.outbox.posts)+len(s.committed.Posts) > 0
+	if hasPosts {
+		s.worker.postLocked(event{kind: evTask, do: s.commits.Hurry})
+	}
+	return hasPosts
+}
+
 // update runs after the outbox has changed, a commit or a try has ended, or the timer has fired.
 func (s *postSender) update() {
 	s.mu.Lock()
@@ -140,7 +158,7 @@ func (s *postSender) wantReminder() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.committed.Posts) > 0 || len(s.outbox.posts) > 0 && !s.expiry.unwanted.Load() {
-		s.reminder.want()
+		s.alarm.reminder.want()
 	}
 }
 
@@ -264,7 +282,7 @@ func (s *postSender) startTry(q *postQueue, att *attachment) {
 
 // isDeleted reports whether the posts are those of a deleted room, which a wake does not load.
 func (s *postSender) isDeleted() bool {
-	return s.room.isDeleting() || s.life.loader == byWake && s.life.acceptedAt.IsZero()
+	return s.deletion.isAsked() || s.life.loader == byWake && s.life.acceptedAt.IsZero()
 }
 
 // schedule sets the timer for the next end of a pause or a try. It also fires for posts that could not be sent for lack of a lease.
@@ -297,7 +315,7 @@ func (s *postSender) schedule() {
 // in the outbox, and the next backend finds it again.
 func (s *postSender) freeze() {
 	s.mu.Lock()
-	s.outbox.frozen = true
+	s.frozen = true
 	s.mu.Unlock()
 	stopTimer(s.timer)
 	if s.stored != nil {
@@ -378,7 +396,7 @@ func (s *postSender) keepsRoom() bool {
 	}
 	s.mu.Lock()
 	hasPosts := len(s.committed.Posts) > 0 && len(s.outbox.posts) > 0
-	isPinned := s.reminder.state == reminderPinned
+	isPinned := s.alarm.reminder.state == reminderPinned
 	s.mu.Unlock()
 	if !hasPosts {
 		return false

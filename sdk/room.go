@@ -22,7 +22,6 @@ type Room struct {
 
 	// Guarded by mu.
 	sessions      roomSessions
-	outbox        roomOutbox
 	confirmations confirmations
 
 	// These parts say what guards their fields.
@@ -65,8 +64,10 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	r.deletion = deletion{roomEnv: env}
 	r.failures = failures{roomEnv: env, room: r, activity: &r.activity}
 	r.rejoins = rejoins{worker: &r.worker}
-	r.postSender = postSender{roomEnv: env, room: r, worker: &r.worker, expiry: &r.expiry, outbox: &r.outbox, reminder: &r.alarm.reminder}
-	r.postReceiver = postReceiver{roomEnv: env, room: r, requests: &r.requests}
+	r.postSender = postSender{
+		roomEnv: env, room: r, worker: &r.worker, expiry: &r.expiry, alarm: &r.alarm, deletion: &r.deletion, failures: &r.failures,
+	}
+	r.postReceiver = postReceiver{roomEnv: env, room: r, requests: &r.requests, failures: &r.failures}
 	if b.cfg.Store != nil {
 		r.stored = newCommitter(r)
 		r.commits = r.stored

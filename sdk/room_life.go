@@ -216,18 +216,6 @@ func (r *Room) hasCaller() bool {
 	return false
 }
 
-func (r *Room) isDeleting() bool { return r.deletion.isAsked() }
-
-func (r *Room) hasDueAlarm() bool { return r.alarm.isDue() }
-
-func (r *Room) failedAlarm() *wire.WaitingAlarm {
-	alarm := r.alarm.get()
-	if alarm.Retries == 0 {
-		return nil
-	}
-	return &wire.WaitingAlarm{Failures: int(alarm.Retries), Since: alarm.Time}
-}
-
 // restUntil returns when the cluster must load the released room for its alarm or its posts.
 func (r *Room) restUntil() rest {
 	forPosts, forAlarm := r.postSender.restUntil(), r.alarm.restUntil()

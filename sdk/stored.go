@@ -72,12 +72,7 @@ func (c roomContent) Alarm() store.Alarm    { return c.room.alarm.get() }
 
 func (c roomContent) Kind() string { return c.room.Kind() }
 
-func (c roomContent) Outbox() store.Outbox {
-	r := c.room
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.outbox.state(r.name.get())
-}
+func (c roomContent) Outbox() store.Outbox { return c.room.postSender.outboxState() }
 
 func (c roomContent) Senders(deleted bool) store.Senders {
 	senders := &c.room.postReceiver.senders

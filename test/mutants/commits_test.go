@@ -21,6 +21,6 @@ var commitMutants = []mutant{
 	{"a commit that omits a new room confirms nothing", "sdk/internal/commit/stored.go", "c.omitsRoom = !c.writes", "", "test/scripts", "TestScripts/confirmations/a_new_room/go"},
 	{"a checkpoint confirms the handlers before it", "sdk/stored.go", "c.room.deferConfirmations()", "", "test/scripts", "TestScripts/confirmations/the_checkpoint/go"},
 	{"a confirmation does not wait for saveEvery", "sdk/confirmations.go", "r.stored.Hurry()", "", "test/scripts", "TestScripts/confirmations/.*saveEvery/go"},
-	{"a check counts all of its posts", "sdk/posts.go", "r.checkOutbox(len(posts), size)", "r.checkOutbox(1, size)", "test/scripts", "TestScripts/posting/a_check_counts/go"},
+	{"a check counts all of its posts", "sdk/post_intake.go", "s.checkOutbox(len(posts), size)", "s.checkOutbox(1, size)", "test/scripts", "TestScripts/posting/a_check_counts/go"},
 	{"a checkpoint copies the result of Save", "sdk/internal/commit/stored.go", "bytes.Clone(content)", "content[:]", "sdk", "CommitCopies"},
 }
