@@ -36,6 +36,16 @@ func (rs *roomRequests) add(q *request) {
 	rs.open[&q.exchange] = q
 }
 
+// hasCaller reports whether any open request is more than a wake. The caller holds rs.mu.
+func (rs *roomRequests) hasCaller() bool {
+	for _, q := range rs.open {
+		if q.kind != tunnel.Wake {
+			return true
+		}
+	}
+	return false
+}
+
 // register adds a new request to its room, and answers or refuses it at once if it can.
 func (q *request) register() {
 	r := q.room
@@ -102,25 +112,34 @@ func (q *request) receiveBody(message []byte) {
 
 // queue passes the request to the room's worker at its first message, and reports whether it has taken the body.
 func (q *request) queue(body []byte) bool {
-	r := q.room
-	r.mu.Lock()
-	expected := q.state == exchangeOpened
-	queued := expected && r.requests.waiting+r.requests.uncommitted.Load() < maxWaitingRequests
-	if queued {
-		q.state = exchangeWaiting
-		q.body = bytes.Clone(body)
-		r.requests.waiting++
-	} else if expected {
-		q.refuseAsBusy()
-	}
-	r.mu.Unlock()
-	if !queued {
+	isWaiting := q.requests.startWaiting(q, body)
+	if !isWaiting {
 		return false
 	}
-	accepted := q.att.enqueue(r, event{kind: evRequest, request: q}, nil)
+
+	accepted := q.att.enqueue(q.room, event{kind: evRequest, request: q}, nil)
 	if !accepted {
 		q.end(wire.CodeUnhandled)
 	}
+	return true
+}
+
+// startWaiting lets a request wait for its handler with a copy of body, or refuses it if too many wait. It reports whether the request
+// has begun to wait.
+func (rs *roomRequests) startWaiting(q *request, body []byte) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if q.state != exchangeOpened { // this is not the request's first message, or the request has ended
+		return false
+	}
+	if rs.waiting+rs.uncommitted.Load() >= maxWaitingRequests {
+		q.refuseAsBusy()
+		return false
+	}
+
+	q.state = exchangeWaiting
+	q.body = bytes.Clone(body)
+	rs.waiting++
 	return true
 }
 

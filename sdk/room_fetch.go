@@ -37,44 +37,52 @@ var errNodeLacksFetch = errors.New("the node is too old for Room.Fetch; upgrade 
 // If the backend's stop or the loss of its tunnel ends the call, and the handler then panics, the room is reloaded and handles the same
 // message, post or alarm again. That does not count as a failure. Handlers.Post and Handlers.Alarm may return the error instead.
 func (r *Room) Fetch(target string, req *http.Request) (*http.Response, error) {
-	resp, err := r.fetch(target, req)
-	if err == nil {
-		return resp, nil
+	resp, err := fetcher{&r.roomEnv}.fetch(target, req)
+	if err != nil {
+		return nil, fmt.Errorf("fetch from room %q to room %q: %w", r.Name(), target, err)
 	}
+	return resp, nil
+}
 
-	if r.isInterruption(err) {
-		r.excuse.interrupted.Store(true)
+// fetcher sends a room's requests to other rooms. The tunnel keeps the open ones. It is safe for concurrent use.
+type fetcher struct{ *roomEnv }
+
+// fetch implements Room.Fetch. After an interruption, it excuses a failure of the running handler.
+func (f fetcher) fetch(target string, req *http.Request) (*http.Response, error) {
+	resp, err := f.roundTrip(target, req)
+	if err != nil && f.isInterruption(err) {
+		f.excuse.interrupted.Store(true)
 	}
-	return nil, fmt.Errorf("fetch from room %q to room %q: %w", r.Name(), target, err)
+	return resp, err
 }
 
 // isInterruption reports whether a failure is no fault of the application. A release that it has asked for is its fault, and would come
 // again.
-func (r *Room) isInterruption(err error) bool {
-	mayBeDelayed := r.lastTunnel().isStopping() || !r.hasLease()
-	return mayBeDelayed || errors.Is(err, ErrDetached) || r.inPhase(phaseGone)
+func (f fetcher) isInterruption(err error) bool {
+	mayBeDelayed := f.lastTunnel().isStopping() || !f.hasLease()
+	return mayBeDelayed || errors.Is(err, ErrDetached) || f.inPhase(phaseGone)
 }
 
-func (r *Room) fetch(target string, req *http.Request) (*http.Response, error) {
+func (f fetcher) roundTrip(target string, req *http.Request) (*http.Response, error) {
 	q, err := newFetchRequest(target, req)
 	if err != nil {
 		return nil, err
 	}
 
-	att := r.lastTunnel()
+	att := f.lastTunnel()
 	switch {
-	case chans.IsClosed(r.life.finished):
+	case chans.IsClosed(f.life.finished):
 		return nil, ErrGone
 	case chans.IsClosed(att.ended):
 		return nil, ErrDetached
 	case !att.tun.Supports(wire.MoreFetch):
 		return nil, errNodeLacksFetch
-	case r.epoch == 0 && string(q.Method) != http.MethodGet && string(q.Method) != http.MethodHead:
-		r.b.isHindered.Store(true)
+	case f.epoch == 0 && string(q.Method) != http.MethodGet && string(q.Method) != http.MethodHead:
+		f.b.isHindered.Store(true)
 		return nil, errCopyOnlyReads
 	}
 
-	ctx, stop := r.fetchContext(req.Context())
+	ctx, stop := f.limitContext(req.Context())
 	defer stop()
 	response, err := att.tun.Fetch(ctx, q)
 	switch {
@@ -88,20 +96,20 @@ func (r *Room) fetch(target string, req *http.Request) (*http.Response, error) {
 	return newFetchResponse(req, response)
 }
 
-// fetchContext returns a context that also ends at the time limit, and when the room begins to leave. The last handlers of a room that
+// limitContext returns a context that also ends at the time limit, and when the room begins to leave. The last handlers of a room that
 // leaves already may still fetch.
-func (r *Room) fetchContext(parent context.Context) (_ context.Context, stop func()) {
+func (f fetcher) limitContext(parent context.Context) (_ context.Context, stop func()) {
 	timeout := fetchTimeout
 	if _, hasDeadline := parent.Deadline(); hasDeadline {
 		timeout = maxFetchTimeout
 	}
 	timed, stopTimer := context.WithTimeout(parent, timeout)
-	if r.life.ctx.Err() != nil {
+	if f.life.ctx.Err() != nil {
 		return timed, stopTimer
 	}
 
 	ctx, cancel := context.WithCancelCause(timed)
-	stopWatching := context.AfterFunc(r.life.ctx, func() { cancel(ErrGone) })
+	stopWatching := context.AfterFunc(f.life.ctx, func() { cancel(ErrGone) })
 	return ctx, func() {
 		stopWatching()
 		stopTimer()

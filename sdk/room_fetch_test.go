@@ -12,8 +12,8 @@ import (
 func TestFetchWaitsUntilItsDeadlineOrTheDefault(t *testing.T) {
 	for deadline, want := range map[time.Duration]time.Duration{0: 10 * time.Second, 30 * time.Second: 30 * time.Second, time.Hour: time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			var r Room
-			r.life.begin()
+			f := fetcher{new(roomEnv)}
+			f.life.begin()
 			parent, start := t.Context(), time.Now()
 			if deadline > 0 {
 				var cancel context.CancelFunc
@@ -21,7 +21,7 @@ func TestFetchWaitsUntilItsDeadlineOrTheDefault(t *testing.T) {
 				defer cancel()
 			}
 
-			ctx, stop := r.fetchContext(parent)
+			ctx, stop := f.limitContext(parent)
 			defer stop()
 			<-ctx.Done()
 			if got := time.Since(start); got != want {

@@ -208,12 +208,7 @@ func (r *Room) hasCaller() bool {
 			return true
 		}
 	}
-	for _, q := range r.requests.open {
-		if q.kind != tunnel.Wake {
-			return true
-		}
-	}
-	return false
+	return r.requests.hasCaller()
 }
 
 // restUntil returns when the cluster must load the released room for its alarm or its posts.
