@@ -23,7 +23,7 @@ func (s *postSender) add(target string, data []byte) error {
 		return err
 	}
 
-	s.outbox.add(s.epoch, target, data)
+	s.outbox.Add(s.epoch, target, data)
 	s.scheduleUpdate()
 	return nil
 }
@@ -70,7 +70,7 @@ func (s *postSender) checkOutbox(count, size int) error {
 		return errNodeLacksPosts
 	case s.frozen:
 		return ErrGone
-	case !s.outbox.hasSpace(count, size):
+	case !s.outbox.HasSpace(count, size):
 		return ErrBacklog
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/posts"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -31,7 +32,7 @@ type postReceiver struct {
 	requests *roomRequests
 	failures *failures
 
-	senders senderList
+	senders posts.Senders
 }
 
 // incomingBatch is the body of a request from another room.
@@ -133,7 +134,7 @@ func (p *postReceiver) takesPosts() bool {
 
 // handle reports whether the sender need not repeat a post. It sets the outcome and the detail of the batch's answer.
 func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
-	isNew, outcome := p.senders.check(b.Sender, post)
+	isNew, outcome := p.senders.Check(b.Sender, post)
 	if !isNew {
 		b.answer.Outcome = outcome
 		return true
@@ -189,7 +190,7 @@ func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (m
 }
 
 func (p *postReceiver) expect(b *incomingBatch, post *wire.BatchedPost) {
-	p.senders.expect(b.Sender, post, time.Now())
+	p.senders.Expect(b.Sender, post, time.Now())
 	p.commits.Changed(commit.Plain)
 }
 
@@ -242,7 +243,7 @@ func (p *postReceiver) runHandler(post Post) error {
 
 // record adds a post's number to the checkpoint that has the handler's changes.
 func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
-	p.senders.record(b.Sender, post, outcome, time.Now())
+	p.senders.Record(b.Sender, post, outcome, time.Now())
 	p.b.retries.forget(p.retryKey(b, post))
 	if outcome != wire.PostRefused {
 		p.requests.expiry.markWanted()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/posts"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -47,7 +48,7 @@ type postSender struct {
 
 	// Guarded by mu. Only the worker changes the first one, so it may read that without the lock.
 	committed store.Outbox               // what the store has
-	outbox    roomOutbox                 // what the next checkpoint will have
+	outbox    posts.Outbox               // what the next checkpoint will have
 	results   map[uint64]wire.PostResult // the node's answers that the worker has yet to see, by try
 	posted    bool                       // an evPosts is in the inbox
 	frozen    bool                       // the room's last commit has begun, so it takes no further posts
@@ -71,13 +72,13 @@ type openTry struct {
 // restore takes the posts that the store has. The caller holds s.mu.
 func (s *postSender) restore(stored store.Outbox, kind string) {
 	s.storedKind = kind
-	s.outbox.restore(stored)
+	s.outbox.Restore(stored)
 	s.committed = stored
 }
 
 // scheduleUpdate makes the worker call update, if the room has posts. Any goroutine may call it, with s.mu held.
 func (s *postSender) scheduleUpdate() {
-	if !s.posted && len(s.outbox.posts)+len(s.committed.Posts)+len(s.inquiries) > 0 {
+	if !s.posted && s.outbox.Len()+len(s.committed.Posts)+len(s.inquiries) > 0 {
 		s.posted = s.worker.postLocked(event{kind: evPosts})
 	}
 }
@@ -113,21 +114,21 @@ func (s *postSender) recordCommit(stored store.Outbox) {
 func (s *postSender) unsaved() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.outbox.lastCounter > s.committed.LastCounter
+	return s.outbox.LastCounter() > s.committed.LastCounter
 }
 
 // outboxState returns the outbox for a checkpoint.
 func (s *postSender) outboxState() store.Outbox {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.outbox.state(s.name.get())
+	return s.outbox.State(s.name.get())
 }
 
 // hurry starts a commit at once if the room has posts, and reports whether it has. Any goroutine may call it.
 func (s *postSender) hurry() (hasPosts bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	hasPosts = len(s.outbox.posts)+len(s.committed.Posts) > 0
+	hasPosts = s.outbox.Len()+len(s.committed.Posts) > 0
 	if hasPosts {
 		s.worker.postLocked(event{kind: evTask, do: s.commits.Hurry})
 	}
@@ -157,7 +158,7 @@ func (s *postSender) update() {
 func (s *postSender) wantReminder() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.committed.Posts) > 0 || len(s.outbox.posts) > 0 && !s.expiry.unwanted.Load() {
+	if len(s.committed.Posts) > 0 || s.outbox.Len() > 0 && !s.expiry.unwanted.Load() {
 		s.alarm.reminder.want()
 	}
 }
@@ -165,7 +166,7 @@ func (s *postSender) wantReminder() {
 // noteChange schedules a commit if the last checkpoint has other posts than the outbox.
 func (s *postSender) noteChange() {
 	s.mu.Lock()
-	current := s.outbox.state("")
+	current := s.outbox.State("")
 	s.mu.Unlock()
 	if !current.Equal(s.stored.CheckpointOutbox()) {
 		s.stored.Changed(commit.Plain)
@@ -203,10 +204,10 @@ func (s *postSender) endTry(id uint64, result wire.PostResult) {
 	}
 }
 
-func (s *postSender) remove(posts ...store.Post) {
+func (s *postSender) remove(gone ...store.Post) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.outbox.remove(posts)
+	s.outbox.Remove(gone)
 }
 
 // startTries sends a batch to each target that is ready for one. Its answer could hide an earlier failure, so the removal of a
@@ -360,8 +361,8 @@ func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.
 		return now.Add(maxPostPause)
 	}
 	next := now.Add(maxRetryPause)
-	posts := s.committed.Posts
-	if len(s.queues) == 0 || len(posts) > 0 && posts[len(posts)-1].Number.Counter > s.queuedUpTo {
+	stored := s.committed.Posts
+	if len(s.queues) == 0 || len(stored) > 0 && stored[len(stored)-1].Number.Counter > s.queuedUpTo {
 		return now
 	}
 	for _, q := range s.queues {
@@ -395,7 +396,7 @@ func (s *postSender) keepsRoom() bool {
 		return true
 	}
 	s.mu.Lock()
-	hasPosts := len(s.committed.Posts) > 0 && len(s.outbox.posts) > 0
+	hasPosts := len(s.committed.Posts) > 0 && s.outbox.Len() > 0
 	isPinned := s.alarm.reminder.state == reminderPinned
 	s.mu.Unlock()
 	if !hasPosts {

@@ -56,7 +56,7 @@ func (p *postReceiver) answerFromStore(q *request, refusal *CloseError) {
 
 	var answer wire.PostAnswer
 	for i := 0; i < len(batch.Posts) && answer.Outcome == wire.PostHandled; i++ {
-		isNew, outcome := p.senders.check(batch.Sender, &batch.Posts[i])
+		isNew, outcome := p.senders.Check(batch.Sender, &batch.Posts[i])
 		if isNew && refusal == nil {
 			break
 		}

@@ -2,8 +2,8 @@ package sdk
 
 import "errors"
 
-// This file has the API of posts. The sending room's postSender keeps them in a roomOutbox, and passes them on with one postQueue for
-// each target. The target's postReceiver calls the handler, and recognizes duplicates with a senderList.
+// This file has the API of posts. The sending room's postSender keeps them in a posts.Outbox, and passes them on with one postQueue for
+// each target. The target's postReceiver calls the handler, and recognizes duplicates with posts.Senders.
 // docs/internals/design/posts.md has the rules.
 
 // ErrBacklog means that a room has 4,096 posts, or 1 MiB of them, that their targets have yet to confirm.

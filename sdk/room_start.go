@@ -246,7 +246,7 @@ func (r *Room) restore(loading bool) (state store.State, err error) {
 		return state, r.failStart(err)
 	}
 	r.deletion.wasStored = state.Content != nil
-	r.postReceiver.senders.restore(state.Senders)
+	r.postReceiver.senders.Restore(state.Senders)
 	if err == nil {
 		r.unsavable.start()
 	}

@@ -77,9 +77,9 @@ func (c roomContent) Outbox() store.Outbox { return c.room.postSender.outboxStat
 func (c roomContent) Senders(deleted bool) store.Senders {
 	senders := &c.room.postReceiver.senders
 	if deleted {
-		senders.forget(0, time.Now())
+		senders.Forget(0, time.Now())
 	}
-	return senders.state()
+	return senders.State()
 }
 
 func (c roomContent) Players(last []store.Player) []store.Player {

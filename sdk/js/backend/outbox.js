@@ -3,7 +3,7 @@
 /** The limits for the unsent posts of one room. */
 const MAX_POSTS = 4096, MAX_BYTES = 1 << 20;
 
-/** A room's unsent posts, as its next checkpoint will have them. sdk/outbox.go is its twin. */
+/** A room's unsent posts, as its next checkpoint will have them. sdk/internal/posts/outbox.go is its twin. */
 export class Outbox {
   /** In the order of their numbers. @type {Set<Post>} */
   #posts;

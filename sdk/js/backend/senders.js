@@ -6,7 +6,7 @@ const MAX_SENDERS = 4096, RECENT_MS = 600_000;
 /** How far a sender's clock may be ahead of its target's. */
 const CLOCK_SKEW_MS = 60_000;
 
-/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/senders.go is its twin. */
+/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/internal/posts/senders.go is its twin. */
 export class SenderList {
   /** By room ID, with the oldest arrival first. An entry never changes. @type {Map<bigint, Sender>} */
   #byRoom;

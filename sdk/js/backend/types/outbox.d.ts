@@ -1,6 +1,6 @@
 /** @import { Post, StoredOutbox } from "./posts.js" */
 import type { Post, StoredOutbox } from "./posts.js";
-/** A room's unsent posts, as its next checkpoint will have them. sdk/outbox.go is its twin. */
+/** A room's unsent posts, as its next checkpoint will have them. sdk/internal/posts/outbox.go is its twin. */
 export declare class Outbox {
     #private;
     /** @param {StoredOutbox} [stored] */

@@ -1,5 +1,5 @@
 import type { BatchedPost, StoredSenders } from "./posts.js";
-/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/senders.go is its twin. */
+/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/internal/posts/senders.go is its twin. */
 export declare class SenderList {
     #private;
     /** @param {StoredSenders} [stored] */

@@ -1,4 +1,4 @@
-package sdk
+package posts
 
 import (
 	"slices"
@@ -16,26 +16,27 @@ const (
 	maxClockLead = time.Minute
 )
 
-// senderList has the last post that a room has got from each other room, and so recognizes duplicates. It is a part of the room's
-// checkpoints, and has no clock. The room's worker owns it.
-type senderList struct {
+// Senders has the last post that a room has got from each other room, and so recognizes duplicates. It is a part of the room's
+// checkpoints, and has no clock. The zero value is empty.
+type Senders struct {
 	horizon int64          // no forgotten sender's post was made or has arrived later; 0 if none is forgotten
 	list    []store.Sender // oldest arrival first
 	shared  bool           // a checkpoint has the array of list
 }
 
-func (l *senderList) restore(stored store.Senders) {
-	*l = senderList{horizon: stored.Horizon, list: stored.List, shared: true}
+// Restore replaces the list with the stored one.
+func (l *Senders) Restore(stored store.Senders) {
+	*l = Senders{horizon: stored.Horizon, list: stored.List, shared: true}
 }
 
-// state returns the list for a checkpoint.
-func (l *senderList) state() store.Senders {
+// State returns the list for a checkpoint.
+func (l *Senders) State() store.Senders {
 	l.shared = true
 	return store.Senders{Horizon: l.horizon, List: l.list}
 }
 
 // index searches from the end, where the sender of the current batch is. It returns -1 for an unlisted sender.
-func (l *senderList) index(sender wire.RoomID) int {
+func (l *Senders) index(sender wire.RoomID) int {
 	for i := len(l.list) - 1; i >= 0; i-- {
 		if l.list[i].Room == sender {
 			return i
@@ -44,9 +45,9 @@ func (l *senderList) index(sender wire.RoomID) int {
 	return -1
 }
 
-// check reports whether a post must reach the handler. If not, it returns the outcome for the answer. A sender goes on only after it has
+// Check reports whether a post must reach the handler. If not, it returns the outcome for the answer. A sender goes on only after it has
 // learned of a failure, so the outcomes before its last one no longer matter.
-func (l *senderList) check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool, outcome wire.PostOutcome) {
+func (l *Senders) Check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool, outcome wire.PostOutcome) {
 	i := l.index(sender)
 	switch {
 	case i < 0 && l.horizon != 0 && post.Time <= l.horizon:
@@ -59,13 +60,13 @@ func (l *senderList) check(sender wire.RoomID, post *wire.BatchedPost) (isNew bo
 	return false, wire.PostHandled
 }
 
-// record makes a post its sender's last one.
-func (l *senderList) record(sender wire.RoomID, post *wire.BatchedPost, outcome wire.PostOutcome, now time.Time) {
+// Record makes a post its sender's last one.
+func (l *Senders) Record(sender wire.RoomID, post *wire.BatchedPost, outcome wire.PostOutcome, now time.Time) {
 	l.renew(store.Sender{Room: sender, Last: post.Number, Outcome: outcome}, post, now)
 }
 
-// expect keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile.
-func (l *senderList) expect(sender wire.RoomID, post *wire.BatchedPost, now time.Time) {
+// Expect keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile.
+func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Time) {
 	entry := store.Sender{Room: sender, Last: wire.PostNumber{Epoch: post.Number.Epoch, Counter: post.Number.Counter - 1}}
 	if i := l.index(sender); i >= 0 {
 		entry = l.list[i]
@@ -74,7 +75,7 @@ func (l *senderList) expect(sender wire.RoomID, post *wire.BatchedPost, now time
 }
 
 // renew makes a sender the newest. If its clock is ahead, the post's own time counts as the arrival, so that the horizon will cover it.
-func (l *senderList) renew(entry store.Sender, post *wire.BatchedPost, now time.Time) {
+func (l *Senders) renew(entry store.Sender, post *wire.BatchedPost, now time.Time) {
 	if l.shared {
 		l.list = slices.Clone(l.list)
 		l.shared = false
@@ -85,11 +86,11 @@ func (l *senderList) renew(entry store.Sender, post *wire.BatchedPost, now time.
 
 	entry.Arrival = min(max(now.UnixMilli(), post.Time), now.Add(maxClockLead).UnixMilli())
 	l.list = append(l.list, entry)
-	l.forget(maxSenders, now)
+	l.Forget(maxSenders, now)
 }
 
-// forget drops the oldest senders until keep are left, but no recent one.
-func (l *senderList) forget(keep int, now time.Time) {
+// Forget drops the oldest senders until keep are left, but no recent one.
+func (l *Senders) Forget(keep int, now time.Time) {
 	for len(l.list) > keep && now.Sub(time.UnixMilli(l.list[0].Arrival)) > senderMemory {
 		l.horizon = max(l.horizon, l.list[0].Arrival)
 		l.list = l.list[1:]

@@ -1,4 +1,4 @@
-package sdk
+package posts
 
 import (
 	"bytes"
@@ -12,20 +12,21 @@ import (
 // The limits of one room's unsent posts. Each commit writes them all.
 const maxOutboxPosts, maxOutboxBytes = 4096, 1 << 20
 
-// roomOutbox has a room's posts, from the call of Room.Post until their target has confirmed them or they are given up. It is a part of the
-// room's checkpoints. Room.mu guards it.
-type roomOutbox struct {
+// Outbox has a room's posts, from the call of Room.Post until their target has confirmed them or they are given up. It is a part of the
+// room's checkpoints. The zero value is empty.
+type Outbox struct {
 	lastCounter uint64       // only rises
 	posts       []store.Post // in order; checkpoints share the array, so its elements never change
 	size        int          // of the posts' data
 }
 
-func (o *roomOutbox) restore(stored store.Outbox) {
+// Restore replaces the outbox with the stored one.
+func (o *Outbox) Restore(stored store.Outbox) {
 	o.lastCounter = stored.LastCounter
 	o.replace(slices.Clip(stored.Posts))
 }
 
-func (o *roomOutbox) replace(posts []store.Post) {
+func (o *Outbox) replace(posts []store.Post) {
 	o.posts = posts
 	o.size = 0
 	for i := range posts {
@@ -33,21 +34,27 @@ func (o *roomOutbox) replace(posts []store.Post) {
 	}
 }
 
-// hasSpace reports whether count further posts fit, with size bytes of data in total.
-func (o *roomOutbox) hasSpace(count, size int) bool {
+// Len returns the number of posts.
+func (o *Outbox) Len() int { return len(o.posts) }
+
+// LastCounter returns the counter of the newest post that the room has ever made.
+func (o *Outbox) LastCounter() uint64 { return o.lastCounter }
+
+// HasSpace reports whether count further posts fit, with size bytes of data in total.
+func (o *Outbox) HasSpace(count, size int) bool {
 	return len(o.posts)+count <= maxOutboxPosts && o.size+size <= maxOutboxBytes
 }
 
-// add appends a post for which there is space.
-func (o *roomOutbox) add(epoch wire.Epoch, target string, data []byte) {
+// Add appends a post for which there is space.
+func (o *Outbox) Add(epoch wire.Epoch, target string, data []byte) {
 	o.lastCounter++
 	o.size += len(data)
 	post := wire.BatchedPost{Number: wire.PostNumber{Epoch: epoch, Counter: o.lastCounter}, Time: time.Now().UnixMilli(), Data: bytes.Clone(data)}
 	o.posts = append(o.posts, store.Post{BatchedPost: post, Target: target})
 }
 
-// remove drops some posts, which must be in order.
-func (o *roomOutbox) remove(gone []store.Post) {
+// Remove drops some posts, which must be in order.
+func (o *Outbox) Remove(gone []store.Post) {
 	if len(gone) == 0 {
 		return
 	}
@@ -62,8 +69,8 @@ func (o *roomOutbox) remove(gone []store.Post) {
 	o.replace(kept)
 }
 
-// state returns the outbox for a checkpoint. name is the room's, or empty.
-func (o *roomOutbox) state(name string) store.Outbox {
+// State returns the outbox for a checkpoint. name is the room's, or empty.
+func (o *Outbox) State(name string) store.Outbox {
 	if len(o.posts) == 0 {
 		return store.Outbox{LastCounter: o.lastCounter}
 	}
