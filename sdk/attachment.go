@@ -233,7 +233,7 @@ func (att *attachment) Acked(channel uint32, seq uint64) {
 		s := in.session
 		s.room.mu.Lock()
 		defer s.room.mu.Unlock()
-		s.sent.ack(seq)
+		s.sent.Ack(seq)
 	} else if q := att.requests[channel]; q != nil {
 		q.acked(seq)
 	}

@@ -45,7 +45,7 @@ const (
 //     unsavableSearch, and those that posts.go lists. They share a roomEnv, which has the lock, the tunnel, the lifecycle and the
 //     kind. stored.go connects the room to package commit.
 //   - Session has its API in session.go, and its handlers in session_events.go. Its parts are presence, lostMessages and, for
-//     resend.go, sentMessages.
+//     resend.go, resend.Buffer.
 //   - A request runs the handler and its exchange has the channel. It may have an upload, and a key, for which there is keyed.go.
 
 // Backend hosts rooms of one app. Create one with [NewBackend].

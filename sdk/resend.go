@@ -3,6 +3,7 @@ package sdk
 import (
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/resend"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,26 +27,25 @@ func (s *Session) openChannels() []uint32 {
 // sendReliable keeps a copy of a message, and sends it on all channels of the session. Every node of the client then counts
 // the same messages. The caller holds s.room.mu.
 func (s *Session) sendReliable(data []byte) {
-	s.sent.add(data, s.room.uplinkAtt.keepLimit())
+	s.sent.Add(data, s.room.uplinkAtt.keepLimit())
 	for _, channel := range s.openChannels() {
-		s.room.up.ToSession(channel, s.sent.last, data, false)
+		s.room.up.ToSession(channel, s.sent.Last(), data, false)
 	}
 }
 
 // startChannel tells the node how many messages the session has been sent. A node without wire.FeatureResume is sent a gap
 // instead, if a message may be missing. The caller holds s.room.mu.
 func (s *Session) startChannel(att *attachment, channel uint32) {
-	if s.sent.first() > s.sent.acked+1 { // only the node knows whether the client has the dropped messages
+	if s.sent.First() > s.sent.Acked()+1 { // only the node knows whether the client has the dropped messages
 		s.presence.gapDue.Store(true)
 	}
 	switch up := s.room.up; {
 	case att.tun.Resumes():
-		up.Sequence(channel, s.sent.last+1, s.sent.first())
-		s.sent.beforeChannel = s.sent.last
-	case s.sent.acked != s.sent.last:
-		up.Gap(channel, s.sent.last+1)
-		s.sent.renumber()
-		s.sent.last++ // the gap counts as an unacknowledged message, because this tunnel may lose it too
+		up.Sequence(channel, s.sent.Last()+1, s.sent.First())
+		s.sent.StartChannel()
+	case s.sent.Acked() != s.sent.Last():
+		up.Gap(channel, s.sent.Last()+1)
+		s.sent.AddGap()
 	}
 }
 
@@ -54,7 +54,7 @@ func (s *Session) resend(e *event) {
 	gap := false
 	_ = s.room.send(s, 0, false, func() { // fails only if the session has ended
 		if s.room.att == e.att {
-			gap = s.joined && e.seq < s.sent.first()
+			gap = s.joined && e.seq < s.sent.First()
 			s.resendFrom(e.channel, e.seq)
 		}
 	})
@@ -66,9 +66,9 @@ func (s *Session) resend(e *event) {
 
 // resendFrom sends the kept messages from seq on. The caller holds s.room.mu.
 func (s *Session) resendFrom(channel uint32, seq uint64) {
-	seq = min(max(seq, s.sent.first()), s.sent.last+1)
+	seq = min(max(seq, s.sent.First()), s.sent.Last()+1)
 	s.room.up.Sequence(channel, seq, seq)
-	for kept, data := range s.sent.all {
+	for kept, data := range s.sent.All {
 		if kept >= seq {
 			s.room.up.ToSession(channel, kept, data, false)
 		}
@@ -87,7 +87,7 @@ func (s *Session) awaitResume() {
 // pendingClose keeps the last messages and the close code of a closed session, until a node confirms the close.
 type pendingClose struct {
 	session *Session
-	sent    sentMessages
+	sent    resend.Buffer
 	code    wire.Code
 	reason  string
 }
@@ -99,7 +99,7 @@ func (s *Session) closeOnResume(code wire.Code, reason string) {
 		r.sessions.pendingCloses = make(map[clientKey]*pendingClose)
 	}
 	r.sessions.pendingCloses[s.client] = &pendingClose{s, s.sent, code, reason}
-	s.sent = sentMessages{}
+	s.sent = resend.Buffer{}
 	time.AfterFunc(r.b.cfg.RejoinWait, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()

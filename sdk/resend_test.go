@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/resend"
 	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -95,7 +96,7 @@ func (f *resumeFixture) joinBob() {
 // gets a gap with the exact numbers. A client without an SDK is closed with 4409 instead.
 func TestBackendKeepsOnlyTheNewestMessages(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		f := newResumeFixture(t, BackendConfig{Keep: 2 * (1 + messageOverhead)})
+		f := newResumeFixture(t, BackendConfig{Keep: 2 * (1 + resend.MessageOverhead)})
 		for _, text := range []string{"a", "b", "c"} {
 			_ = f.ann.Send([]byte(text))
 		}

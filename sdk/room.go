@@ -186,7 +186,7 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 				continue
 			}
 			if s.joined { // the node broadcasts only to sessions that have joined
-				s.sent.addShared(shared, limit)
+				s.sent.AddShared(shared, limit)
 			} else {
 				s.sendReliable(shared)
 			}

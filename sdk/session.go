@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/resend"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -35,7 +36,7 @@ type Session struct {
 	kicked   bool          // the backend has closed the session; never cleared
 	left     bool          // the session has ended, and is no longer among its room's; never cleared
 	ending   tunnel.Ending // from the node's last Close frame, or zero
-	sent     sentMessages
+	sent     resend.Buffer
 	lost     lostMessages
 	delayed  delayedClose
 
@@ -215,10 +216,10 @@ func (s *Session) closeLocked(code wire.Code, reason string) error {
 func (s *Session) closeChannels(code wire.Code, reason string) {
 	s.kicked = true
 	for _, channel := range s.openChannels() {
-		if s.sent.acked < s.sent.beforeChannel && s.att.tun.Resumes() { // the node's Repeat would arrive too late
+		if s.sent.HasUnackedBeforeChannel() && s.att.tun.Resumes() { // the node's Repeat would arrive too late
 			s.resendFrom(channel, 0)
 		}
-		s.room.up.CloseSession(channel, s.sent.last+1, code, reason)
+		s.room.up.CloseSession(channel, s.sent.Last()+1, code, reason)
 	}
 }
 

@@ -39,7 +39,7 @@ func (s *Session) handleOpen(e *event) {
 		// between. Assume a gap if the previous session may have been dropped from the ended ones. A node with
 		// wire.FeatureResume detects the new session by its numbers.
 		if current && !e.att.tun.Resumes() && (ok && before.conn == s.conn || !ok && r.sessions.ended.truncated && s.resumed) {
-			r.up.Gap(e.channel, s.sent.last+1)
+			r.up.Gap(e.channel, s.sent.Last()+1)
 		}
 	}
 	r.mu.Unlock()
@@ -146,7 +146,7 @@ func (s *Session) acceptUpgrade() {
 		head.Headers = nil
 	}
 	_ = s.room.send(s, 0, false, func() { // fails only if the session has ended
-		if s.sent.last == 0 { // Join runs again if the tunnel has closed during the first call
+		if s.sent.Last() == 0 { // Join runs again if the tunnel has closed during the first call
 			s.sendReliable(head.Append(nil))
 		}
 	})
@@ -294,7 +294,7 @@ func (s *Session) handleClose(e *event) {
 	s.handleWithheld(e)
 	r.mu.Lock()
 	if r.att == e.att {
-		r.up.CloseSession(e.channel, s.sent.last+1, wire.CodeNormal, "")
+		r.up.CloseSession(e.channel, s.sent.Last()+1, wire.CodeNormal, "")
 	} else {
 		e.att.tun.CloseChannel(e.channel)
 	}

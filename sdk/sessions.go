@@ -137,7 +137,7 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	if s == nil || s.kicked {
 		s = &Session{room: r, client: client, byID: name == "", resumed: o.Resumed}
 		if o.Resumed {
-			s.sent.renumber()
+			s.sent.Renumber()
 		}
 		r.sessions.add(s)
 	}
@@ -158,7 +158,7 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	}
 	if r.uplinkAtt == att {
 		if len(s.channels) > maxChannels {
-			r.up.CloseSession(s.channels[0], s.sent.last+1, wire.CodeGoingAway, "")
+			r.up.CloseSession(s.channels[0], s.sent.Last()+1, wire.CodeGoingAway, "")
 			s.channels = s.channels[1:]
 		}
 		if pending := r.sessions.pendingCloses[client]; pending != nil {
@@ -201,7 +201,7 @@ func (s *Session) skip(att *attachment, channel uint32) bool {
 	}
 	s.left = true // makes handleOpen skip the session's queued evOpen event
 	r.sessions.remove(s)
-	r.up.CloseSession(channel, s.sent.last+1, wire.CodeNormal, "")
+	r.up.CloseSession(channel, s.sent.Last()+1, wire.CodeNormal, "")
 	return true
 }
 

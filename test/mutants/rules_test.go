@@ -110,6 +110,6 @@ var deliveryMutants = []mutant{
 	{"a resend needs the backend's buffer", "internal/protocol/delivery/delivery.go", " && first <= want && mayResend", " && mayResend", "internal/protocol/delivery", "ToClient"},
 	{"a new session is a gap", "internal/protocol/delivery/delivery.go", "return Decision{Gap, next, next}\n\tcase sameSession", "return Decision{}\n\tcase sameSession", "internal/protocol/delivery", "ToClient"},
 	{"lost messages are a gap", "internal/protocol/delivery/delivery.go", "return Decision{Gap, from, next}", "return Decision{None, from, next}", "internal/protocol/delivery", "ToClient"},
-	{"a new session starts at a random number", "sdk/sessions.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
+	{"a new session starts at a random number", "sdk/sessions.go", "s.sent.Renumber()", "", "sdk", "DoesNotReturn"},
 	{"a legacy backend gets no duplicate", "edge/internal/hathora/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
 }

@@ -1,4 +1,5 @@
-package sdk
+// Package resend keeps the messages that a backend has sent to one session, until the client has acknowledged them. It starts no goroutines.
+package resend
 
 import (
 	"bytes"
@@ -10,42 +11,62 @@ import (
 )
 
 const (
-	// maxInline is the size of the largest message that sentMessages copies into its log.
+	// MessageOverhead is the number of bytes that each message counts against the limit, in addition to its payload.
+	MessageOverhead = 64
+	// maxInline is the size of the largest message that Buffer copies into its log.
 	maxInline = 4 << 10
-	// sharedMarker replaces the size of a message that is in sentMessages.shared.
+	// sharedMarker replaces the size of a message that is in Buffer.shared.
 	sharedMarker = maxInline + 1
 )
 
-// sentMessages keeps a session's unacknowledged messages, oldest first. A busy session reuses its memory, so small messages
-// cause no allocation. Room.mu guards it.
-type sentMessages struct {
+// Buffer keeps a session's unacknowledged messages, oldest first. A busy session reuses its memory, so small messages
+// cause no allocation. The zero value is empty. A Buffer is not safe for concurrent use.
+type Buffer struct {
 	log    queue[byte]   // each message as a 2-byte size and its bytes, or as sharedMarker
 	shared queue[[]byte] // large messages and broadcasts; the recipients of a broadcast share its bytes
 	count  int           // number of kept messages
-	size   int           // size of the kept messages, including messageOverhead
+	size   int           // size of the kept messages, including MessageOverhead
 	last   uint64        // sequence number of the last message
 	acked  uint64        // sequence number of the last acknowledged message
 
 	beforeChannel uint64 // sequence number of the last message before the newest channel started
 }
 
-// renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
+// Renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
 // reports a gap. The numbers stay exact in JavaScript.
-func (m *sentMessages) renumber() {
+func (m *Buffer) Renumber() {
 	start := 1<<40 + rand.Uint64N(1<<28)*wire.SequenceStride - 1
-	*m = sentMessages{last: start, acked: start}
+	*m = Buffer{last: start, acked: start}
 }
 
-// first returns the sequence number of the oldest kept message, or of the next message if none is kept.
-func (m *sentMessages) first() uint64 { return m.last + 1 - uint64(m.count) }
+// First returns the sequence number of the oldest kept message, or of the next message if none is kept.
+func (m *Buffer) First() uint64 { return m.last + 1 - uint64(m.count) }
 
-// add numbers a message and keeps a copy. It drops the oldest messages while the size exceeds limit.
-func (m *sentMessages) add(data []byte, limit int) {
+// Last returns the sequence number of the last message.
+func (m *Buffer) Last() uint64 { return m.last }
+
+// Acked returns the sequence number of the last acknowledged message.
+func (m *Buffer) Acked() uint64 { return m.acked }
+
+// StartChannel records that the session's newest channel starts after the messages so far.
+func (m *Buffer) StartChannel() { m.beforeChannel = m.last }
+
+// HasUnackedBeforeChannel reports whether a message from before the newest channel is still unacknowledged.
+func (m *Buffer) HasUnackedBeforeChannel() bool { return m.acked < m.beforeChannel }
+
+// AddGap is like Renumber, but counts the gap as an unacknowledged message, because the tunnel may lose the gap too.
+func (m *Buffer) AddGap() {
+	m.Renumber()
+	m.last++
+}
+
+// Add numbers a message and keeps a copy. It drops the oldest messages while the size exceeds limit.
+func (m *Buffer) Add(data []byte, limit int) {
 	switch {
 	case limit == 0 && m.count == 0:
 		m.last++
 	case len(data) > maxInline:
-		m.addShared(bytes.Clone(data), limit)
+		m.AddShared(bytes.Clone(data), limit)
 	default:
 		m.log.push(byte(len(data)), byte(len(data)>>8))
 		m.log.push(data...)
@@ -53,8 +74,8 @@ func (m *sentMessages) add(data []byte, limit int) {
 	}
 }
 
-// addShared is like add, but keeps data itself. The caller must not modify data afterwards.
-func (m *sentMessages) addShared(data []byte, limit int) {
+// AddShared is like Add, but keeps data itself. The caller must not modify data afterwards.
+func (m *Buffer) AddShared(data []byte, limit int) {
 	if limit == 0 && m.count == 0 {
 		m.last++
 		return
@@ -64,10 +85,10 @@ func (m *sentMessages) addShared(data []byte, limit int) {
 	m.added(len(data), limit)
 }
 
-func (m *sentMessages) added(size, limit int) {
+func (m *Buffer) added(size, limit int) {
 	m.last++
 	m.count++
-	m.size += size + messageOverhead
+	m.size += size + MessageOverhead
 	if m.size > limit {
 		for m.size > limit {
 			m.dropOldest()
@@ -76,19 +97,19 @@ func (m *sentMessages) added(size, limit int) {
 	}
 }
 
-// ack drops the messages up to seq.
-func (m *sentMessages) ack(seq uint64) {
+// Ack drops the messages up to seq.
+func (m *Buffer) Ack(seq uint64) {
 	if seq <= m.acked || seq > m.last {
 		return
 	}
 	m.acked = seq
-	for m.first() <= seq {
+	for m.First() <= seq {
 		m.dropOldest()
 	}
 	m.compact()
 }
 
-func (m *sentMessages) dropOldest() {
+func (m *Buffer) dropOldest() {
 	size := int(binary.LittleEndian.Uint16(m.log.take(2)))
 	if size == sharedMarker {
 		entry := m.shared.take(1)
@@ -98,19 +119,19 @@ func (m *sentMessages) dropOldest() {
 		m.log.take(size)
 	}
 	m.count--
-	m.size -= size + messageOverhead
+	m.size -= size + MessageOverhead
 }
 
-func (m *sentMessages) compact() {
+func (m *Buffer) compact() {
 	m.log.compact()
 	m.shared.compact()
 }
 
-// all yields each kept message with its sequence number. The bytes are valid until m changes.
-func (m *sentMessages) all(yield func(seq uint64, data []byte) bool) {
+// All yields each kept message with its sequence number. The bytes are valid until m changes.
+func (m *Buffer) All(yield func(seq uint64, data []byte) bool) {
 	log := m.log // take changes only these copies
 	shared := m.shared
-	for seq := m.first(); seq <= m.last; seq++ {
+	for seq := m.First(); seq <= m.last; seq++ {
 		var data []byte
 		size := int(binary.LittleEndian.Uint16(log.take(2)))
 		if size == sharedMarker {

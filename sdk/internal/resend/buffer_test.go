@@ -1,4 +1,4 @@
-package sdk
+package resend
 
 import (
 	"bytes"
@@ -12,20 +12,20 @@ func TestSessionKeepsItsNewestUnacknowledgedMessages(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	sizes := []int{0, 1, 64, 64, 64, 1000, maxInline, maxInline + 1}
 	for _, limit := range []int{0, 5000, 64 << 10} {
-		var m sentMessages
+		var m Buffer
 		var want [][]byte
 		for step := range 3000 {
 			data := bytes.Repeat([]byte{byte(step)}, sizes[random.IntN(len(sizes))])
 			switch n := random.IntN(20); {
 			case n == 0:
 				acked := random.IntN(len(want) + 1)
-				m.ack(m.first() - 1 + uint64(acked))
+				m.Ack(m.First() - 1 + uint64(acked))
 				want = want[acked:]
 			case n < 5:
-				m.addShared(data, limit)
+				m.AddShared(data, limit)
 				want = append(want, data)
 			default:
-				m.add(data, limit)
+				m.Add(data, limit)
 				want = append(want, bytes.Clone(data))
 				clear(data) // the application reuses its buffer
 			}
@@ -33,7 +33,7 @@ func TestSessionKeepsItsNewestUnacknowledgedMessages(t *testing.T) {
 				want = want[1:]
 			}
 			var got [][]byte
-			for _, data := range m.all {
+			for _, data := range m.All {
 				got = append(got, data)
 			}
 			if !slices.EqualFunc(got, want, bytes.Equal) {
@@ -45,22 +45,22 @@ func TestSessionKeepsItsNewestUnacknowledgedMessages(t *testing.T) {
 
 func sizeOfMessages(messages [][]byte) (size int) {
 	for _, data := range messages {
-		size += len(data) + messageOverhead
+		size += len(data) + MessageOverhead
 	}
 	return size
 }
 
 // addAndAck sends 200 messages, and acknowledges all but the last 8.
-func addAndAck(m *sentMessages) {
+func addAndAck(m *Buffer) {
 	var data [64]byte
 	for range 200 {
-		m.add(data[:], 1<<20)
+		m.Add(data[:], 1<<20)
 	}
-	m.ack(m.last - 8)
+	m.Ack(m.last - 8)
 }
 
 func TestBusySessionKeepsMessagesWithoutAllocating(t *testing.T) {
-	var m sentMessages
+	var m Buffer
 	addAndAck(&m)
 	if n := testing.AllocsPerRun(100, func() { addAndAck(&m) }); n > 0 {
 		t.Errorf("200 messages cause %v allocations", n)
@@ -69,9 +69,9 @@ func TestBusySessionKeepsMessagesWithoutAllocating(t *testing.T) {
 
 func TestSessionFreesItsMemoryAfterABacklog(t *testing.T) {
 	const limit = 1 << 20
-	var m sentMessages
+	var m Buffer
 	for range 5000 {
-		if m.add(make([]byte, 1000), limit); cap(m.log.items) > 2*limit {
+		if m.Add(make([]byte, 1000), limit); cap(m.log.items) > 2*limit {
 			t.Fatalf("the session uses %d bytes for an absent client", cap(m.log.items))
 		}
 	}
@@ -81,7 +81,7 @@ func TestSessionFreesItsMemoryAfterABacklog(t *testing.T) {
 	if n := cap(m.log.items); n > 64<<10 {
 		t.Errorf("the session uses %d bytes after its client has returned", n)
 	}
-	m.ack(m.last)
+	m.Ack(m.last)
 	if runtime.GC(); m.log.items != nil || m.log.spare.Value() != nil {
 		t.Error("the idle session has kept its memory")
 	}
