@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/httpconv"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -82,7 +83,7 @@ func (w *responseWriter) replay(earlier *store.Request, fingerprint [16]byte) {
 		return
 	}
 	lines, body := earlier.Parts()
-	w.header, _ = parseHeaders(lines)
+	w.header, _ = httpconv.ParseHeaders(lines)
 	w.header.Set("Idempotent-Replayed", "true")
 	w.WriteHeader(int(earlier.Status))
 	w.sniffs = false

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/httpconv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -42,7 +43,7 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 		Method: string(head.Method), RequestURI: string(head.Target), Body: http.NoBody,
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, RemoteAddr: net.JoinHostPort(addr, "0"),
 	}
-	req.Header, req.Host = parseHeaders(head.Headers)
+	req.Header, req.Host = httpconv.ParseHeaders(head.Headers)
 	if !strings.HasPrefix(req.RequestURI, "/") {
 		req.RequestURI = "/" + req.RequestURI
 	}
@@ -53,28 +54,6 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 		req.URL = &url.URL{Path: path, RawQuery: query}
 	}
 	return req.WithContext(context.WithValue(ctx, requestHeadKey{}, head))
-}
-
-// parseHeaders converts valid lines. All names and values share two allocations.
-func parseHeaders(lines wire.Headers) (header http.Header, host string) {
-	text := string(lines)
-	count := strings.Count(text, "\n")
-	header = make(http.Header, count)
-	values := make([]string, 0, count)
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
-		name = http.CanonicalHeaderKey(name)
-		switch {
-		case name == "Host":
-			host = value
-		case header[name] != nil:
-			header[name] = append(header[name], value)
-		default:
-			values = append(values, value)
-			header[name] = values[len(values)-1 : len(values) : len(values)]
-		}
-	}
-	return header, host
 }
 
 // requestContext is the context of a request.
@@ -97,19 +76,3 @@ func (c *requestContext) Value(key any) any {
 	}
 	return c.ctx.Value(key)
 }
-
-// announcedTrailers returns the valid names in the header Trailer, in canonical form.
-func announcedTrailers(header http.Header) (names []string) {
-	for _, list := range header["Trailer"] {
-		for name := range strings.SplitSeq(list, ",") {
-			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
-			if wire.IsHTTPToken([]byte(name)) && !framingHeaders[name] {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
-}
-
-// framingHeaders cannot be trailers.
-var framingHeaders = map[string]bool{"Content-Length": true, "Transfer-Encoding": true, "Trailer": true}

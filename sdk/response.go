@@ -4,12 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
+	"github.com/trunkline-edge/trunkline/sdk/internal/httpconv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -85,7 +83,7 @@ func (w *responseWriter) WriteHeader(status int) {
 		delete(w.header, "Content-Type")
 	}
 	if location := w.header.Get("Location"); location != "" && w.request != nil {
-		w.header.Set("Location", locationInRoom(location, w.request))
+		w.header.Set("Location", httpconv.LocationInRoom(location, w.request))
 	}
 	_, hasType := w.header["Content-Type"]
 	w.sniffs = !hasType && w.header.Get("Content-Encoding") == ""
@@ -284,21 +282,4 @@ func (w *responseWriter) firstMessage(body []byte, limit int, last bool) (messag
 		w.out.describe(w.status, !last && wire.IsEndless(string(head.Headers.Get("Content-Type"))))
 	}
 	return append(head.Append(make([]byte, 0, headSize+n)), body[:n]...), body[n:]
-}
-
-// locationInRoom adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a
-// Location that is relative, or names a room or another host.
-func locationInRoom(location string, request wire.Headers) string {
-	prefix := string(request.Get("X-Forwarded-Prefix"))
-	l, origin := rawurl.ParseLocation(location)
-	switch {
-	case prefix == "", origin == nil:
-		return location
-	case origin.Host != "" && !strings.EqualFold(origin.Host, string(request.Get("Host"))):
-		return location
-	case strings.HasPrefix(l.Path, "/room/"), strings.HasPrefix(l.Path, path.Dir(prefix)+"/"):
-		return location
-	}
-	l.Path = prefix + l.Path
-	return l.String()
 }

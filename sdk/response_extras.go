@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/httpconv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,7 +26,7 @@ func (e *responseExtras) isEmpty() bool { return len(e.interim) == 0 && len(e.tr
 // addInterim drops a response that cannot be sent, since it is only a hint. Status 100 is the node's job.
 func (e *responseExtras) addInterim(status int, header http.Header) {
 	var lines headerLines
-	_ = header.WriteSubset(&lines, framingHeaders) // headerLines cannot fail
+	_ = header.WriteSubset(&lines, httpconv.FramingHeaders) // headerLines cannot fail
 	head := wire.ResponseHead{Flags: wire.ResponseInterim, Status: uint16(status), Headers: wire.Headers(lines)}
 	if head.Check() == nil && responseHeadSize+len(lines) <= e.limit && len(e.interim) < maxBufferedInterim {
 		e.interim = append(e.interim, head.Append(nil))
@@ -45,7 +46,7 @@ func (e *responseExtras) announce(header http.Header, lines *headerLines) {
 	if e.limit == 0 {
 		return
 	}
-	e.announced = announcedTrailers(header)
+	e.announced = httpconv.AnnouncedTrailers(header)
 	if len(e.announced) > 0 {
 		lines.add("Trailer", strings.Join(e.announced, ", "))
 	}
@@ -72,7 +73,7 @@ func (e *responseExtras) collectTrailers(header http.Header) bool {
 			trailers[name] = append(trailers[name], values...)
 		}
 	}
-	_ = trailers.WriteSubset(&e.trailers, framingHeaders) // headerLines cannot fail
+	_ = trailers.WriteSubset(&e.trailers, httpconv.FramingHeaders) // headerLines cannot fail
 	return len(e.trailers) <= e.limit && wire.Headers(e.trailers).Valid()
 }
 

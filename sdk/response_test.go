@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/httpconv"
 	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -69,7 +70,7 @@ func TestResponseIsThatOfNetHTTP(t *testing.T) {
 			for _, query := range []string{"", "detach"} {
 				resp, got := f.send(testRequest{line: method + " /" + name + "?" + query}), "broken"
 				if body := resp.rest(); resp.code == wire.CodeNormal {
-					header, _ := parseHeaders(resp.head.Headers)
+					header, _ := httpconv.ParseHeaders(resp.head.Headers)
 					got = fmt.Sprint(resp.head.Status, header, body)
 				}
 				if got != want {

@@ -1,18 +1,15 @@
 package sdk
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
-	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
+	"github.com/trunkline-edge/trunkline/sdk/internal/httpconv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -64,7 +61,11 @@ func (f fetcher) isInterruption(err error) bool {
 }
 
 func (f fetcher) roundTrip(target string, req *http.Request) (*http.Response, error) {
-	q, err := newFetchRequest(target, req)
+	body, err := readFetchBody(req)
+	if err != nil {
+		return nil, err
+	}
+	q, err := httpconv.FetchRequest(target, req, body)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +94,7 @@ func (f fetcher) roundTrip(target string, req *http.Request) (*http.Response, er
 	case err != nil:
 		return nil, err
 	}
-	return newFetchResponse(req, response)
+	return httpconv.FetchResponse(req, response)
 }
 
 // limitContext returns a context that also ends at the time limit, and when the room begins to leave. The last handlers of a room that
@@ -116,37 +117,7 @@ func (f fetcher) limitContext(parent context.Context) (_ context.Context, stop f
 	}
 }
 
-// newFetchRequest reads and closes the body of req.
-func newFetchRequest(target string, req *http.Request) (*wire.FetchRequest, error) {
-	body, err := readFetchBody(req)
-	if err != nil {
-		return nil, err
-	}
-
-	path := "/" + strings.TrimPrefix(rawurl.EscapedPath(req.URL), "/")
-	if req.URL.RawQuery != "" {
-		path += "?" + req.URL.RawQuery
-	}
-	q := &wire.FetchRequest{Room: target, Method: []byte(cmp.Or(req.Method, http.MethodGet)), Target: []byte(path), Body: body}
-	for name, values := range req.Header {
-		for _, value := range values {
-			if !wire.IsHTTPToken([]byte(name)) || strings.ContainsAny(value, "\r\n") { // Check would see two valid lines
-				return nil, fmt.Errorf("the header %q has an invalid character", name)
-			}
-			q.Headers = wire.AppendHeader(q.Headers, name, value)
-		}
-	}
-
-	switch err := q.Check(); {
-	case errors.Is(err, wire.ErrTooBig):
-		return nil, errors.New("the path and the headers exceed the limit of 16 KiB")
-	case errors.Is(err, wire.ErrField):
-		return nil, errors.New("the method, the query or a header has an invalid character; escape it")
-	default:
-		return q, err
-	}
-}
-
+// readFetchBody reads and closes the body of req.
 func readFetchBody(req *http.Request) ([]byte, error) {
 	if req.Body == nil {
 		return nil, nil
@@ -158,23 +129,4 @@ func readFetchBody(req *http.Request) ([]byte, error) {
 		return nil, fmt.Errorf("the request's body exceeds the limit of 1 MiB: %w", ErrTooBig)
 	}
 	return body, err
-}
-
-func newFetchResponse(req *http.Request, response []byte) (*http.Response, error) {
-	var head wire.ResponseHead
-	body, err := head.Cut(response)
-	if err != nil {
-		return nil, fmt.Errorf("read the node's response: %w", err)
-	}
-
-	status := int(head.Status)
-	if req.Method == http.MethodHead || status == http.StatusNoContent || status == http.StatusNotModified {
-		body = nil
-	}
-
-	header, _ := parseHeaders(head.Headers)
-	return &http.Response{
-		Status: fmt.Sprintf("%d %s", status, http.StatusText(status)), StatusCode: status, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: header, Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body)), Request: req,
-	}, nil
 }

@@ -2,8 +2,6 @@ package sdk
 
 import (
 	"context"
-	"net/http"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,13 +26,5 @@ func TestFetchWaitsUntilItsDeadlineOrTheDefault(t *testing.T) {
 				t.Errorf("with the deadline %v, it has waited for %v", deadline, got)
 			}
 		})
-	}
-}
-
-func TestFetchRejectsAHeaderThatWouldBecomeTwo(t *testing.T) {
-	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-	req.Header.Set("X-Name", "ann\r\nIdempotency-Key: 1")
-	if _, err := newFetchRequest("bag", req); err == nil || !strings.Contains(err.Error(), "X-Name") {
-		t.Errorf("got %v", err)
 	}
 }

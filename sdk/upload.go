@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/sdk/internal/httpconv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -62,7 +63,7 @@ func (u *upload) attachTo(req *http.Request) {
 	if u.length < 0 {
 		req.TransferEncoding = []string{"chunked"}
 	}
-	for _, name := range announcedTrailers(req.Header) {
+	for _, name := range httpconv.AnnouncedTrailers(req.Header) {
 		u.trailer[name] = nil
 	}
 	delete(req.Header, "Trailer")
@@ -114,7 +115,7 @@ func (u *upload) addEnd(trailers wire.Headers) error {
 	if u.received < u.length {
 		return errWrongLength
 	}
-	u.trailers, _ = parseHeaders(trailers)
+	u.trailers, _ = httpconv.ParseHeaders(trailers)
 	u.complete = true
 	return nil
 }

@@ -1,4 +1,4 @@
-package sdk
+package httpconv
 
 import (
 	"slices"
@@ -16,13 +16,13 @@ func FuzzHeaderLines(f *testing.F) {
 		if !lines.Valid() {
 			return
 		}
-		header, _ := parseHeaders(lines)
+		header, _ := ParseHeaders(lines)
 		for name, value := range lines.All() {
 			if !strings.EqualFold(string(name), "Host") && !slices.Contains(header.Values(string(name)), string(value)) {
 				t.Fatalf("%q is missing from %v", name, header)
 			}
 		}
-		if got := locationInRoom(location, lines); got != location && len(got) != len(location)+len(lines.Get("X-Forwarded-Prefix")) {
+		if got := LocationInRoom(location, lines); got != location && len(got) != len(location)+len(lines.Get("X-Forwarded-Prefix")) {
 			t.Fatalf("%q becomes %q", location, got)
 		}
 	})

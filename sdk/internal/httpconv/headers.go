@@ -1,0 +1,67 @@
+// Package httpconv converts between the types of net/http and the HTTP messages of package wire. It has no state, does no I/O and starts
+// no goroutines.
+package httpconv
+
+import (
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// ParseHeaders converts valid lines. All names and values share two allocations.
+func ParseHeaders(lines wire.Headers) (header http.Header, host string) {
+	text := string(lines)
+	count := strings.Count(text, "\n")
+	header = make(http.Header, count)
+	values := make([]string, 0, count)
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
+		name = http.CanonicalHeaderKey(name)
+		switch {
+		case name == "Host":
+			host = value
+		case header[name] != nil:
+			header[name] = append(header[name], value)
+		default:
+			values = append(values, value)
+			header[name] = values[len(values)-1 : len(values) : len(values)]
+		}
+	}
+	return header, host
+}
+
+// AnnouncedTrailers returns the valid names in the header Trailer, in canonical form.
+func AnnouncedTrailers(header http.Header) (names []string) {
+	for _, list := range header["Trailer"] {
+		for name := range strings.SplitSeq(list, ",") {
+			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
+			if wire.IsHTTPToken([]byte(name)) && !FramingHeaders[name] {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// FramingHeaders cannot be trailers.
+var FramingHeaders = map[string]bool{"Content-Length": true, "Transfer-Encoding": true, "Trailer": true}
+
+// LocationInRoom adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a
+// Location that is relative, or names a room or another host.
+func LocationInRoom(location string, request wire.Headers) string {
+	prefix := string(request.Get("X-Forwarded-Prefix"))
+	l, origin := rawurl.ParseLocation(location)
+	switch {
+	case prefix == "", origin == nil:
+		return location
+	case origin.Host != "" && !strings.EqualFold(origin.Host, string(request.Get("Host"))):
+		return location
+	case strings.HasPrefix(l.Path, "/room/"), strings.HasPrefix(l.Path, path.Dir(prefix)+"/"):
+		return location
+	}
+	l.Path = prefix + l.Path
+	return l.String()
+}
