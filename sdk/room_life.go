@@ -208,24 +208,7 @@ func (r *Room) hasCaller() bool {
 			return true
 		}
 	}
-	for _, q := range r.requests.open {
-		if q.kind != tunnel.Wake {
-			return true
-		}
-	}
-	return false
-}
-
-func (r *Room) isDeleting() bool { return r.deletion.isAsked() }
-
-func (r *Room) hasDueAlarm() bool { return r.alarm.isDue() }
-
-func (r *Room) failedAlarm() *wire.WaitingAlarm {
-	alarm := r.alarm.get()
-	if alarm.Retries == 0 {
-		return nil
-	}
-	return &wire.WaitingAlarm{Failures: int(alarm.Retries), Since: alarm.Time}
+	return r.requests.hasCaller()
 }
 
 // restUntil returns when the cluster must load the released room for its alarm or its posts.
