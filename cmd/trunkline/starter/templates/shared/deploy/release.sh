@@ -45,7 +45,8 @@ else
   rm -r dist # or the next upload would inherit its files
   echo '{ "type": "module" }' >"$dir/server/package.json"
   chmod -R a+rX "$dir"
-  find "$dir/web" -type f -regex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\)' -exec gzip --keep --force --no-name {} +
+  find "$dir/web" -type f -regex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\)' \
+    -exec gzip --keep --force --no-name {} +
   find "$dir/web" -name '*.br' -exec touch {} + # the node ignores a copy that is older than its file
   cd /opt/game/releases
 fi
