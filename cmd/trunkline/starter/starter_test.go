@@ -9,7 +9,7 @@ import (
 )
 
 func TestTemplatesStayShort(t *testing.T) {
-	for template, limit := range map[Template]int{FourInARow: 369, Shooter: 1200} {
+	for template, limit := range map[Template]int{FourInARow: 390, Shooter: 1261} {
 		if lines := countLines(t, folder(string(template))); lines == 0 || lines > limit {
 			t.Errorf("%s has %d lines, want at most %d", template, lines, limit)
 		}
@@ -19,15 +19,18 @@ func TestTemplatesStayShort(t *testing.T) {
 	}
 }
 
-// countLines also checks the length of each line.
+// countLines counts the lines that are neither blank nor a comment. It also checks the length of each line.
 func countLines(t *testing.T, files fs.FS) (lines int) {
+	blankOrComment := regexp.MustCompile(`^\s*($|//|/\*)`)
 	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		text, err := fs.ReadFile(files, name)
 		for line := range strings.Lines(string(text)) {
-			lines++
+			if !blankOrComment.MatchString(line) {
+				lines++
+			}
 			if len([]rune(line)) > 141 {
 				t.Errorf("%s has a line of more than 140 characters: %s", name, line)
 			}

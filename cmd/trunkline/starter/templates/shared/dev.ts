@@ -6,46 +6,95 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { createServer } from "vite";
 
-const flag = { type: "boolean" } as const, text = { type: "string" } as const;
+const flag = { type: "boolean" } as const;
+const text = { type: "string" } as const;
 const options = { host: flag, port: text, inspect: flag, lag: text, jitter: text, loss: text };
 const { host, port = "5173", inspect, ...network } = parseArgs({ options }).values;
 
-const launcher = await import("@trunkline/cli" as string).catch(() => undefined); // a project from `trunkline new` has a copy instead
-const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`;
-const program = process.env.TRUNKLINE || launcher?.binaryPath() || (existsSync(copy) ? copy : "trunkline");
 const portsFile = `.trunkline/ports-${process.pid}.json`;
-const flags = ["--data-dir", ".trunkline/node", "--ports-file", portsFile, "--drain", "0s", "--log-level", "warn"];
-for (const [name, value] of Object.entries(network)) flags.push(`--${name}=${value}`);
 mkdirSync(".trunkline/rooms", { recursive: true });
-const node = spawn(program, ["dev", ...flags], { stdio: ["ignore", "ignore", "inherit"] }).on("exit", (code) => process.exit(code ?? 1));
-node.on("error", ({ message }) => {
-  console.error(`${message}: install Trunkline (https://github.com/trunkline-edge/trunkline), and add it to PATH or set TRUNKLINE to it`);
-  process.exit(1);
-});
+const node = startNode(await findProgram());
 let backend: ChildProcess | undefined;
-process.on("exit", () => [backend?.kill("SIGKILL"), node.kill()]);
+
+// However this script ends, the node and the backend end with it.
+process.on("exit", () => {
+  backend?.kill("SIGKILL");
+  node.kill();
+});
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit());
 
-while (!existsSync(portsFile)) await sleep(50);
-const ports: Record<string, string[]> = JSON.parse(readFileSync(portsFile, "utf8")), url = `http://${ports.client[0]}`;
-rmSync(portsFile);
-Object.assign(process.env, { NODE_URL: url, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
-delete process.env.DATABASE_URL; // it may belong to the deployed game
-const toNode = { target: url, ws: true, rewrite: (path: string) => path.slice("/node".length) }; // also for other devices
-// Vite cannot forward WebTransport. With `changeOrigin`, the node tells the page its own address for that.
-const proxy = { "/node/webtransport.json": { ...toNode, changeOrigin: true }, "/node/": toNode };
-const vite = await (await createServer({ clearScreen: false, server: { host, port: Number(port), proxy } })).listen();
+// The backend and Vite take their settings from the environment.
+const ports = await awaitPorts();
+const nodeUrl = `http://${ports.client[0]}`;
+Object.assign(process.env, { NODE_URL: nodeUrl, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
+delete process.env.DATABASE_URL; // that database may belong to the deployed game
+
+const vite = await startVite();
 console.log(`Play at ${vite.resolvedUrls?.local[0]} in two windows. Trunkline's console is at http://${ports.admin[0]}`);
 for (const address of vite.resolvedUrls?.network ?? []) console.log(`Other devices open ${address}`);
 
-const backendArgs = [...inspect ? ["--inspect"] : [], "--import", "tsx", "server/main.ts"];
-let onEdit = () => {};
-watch("server", { recursive: true }, () => onEdit());
-for (;;) {
-  const started = Date.now(), edited = new Promise<void>((resolve) => onEdit = resolve).then(() => sleep(100));
-  const child = backend = spawn(process.execPath, backendArgs, { stdio: "inherit" });
-  console.log(`The backend is process ${child.pid}.`);
-  void edited.then(() => child.kill(inspect ? "SIGKILL" : "SIGTERM")); // at a breakpoint, the backend cannot handle SIGTERM
-  const code = await new Promise((resolve) => child.on("exit", resolve));
-  await (code && Date.now() - started < 3000 ? edited : Promise.race([edited, sleep(1000)])); // a backend that cannot start needs an edit
+await keepBackendRunning();
+
+/** Returns the path of the program `trunkline`. A project from npm has it in a package, and one from `trunkline new` has a copy. */
+async function findProgram(): Promise<string> {
+  const launcher = await import("@trunkline/cli" as string).catch(() => undefined);
+  const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`;
+  return process.env.TRUNKLINE || launcher?.binaryPath() || (existsSync(copy) ? copy : "trunkline");
+}
+
+function startNode(program: string) {
+  const flags = ["--data-dir", ".trunkline/node", "--ports-file", portsFile, "--drain", "0s", "--log-level", "warn"];
+  for (const [name, value] of Object.entries(network)) flags.push(`--${name}=${value}`);
+
+  const child = spawn(program, ["dev", ...flags], { stdio: ["ignore", "ignore", "inherit"] });
+  child.on("exit", (code) => process.exit(code ?? 1));
+  child.on("error", ({ message }) => {
+    console.error(`${message}: install Trunkline (https://github.com/trunkline-edge/trunkline), and add it to PATH or set TRUNKLINE to it`);
+    process.exit(1);
+  });
+  return child;
+}
+
+/** Waits until the node has written the addresses on which it listens, and returns them. */
+async function awaitPorts() {
+  while (!existsSync(portsFile)) await sleep(50);
+
+  const addresses: Record<string, string[]> = JSON.parse(readFileSync(portsFile, "utf8"));
+  rmSync(portsFile);
+  return addresses;
+}
+
+/** Serves the page, and forwards the path /node to the node, so that other devices reach the node too. */
+async function startVite() {
+  const toNode = { target: nodeUrl, ws: true, rewrite: (path: string) => path.slice("/node".length) };
+  const proxy = {
+    // Vite cannot forward WebTransport. With `changeOrigin`, the node tells the page its own address for that.
+    "/node/webtransport.json": { ...toNode, changeOrigin: true },
+    "/node/": toNode,
+  };
+
+  const server = await createServer({ clearScreen: false, server: { host, port: Number(port), proxy } });
+  return server.listen();
+}
+
+/** Starts the backend, and starts it again after each exit and each edit in the folder `server`. */
+async function keepBackendRunning() {
+  const args = [...inspect ? ["--inspect"] : [], "--import", "tsx", "server/main.ts"];
+  let onEdit = () => {};
+  watch("server", { recursive: true }, () => onEdit());
+
+  for (;;) {
+    const started = Date.now();
+    const child = spawn(process.execPath, args, { stdio: "inherit" });
+    backend = child;
+    console.log(`The backend is process ${child.pid}.`);
+
+    const edited = new Promise<void>((resolve) => onEdit = resolve).then(() => sleep(100)); // an editor may save in several steps
+    void edited.then(() => child.kill(inspect ? "SIGKILL" : "SIGTERM")); // at a breakpoint, the backend cannot handle SIGTERM
+    const code = await new Promise((resolve) => child.on("exit", resolve));
+
+    const failedToStart = code && Date.now() - started < 3000;
+    if (failedToStart) await edited; // the same code would fail again
+    else await Promise.race([edited, sleep(1000)]);
+  }
 }

@@ -1,28 +1,59 @@
 // The rules of the game. The page imports this file too.
-export const COLUMNS = 7, ROWS = 6, TURN_MS = 30_000, RESULT_MS = 5000;
 
-/** Raise it when a room's state or view changes its shape. Saved rooms then pass through `migrate`, and open pages reload. */
+export const COLUMNS = 7, ROWS = 6;
+
+/** How long a player may think, and how long a finished match shows its result. */
+export const TURN_MS = 30_000, RESULT_MS = 5000;
+
+/** Raise the version when a room's state or view changes its shape. Saved rooms then pass through `migrate`, and open pages reload. */
 export const VERSION = 1;
 
 export type User = { user: string; name: string };
 export type Player = User & { online: boolean };
-/** A column lists the seats of its discs from the bottom. Seat 0 has the even moves. */
-export type Game = { players: User[]; columns: number[][]; moves: number; result?: string; lastCell?: number; winningCells?: number[] };
+
+export type Game = {
+  players: User[]; // a player's index is her seat
+  columns: number[][]; // each column lists the seats of its discs, from the bottom
+  moves: number;
+  result?: string;
+  lastCell?: number;
+  winningCells?: number[];
+};
+
+/** The steps along a row, a column and the two diagonals. */
+const DIRECTIONS = [[1, 0], [0, 1], [1, 1], [1, -1]];
 
 export const newGame = (): Game => ({ players: [], columns: Array.from({ length: COLUMNS }, () => []), moves: 0 });
+
+/** Returns the number of the cell in column `x` and row `y`. */
 export const cell = (x: number, y: number) => x * ROWS + y;
+
+/** Returns the seat that moves next. Seat 0 begins. */
 export const turnOf = (game: { moves: number }) => game.moves % 2;
+
 export const hasSpace = (game: Game, x: number) => game.columns[x]?.length < ROWS;
 
-/** Drops the next disc, and returns the result if that ends the game. */
+/** Drops the next disc into column `x`, and returns the result if that ends the game. */
 export function play(game: Game, x: number) {
-  const seat = turnOf(game), y = game.columns[x].push(seat) - 1;
-  const run = (dx: number, dy: number, n = 1): number[] =>
-    game.columns[x + n * dx]?.[y + n * dy] === seat ? [cell(x + n * dx, y + n * dy), ...run(dx, dy, n + 1)] : [];
-  const lines = [[1, 0], [0, 1], [1, 1], [1, -1]].map(([dx, dy]) => [cell(x, y), ...run(dx, dy), ...run(-dx, -dy)]);
+  const seat = turnOf(game);
+  const y = game.columns[x].length;
+  game.columns[x].push(seat);
   game.lastCell = cell(x, y);
-  game.winningCells = lines.find((line) => line.length >= 4);
   game.moves++;
+
+  const lines = DIRECTIONS.map(([dx, dy]) => [cell(x, y), ...sameDiscs(game, x, y, dx, dy), ...sameDiscs(game, x, y, -dx, -dy)]);
+  game.winningCells = lines.find((line) => line.length >= 4);
+
   if (game.winningCells) return `${game.players[seat].name} wins`;
   if (game.moves === COLUMNS * ROWS) return "A draw";
+}
+
+/** Returns the cells that follow the disc at `x` and `y` in one direction, for as long as their discs are the same player's. */
+function sameDiscs(game: Game, x: number, y: number, dx: number, dy: number) {
+  const seat = game.columns[x][y];
+  const cells: number[] = [];
+  for (let n = 1; game.columns[x + n * dx]?.[y + n * dy] === seat; n++) {
+    cells.push(cell(x + n * dx, y + n * dy));
+  }
+  return cells;
 }

@@ -10,25 +10,32 @@ type Listing = { id: string; players: Player[] };
 export class Lobby extends Room {
   version = VERSION;
   state = { matches: [] as Listing[] };
+
   view() { return this.state; }
-  join() { if (this.id) return refuse("only-one-lobby"); }
+
+  join() {
+    if (this.id) return refuse("only-one-lobby"); // each other ID would open another lobby
+  }
 
   /** Returns the ID of the user's match. A user without one joins a player who waits, or else opens a new match. */
   find = call(() => {
     const own = this.#ownMatch();
     if (own) return own.id;
-    const free = this.state.matches.find(({ players: [first, second] }) => !second && first.online && this.online.includes(first.user));
+
+    const free = this.state.matches.find((match) => this.#awaitsOpponent(match));
     return free ? this.#takeSeat(free) : this.#openMatch();
   });
 
   /** Takes the free seat of a particular match. */
   sit = call(z.string(), (id) => {
     const match = this.#listing(id);
-    if (match?.players.length !== 1 || this.#ownMatch()) return refuse("no-seat");
+    const hasFreeSeat = match?.players.length === 1;
+    if (!hasFreeSeat || this.#ownMatch()) return refuse("no-seat");
+
     this.#takeSeat(match);
   });
 
-  // The matches post to these two methods. Pages can reach only calls.
+  // Matches post to `setOnline` and `unlist`. Pages cannot reach these methods, because they are not calls.
   setOnline(id: string, user: string, online: boolean) {
     const player = this.#listing(id)?.players.find((player) => player.user === user);
     if (player) player.online = online;
@@ -51,7 +58,20 @@ export class Lobby extends Room {
     return match.id;
   }
 
-  #caller() { return { user: this.user, name: this.userName }; }
-  #listing(id: string) { return this.state.matches.find((match) => match.id === id); }
-  #ownMatch() { return this.state.matches.find(({ players }) => players.some(({ user }) => user === this.user)); }
+  /** Reports whether a match has only one player, who is online both there and in the lobby. */
+  #awaitsOpponent({ players: [first, second] }: Listing) {
+    return !second && first.online && this.online.includes(first.user);
+  }
+
+  #caller() {
+    return { user: this.user, name: this.userName };
+  }
+
+  #listing(id: string) {
+    return this.state.matches.find((match) => match.id === id);
+  }
+
+  #ownMatch() {
+    return this.state.matches.find(({ players }) => players.some(({ user }) => user === this.user));
+  }
 }

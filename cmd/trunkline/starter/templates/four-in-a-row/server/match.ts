@@ -3,27 +3,30 @@ import { z } from "zod";
 import { type User, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
 import { Lobby } from "./lobby.ts";
 
+/** One game between two players. Everyone else who joins the room watches. */
 export class Match extends Room {
   version = VERSION;
   state = newGame();
 
   view() {
     const players = this.state.players.map((player) => ({ ...player, online: this.online.includes(player.user) }));
-    return { ...this.state, players, seat: this.#seat(), timeLeft: (this.alarmAt ?? 0) - Date.now() };
+    const timeLeft = (this.alarmAt ?? 0) - Date.now();
+    return { ...this.state, players, seat: this.#seat(), timeLeft };
   }
 
-  /** `moves` counts the moves before this one, so that a page can safely repeat its last move after a reload. */
+  /** Makes a move. `moves` counts the moves before this one, so that a page can safely repeat its last move after a reload. */
   drop = call(z.object({ column: z.int(), moves: z.int() }), ({ column, moves }) => {
     const game = this.state;
     if (game.result || game.players.length < 2) return refuse("not-running");
     if (this.#seat() !== turnOf(game) || moves !== game.moves) return refuse("not-your-turn");
     if (!hasSpace(game, column)) return refuse("no-space");
+
     const result = play(game, column);
     if (result) this.#end(result);
     else this.#restartClock();
   });
 
-  // The lobby posts to these two methods. A match exists only after `create`.
+  // The lobby posts to `create` and `start`. A match exists only after `create`.
   create(first: User) {
     this.state.players.push(first);
     this.#restartClock();
@@ -31,27 +34,40 @@ export class Match extends Room {
 
   start(second: User) {
     if (this.state.result) return refuse("abandoned");
+
     this.state.players.push(second);
     this.#restartClock();
   }
 
   join() { this.post(Lobby).setOnline(this.id, this.user, true); }
+
   leave() {
     this.post(Lobby).setOnline(this.id, this.user, false);
-    if (this.#seat() === 0 && this.state.players.length === 1 && !this.state.result) this.#restartClock(); // she may only be reloading
+
+    const awaitsOpponent = this.state.players.length === 1 && !this.state.result;
+    if (awaitsOpponent && this.#seat() === 0) this.#restartClock(); // the only player may just be reloading her page
   }
 
   alarm() {
     const { players, result } = this.state;
-    if (result) this.delete();
-    else if (this.#isWaiting()) this.#restartClock();
-    else this.#end(players.length === 2 ? `${players[1 - turnOf(this.state)].name} wins on time` : "Abandoned");
+    if (result) {
+      this.delete(); // the players have had time to see the result
+    } else if (this.#isWaiting()) {
+      this.#restartClock();
+    } else if (players.length === 2) {
+      const winner = players[1 - turnOf(this.state)];
+      this.#end(`${winner.name} wins on time`);
+    } else {
+      this.#end("Abandoned");
+    }
   }
 
   /** No time runs out while the first player waits for an opponent, or while all pages wait for their update after a deploy. */
   #isWaiting() {
     if (this.state.players.length === 1) return this.online.includes(this.state.players[0].user);
-    return this.sessions.length > 0 && this.sessions.every(({ info }) => info.version && info.version !== String(VERSION));
+
+    const outdated = this.sessions.filter(({ info }) => info.version && info.version !== String(VERSION));
+    return outdated.length > 0 && outdated.length === this.sessions.length;
   }
 
   #end(result: string) {
@@ -61,5 +77,7 @@ export class Match extends Room {
   }
 
   #restartClock() { this.alarmAt = Date.now() + TURN_MS; }
+
+  /** Returns the user's seat, or -1 for a spectator. */
   #seat() { return this.state.players.findIndex(({ user }) => user === this.user); }
 }

@@ -9,18 +9,32 @@ function onHashChange(notify: () => void) {
   return () => removeEventListener("hashchange", notify);
 }
 
+/** Returns the ID of the match that the page's address names, or "". */
+const matchInAddress = () => location.hash.match(/^#(\w{10})$/)?.[1] ?? "";
+
+/** Shows the lobby's list beside the match that the address names. */
 export function App() {
-  const id = useSyncExternalStore(onHashChange, () => location.hash.match(/^#(\w{10})$/)?.[1] ?? "");
+  const id = useSyncExternalStore(onHashChange, matchInAddress);
   const { state, status, error, find, sit } = useRoom(game.lobby);
+
   const matches = status === "outdated" ? undefined : state?.matches;
   const own = matches?.find(({ players }) => players.some(({ user }) => user === game.user));
-  const shown = matches?.find((match) => match.id === id), wantsSeat = !own && shown?.players.length === 1;
+  const shown = matches?.find((match) => match.id === id);
+
+  // A link to a match is an invitation, so a visitor without a match takes its free seat.
+  const wantsSeat = !own && shown?.players.length === 1;
   useEffect(() => {
-    if (wantsSeat) sit(id).catch(ignoreRefusal); // so a link to a match is an invitation
+    if (wantsSeat) sit(id).catch(ignoreRefusal);
   }, [wantsSeat, id, sit]);
 
   const goToMatch = async () => location.assign(`#${await find()}`);
   const findButton = (label: string) => <button className="find" disabled={status !== "connected"} onClick={goToMatch}>{label}</button>;
+
+  function actionFor(match: NonNullable<typeof own>) {
+    if (match === own) return "Your match";
+    return !own && match.players.length < 2 ? "Join" : "Watch";
+  }
+
   return <>
     <nav>
       <h1>Four in a row</h1>
@@ -28,7 +42,7 @@ export function App() {
       <small>{matches ? `Matches: ${matches.length}` : <Notice status={status} error={error} />}</small>
       {matches?.map((match) => <a key={match.id} href={`#${match.id}`} aria-current={match === shown}>
         <Players players={match.players} />
-        <small>{match === own ? "Your match" : !own && match.players.length < 2 ? "Join" : "Watch"}</small>
+        <small>{actionFor(match)}</small>
       </a>)}
     </nav>
     {id && <main><Match key={id} id={id} playAgain={!own && findButton("Play again")} /></main>}

@@ -4,50 +4,92 @@ import { type Player, ROWS, cell, turnOf } from "../server/game.ts";
 import { game, ignoreRefusal } from "./connection.ts";
 import { Notice } from "./Notice.tsx";
 
-export const Players = ({ players }: { players: readonly Player[] }) => players.map(({ user, name, online }, seat) =>
-  <span key={user} className={`player seat${seat} ${online ? "" : "away"} ${user === game.user ? "you" : ""}`}>
-    {name}{user === game.user && " (you)"}{online || " (away)"}
-  </span>);
+export function Players({ players }: { players: readonly Player[] }) {
+  return players.map(({ user, name, online }, seat) => {
+    const isYou = user === game.user;
+    return <span key={user} className={`player seat${seat} ${online ? "" : "away"} ${isYou ? "you" : ""}`}>
+      {name}
+      {isYou && " (you)"}
+      {!online && " (away)"}
+    </span>;
+  });
+}
 
 const invitation = <small>To invite a friend, share this address.</small>;
 
-/** Counts down from the backend's figure, because the player's clock may be wrong. */
+/** Counts a turn's seconds down from the backend's `timeLeft`. A deadline would not do, because the player's clock may be wrong. */
 function Clock({ seat, timeLeft }: { seat: number; timeLeft: number }) {
   const [seconds, setSeconds] = useState(Math.round(timeLeft / 1000));
   useEffect(() => {
     const timer = setInterval(() => setSeconds((old) => old - 1), 1000);
     return () => clearInterval(timer);
   }, []);
+
   return <time className={`seat${seat}`}>{Math.max(0, seconds)}<small>seconds</small></time>;
+}
+
+type BoardProps = {
+  state: { columns: readonly (readonly number[])[]; lastCell?: number; winningCells?: readonly number[] };
+  enabled: boolean;
+  onDrop: (column: number) => void;
+};
+
+/** Shows each column as a button, with a cell for each row. */
+function Board({ state, enabled, onDrop }: BoardProps) {
+  function markOf(x: number, y: number) {
+    if (state.winningCells?.includes(cell(x, y))) return "win";
+    if (state.lastCell === cell(x, y)) return "last";
+  }
+
+  return <div className="board">
+    {state.columns.map((column, x) =>
+      <button key={x} aria-label={`Column ${x + 1}`} disabled={!enabled || column.length === ROWS} onClick={() => onDrop(x)}>
+        {Array.from({ length: ROWS }, (_, y) =>
+          <i key={y} className={y < column.length ? `seat${column[y]}` : undefined} data-mark={markOf(x, y)} />)}
+      </button>)}
+  </div>;
 }
 
 export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
   const { state, status, waiting, error, drop } = useRoom(game.match, id);
   useEffect(() => {
     scrollTo(0, 0);
-    if (history.state?.move) drop(history.state.move).catch(ignoreRefusal); // the match refuses a move that it already has
+
+    // A reload may have lost the last move, so the page repeats it. The match refuses a move that it already has.
+    if (history.state?.move) drop(history.state.move).catch(ignoreRefusal);
   }, [drop]);
+
   if (!state || status === "outdated") return <h2><Notice status={status} error={error} /></h2>;
 
   const dropInto = (column: number) => {
     const move = { column, moves: state.moves };
-    history.replaceState({ move }, ""); // survives a reload, unlike an open call
+    history.replaceState({ move }, ""); // the history survives a reload, unlike an open call
     drop(move).catch(ignoreRefusal);
   };
-  const { players, seat, result, timeLeft } = state, turn = turnOf(state);
-  const running = players.length === 2 && !result, myTurn = running && turn === seat && status !== "closed";
-  const title = result ?? (myTurn ? "Your turn" : running ? `${players[turn].name}'s turn` : "Waiting for an opponent");
+
+  const { players, seat, result, timeLeft } = state;
+  const turn = turnOf(state);
+  const running = players.length === 2 && !result;
+  const myTurn = running && turn === seat && status !== "closed";
+
+  function title() {
+    if (waiting || status === "reconnecting") return "Waiting for the server…";
+    if (!running) return result ?? "Waiting for an opponent";
+    return myTurn ? "Your turn" : `${players[turn].name}'s turn`;
+  }
+
+  function clockOrNextStep() {
+    if (running) return <Clock key={`${turn} ${timeLeft}`} seat={turn} timeLeft={timeLeft} />; // a new key restarts the clock
+    if (seat < 0) return null; // a spectator has nothing to do
+    return result ? playAgain : invitation;
+  }
+
   return <>
     <header>
-      <h2>{waiting || status === "reconnecting" ? "Waiting for the server…" : title}</h2>
+      <h2>{title()}</h2>
       <Players players={players} />
-      {running ? <Clock key={`${turn} ${timeLeft}`} seat={turn} timeLeft={timeLeft} /> : seat >= 0 && (result ? playAgain : invitation)}
+      {clockOrNextStep()}
     </header>
-    <div className="board">{state.columns.map((column, x) =>
-      <button key={x} aria-label={`Column ${x + 1}`} disabled={!myTurn || column.length === ROWS} onClick={() => dropInto(x)}>
-        {Array.from({ length: ROWS }, (_, y) => <i key={y} className={y < column.length ? `seat${column[y]}` : undefined}
-          data-mark={state.winningCells?.includes(cell(x, y)) ? "win" : state.lastCell === cell(x, y) ? "last" : undefined} />)}
-      </button>)}
-    </div>
+    <Board state={state} enabled={myTurn} onDrop={dropInto} />
   </>;
 }

@@ -1,10 +1,13 @@
 import { type Status, isRefusal } from "@trunkline/rooms/client";
 import { useEffect } from "react";
 
-/** Reloads only if the host has another build than the running one, whose script has a hash in its name. So it never loops. */
+/** Reloads the page if the host has another build. Each build's script has its own hash in its name, so the reloads cannot loop. */
 async function reloadIfDeployed() {
   const script = document.querySelector("script[type=module]")!.getAttribute("src")!;
-  const page = await fetch(location.href, { cache: "reload" }).then((response) => response.ok ? response.text() : "").catch(() => "");
+  const page = await fetch(location.href, { cache: "reload" })
+    .then((response) => response.ok ? response.text() : "")
+    .catch(() => ""); // the host may be down during the deploy
+
   if (page && !page.includes(script)) location.reload();
 }
 
@@ -15,6 +18,8 @@ export function Notice({ status, error }: { status: Status; error?: Error }) {
     const timer = setInterval(reloadIfDeployed, 2000);
     return () => clearInterval(timer);
   }, [status]);
+
   if (status === "outdated") return "Updating the game…";
-  return isRefusal(error) ? "This match is over" : error?.message ?? "Connecting…";
+  if (isRefusal(error)) return "This match is over";
+  return error?.message ?? "Connecting…";
 }

@@ -6,7 +6,9 @@ import pg from "pg";
 function openPool(connectionString: string) {
   const max = Number(process.env.DATABASE_POOL || 10);
   if (!Number.isInteger(max) || max < 1) throw new Error("invalid DATABASE_POOL: use a number of connections, such as 10");
+
   return new pg.Pool({ connectionString, max, connectionTimeoutMillis: 5000, query_timeout: 10_000 });
 }
 
-export const store = process.env.DATABASE_URL ? postgresBucket(openPool(process.env.DATABASE_URL), { prefix: "game" }) : undefined;
+const database = process.env.DATABASE_URL;
+export const store = database ? postgresBucket(openPool(database), { prefix: "game" }) : undefined;

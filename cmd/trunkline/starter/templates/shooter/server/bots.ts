@@ -2,16 +2,37 @@ import type { Input } from "./input.ts";
 import { type Point, distance, isSolid } from "./physics.ts";
 import type { Game, Ship } from "./state.ts";
 
-const isInSight = (a: Point, b: Point) =>
-  [1, 2, 3, 4, 5, 6, 7, 8, 9].every((i) => !isSolid({ x: a.x + (b.x - a.x) * i / 10, y: a.y + (b.y - a.y) * i / 10 }));
+/** Reports whether no wall stands between two points, judging by nine points on the way. */
+function isInSight(a: Point, b: Point) {
+  for (let i = 1; i < 10; i++) {
+    const point = { x: a.x + (b.x - a.x) * i / 10, y: a.y + (b.y - a.y) * i / 10 };
+    if (isSolid(point)) return false;
+  }
+  return true;
+}
+
+/** Returns the angle between a bot's course and the line to its target, in radians. */
+function detour(range: number) {
+  if (range > 300) return 0.7; // approach
+  if (range > 160) return 1.5; // circle
+  return 2.2; // back off
+}
 
 /** A bot approaches the nearest ship, circles it, and fires in bursts with a shaky hand. It has no memory, so there is nothing to save. */
 export function botInput(game: Game, ship: Ship): Input {
   const enemies = game.ships.filter((other) => other !== ship && other.health);
-  const target = enemies.sort((a, b) => distance(ship, a) - distance(ship, b))[0] ?? ship;
-  const range = distance(ship, target), bearing = Math.atan2(target.y - ship.y, target.x - ship.x);
+  enemies.sort((a, b) => distance(ship, a) - distance(ship, b));
+  const target = enemies[0] ?? ship;
+  const range = distance(ship, target);
+  const bearing = Math.atan2(target.y - ship.y, target.x - ship.x);
+
+  // Waves over time stand in for a bot's decisions. The seat shifts them, so that the bots do not act in step.
   const wave = (ticks: number) => Math.sin(game.tick / ticks + ship.seat * 2);
-  const course = bearing + Math.sign(wave(25)) * (range > 300 ? 0.7 : range > 160 ? 1.5 : 2.2);
-  const fire = target !== ship && range < 380 && wave(9) > 0 && isInSight(ship, target);
-  return { number: 0, x: Math.cos(course) * 0.6, y: Math.sin(course) * 0.6, aim: bearing + wave(5) * 0.2, fire, seenTick: game.tick };
+  const side = Math.sign(wave(25));
+  const isInBurst = wave(9) > 0;
+  const shake = wave(5) * 0.2;
+
+  const course = bearing + side * detour(range);
+  const fire = target !== ship && range < 380 && isInBurst && isInSight(ship, target);
+  return { number: 0, x: Math.cos(course) * 0.6, y: Math.sin(course) * 0.6, aim: bearing + shake, fire, seenTick: game.tick };
 }

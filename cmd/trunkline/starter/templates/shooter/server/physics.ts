@@ -3,8 +3,15 @@ import type { Input } from "./input.ts";
 import type { Ship } from "./state.ts";
 
 export type Point = { x: number; y: number };
-export const SIZE = 1200, RADIUS = 20, BULLET_SPEED = 26, BULLET_TICKS = 22, SHIELD_TICKS = 60;
-const SPEED = 9, GRIP = 0.25, RELOAD = 7;
+
+export const SIZE = 1200; // of the square arena
+export const RADIUS = 20; // of a ship
+export const BULLET_SPEED = 26;
+export const BULLET_TICKS = 22; // how long a bullet flies
+export const SHIELD_TICKS = 60; // how long a new ship takes no damage
+const SPEED = 9;
+const GRIP = 0.25; // how much of the way to the wanted speed one input covers
+const RELOAD = 7; // the inputs without a shot after each shot
 
 export const WALLS = [
   [540, 540, 120, 120], [200, 200, 180, 60], [940, 200, 60, 180], [820, 940, 180, 60], [200, 820, 60, 180],
@@ -15,30 +22,47 @@ export const clamp = (value: number, min: number, max: number) => Math.max(min, 
 export const distance = (a: Point, b: Point) => Math.hypot(a.x - b.x, a.y - b.y);
 export const touches = (bullet: Point, ship: Point) => distance(bullet, ship) < RADIUS + 6;
 
-const nearestPoint = (wall: typeof WALLS[0], { x, y }: Point) =>
-  ({ x: clamp(x, wall.x, wall.x + wall.width), y: clamp(y, wall.y, wall.y + wall.height) });
+function nearestPoint(wall: typeof WALLS[0], { x, y }: Point) {
+  return { x: clamp(x, wall.x, wall.x + wall.width), y: clamp(y, wall.y, wall.y + wall.height) };
+}
 
-export const isSolid = (point: Point) =>
-  Math.min(point.x, point.y) < 0 || Math.max(point.x, point.y) > SIZE || WALLS.some((wall) => !distance(point, nearestPoint(wall, point)));
+/** Reports whether a point is outside the arena or inside a wall. */
+export function isSolid(point: Point) {
+  const isOutside = Math.min(point.x, point.y) < 0 || Math.max(point.x, point.y) > SIZE;
+  return isOutside || WALLS.some((wall) => !distance(point, nearestPoint(wall, point)));
+}
 
+/** Returns the nearby position at which a ship overlaps no wall and is inside the arena. */
 function pushOutOfWalls({ x, y }: Point) {
   for (const wall of WALLS) {
-    const edge = nearestPoint(wall, { x, y }), gap = distance(edge, { x, y });
-    if (gap > 0 && gap < RADIUS) [x, y] = [edge.x + (x - edge.x) * RADIUS / gap, edge.y + (y - edge.y) * RADIUS / gap];
+    const edge = nearestPoint(wall, { x, y });
+    const gap = distance(edge, { x, y });
+    if (gap > 0 && gap < RADIUS) {
+      x = edge.x + (x - edge.x) * RADIUS / gap;
+      y = edge.y + (y - edge.y) * RADIUS / gap;
+    }
   }
+
   return { x: clamp(x, RADIUS, SIZE - RADIUS), y: clamp(y, RADIUS, SIZE - RADIUS) };
 }
 
-/** Moves a ship by one input, and returns whether it fires. No input, however large its numbers, exceeds the speed. */
+/** Moves a ship by one input, and returns whether it fires. */
 export function moveShip(ship: Ship, input: Input) {
   if (!ship.health) return false;
-  const thrust = SPEED / Math.max(1, Math.hypot(input.x, input.y));
+
+  const thrust = SPEED / Math.max(1, Math.hypot(input.x, input.y)); // no input, however large its numbers, exceeds the speed
   const { x, y } = pushOutOfWalls({
     x: ship.x + ship.vx + (input.x * thrust - ship.vx) * GRIP,
     y: ship.y + ship.vy + (input.y * thrust - ship.vy) * GRIP,
   });
+  ship.vx = x - ship.x;
+  ship.vy = y - ship.y;
+  ship.x = x;
+  ship.y = y;
+  ship.aim = input.aim;
+
   const fires = input.fire && ship.reload === 0;
-  Object.assign(ship, { x, y, vx: x - ship.x, vy: y - ship.y, aim: input.aim, reload: fires ? RELOAD : Math.max(0, ship.reload - 1) });
+  ship.reload = fires ? RELOAD : Math.max(0, ship.reload - 1);
   return fires;
 }
 

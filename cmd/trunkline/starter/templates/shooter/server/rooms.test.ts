@@ -24,18 +24,23 @@ async function startMatch(t: TestContext) {
   const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
   const ann = await app.join(MATCH, "ann");
   await app.tick(MATCH);
-  return { app, ann, edit: (change: (game: Game) => unknown) => app.do(MATCH, (room) => void change(room.data.game)) };
+
+  const edit = (change: (game: Game) => unknown) => app.do(MATCH, (room) => void change(room.data.game));
+  return { app, ann, edit };
 }
 
 test("neither a flood of inputs nor bad bytes make a ship faster than the page predicts", async (t) => {
   const { app, ann, edit } = await startMatch(t);
   await edit((game) => Object.assign(game.ships[0], { x: 300, y: 100 }));
+
   for (let tick = 0; tick < 10; tick++) {
     for (let i = 1; i <= 20; i++) ann.post(encodeInputs([input(tick * 20 + i, { x: 1000 })]));
     for (const bad of ["{", new Uint8Array(100).fill(255)]) ann.post(bad);
     await app.tick(MATCH);
   }
-  const [ship] = seenBy(ann).ships, predicted = { ...ship, x: 300, vx: 0 };
+
+  const [ship] = seenBy(ann).ships;
+  const predicted = { ...ship, x: 300, vx: 0 };
   for (let tick = 0; tick < 11; tick++) moveShip(predicted, input(0)); // the first tick has paid for one input too
   assert.equal(Math.round(ship.x), Math.round(predicted.x));
 });
@@ -43,10 +48,13 @@ test("neither a flood of inputs nor bad bytes make a ship faster than the page p
 test("each input moves the ship once, although messages are lost, repeated and reordered", async (t) => {
   const { app, ann, edit } = await startMatch(t);
   await edit((game) => Object.assign(game.ships[0], { x: 300, y: 100 }));
+
   const inputs = [1, 2, 3, 4, 5, 6, 7, 8, 9].map((number) => input(number, { x: number / 8 - 0.25 }));
   for (const count of [1, 3, 3, 2, 9, 8]) ann.post(encodeInputs(inputs.slice(0, count)), { unreliable: true });
   await app.tick(MATCH, 20);
-  const [ship] = seenBy(ann).ships, predicted = { ...ship, x: 300, vx: 0 };
+
+  const [ship] = seenBy(ann).ships;
+  const predicted = { ...ship, x: 300, vx: 0 };
   for (const input of inputs) moveShip(predicted, input);
   assert.deepEqual([ship.lastInput, ship.x], [9, Math.fround(predicted.x)]);
 });
@@ -60,22 +68,32 @@ test("a bullet hits a ship where the shooter has seen it", async (t) => {
     Object.assign(game.ships[1], { x: 560, y: 40, health: 1 });
   });
   await app.tick(MATCH);
+
+  // Bob is far away by the time that Ann's shot arrives.
   await edit((game) => game.ships[1].y = 1160);
   await app.tick(MATCH, 2);
   ann.post(encodeInputs([input(1, { fire: true, seenTick: 100 })]));
   await app.tick(MATCH, 2);
+
   assert.equal(seenBy(ann).ships[0].kills, 1);
 });
 
 test("a match goes on after a crash, and its result counts once", async (t) => {
   const { app, ann, edit } = await startMatch(t);
-  await edit((game) => Object.assign(game, { endTick: 5 }).ships[0].kills = 3);
+  await edit((game) => {
+    game.endTick = 5;
+    game.ships[0].kills = 3;
+  });
+
   await app.crash();
   await app.tick(MATCH, 4);
-  await (await app.join("leaderboard", "eve")).next((rows: Uint8Array) => String(Buffer.from(rows)) !== "[]");
+  const eve = await app.join("leaderboard", "eve");
+  await eve.next((rows: Uint8Array) => String(Buffer.from(rows)) !== "[]");
+
   await app.crash();
   await app.tick(MATCH);
   assert.equal(seenBy(ann).over, true);
+
   await app.fireAlarm(MATCH);
   await ann.closed();
   await app.awaitPosts();
@@ -84,10 +102,12 @@ test("a match goes on after a crash, and its result counts once", async (t) => {
 
 test("players take the bots' seats, and a bot keeps the ship of one who leaves", async (t) => {
   const { app, ann } = await startMatch(t);
-  await (await app.join(MATCH, "bob")).leave();
+  const bob = await app.join(MATCH, "bob");
+  await bob.leave();
   for (let i = 2; i < SEATS; i++) await app.join(MATCH, `player${i}`);
   await app.tick(MATCH);
   assert.deepEqual(seenBy(ann).ships.filter(({ bot }) => bot).map(({ name }) => name), ["bob"]);
+
   await app.join(MATCH, "bob");
   await assert.rejects(app.join(MATCH, "eve"), /full/);
 });
@@ -95,6 +115,7 @@ test("players take the bots' seats, and a bot keeps the ship of one who leaves",
 test("players leave no rooms behind: a deserted match is deleted, and there is one lobby and one leaderboard", async (t) => {
   const { app, ann } = await startMatch(t);
   for (const room of ["lobby:2", "leaderboard:2"]) await assert.rejects(app.join(room, "eve"), /only one/);
+
   await ann.leave();
   await app.crash();
   await app.fireAlarm(MATCH);
@@ -107,8 +128,11 @@ test("the quick match fills a match of the player's region, until its last quart
   await app.awaitPosts();
   assert.match(await quickMatch(app, "far", "us"), /-us$/);
   for (let i = 1; i < SEATS; i++) assert.equal(await quickMatch(app, `player${i}`, "eu"), MATCH);
+
   const second = await quickMatch(app, "bob", "eu");
   assert.notEqual(second, MATCH);
+
+  // Invited friends take the seats that the lobby has held.
   for (let i = 1; i < SEATS; i++) await app.join(MATCH, `friend${i}`);
   await app.awaitPosts();
   assert.equal(await quickMatch(app, "player1", "eu"), second);

@@ -10,17 +10,31 @@ function onHashChange(notify: () => void) {
   return () => removeEventListener("hashchange", notify);
 }
 
-/** The address names the match, so it is also the invitation. A tab that has entered a match returns to it after a reload. */
+/** Two ships that fire at each other. */
+function Logo() {
+  return <svg viewBox="-130 -36 260 72" aria-hidden strokeLinejoin="round" strokeLinecap="round">
+    {[0, 1].map((side) => <g key={side} transform={`rotate(${side * 180 - 9}) translate(-92 -12)`} color={COLORS[side]}>
+      <path d={HULL} fill="currentColor" stroke="#fffc" strokeWidth="2" />
+      <path d="M44 0H150" stroke="currentColor" strokeWidth="5" strokeDasharray="16 26" />
+    </g>)}
+  </svg>;
+}
+
+/** Shows the start screen or a match. The address names the match, so it is also the invitation. */
 export function App() {
-  const hash = useSyncExternalStore(onHashChange, () => location.hash.slice(1)), match = regionOf(hash) === undefined ? "" : hash;
+  const hash = useSyncExternalStore(onHashChange, () => location.hash.slice(1));
+  const match = regionOf(hash) === undefined ? "" : hash;
+
   const [nickname, setNickname] = useState<string>(localStorage.nickname ?? "");
-  const [entered, setEntered] = useState<string>(sessionStorage.entered);
+  const [entered, setEntered] = useState<string>(sessionStorage.entered); // a tab returns to its match after a reload
   const [search, setSearch] = useState({ busy: false, error: "" });
   const name = nickname.trim() || "Pilot";
 
+  /** Enters the match of an invitation, or else the one that the lobby finds. */
   async function enter(invitation?: string) {
     localStorage.nickname = nickname;
     setSearch({ busy: true, error: "" });
+
     try {
       const found = invitation || await quickMatch(name);
       sessionStorage.entered = found;
@@ -33,23 +47,21 @@ export function App() {
     }
   }
 
-  if (match && match === entered && !search.busy) return <Match key={match} match={match} nickname={name} playAgain={() => enter()} />;
+  const isPlaying = match && match === entered && !search.busy;
+  if (isPlaying) return <Match key={match} match={match} nickname={name} playAgain={() => enter()} />;
+
+  const action = match ? "Join the match" : "Play";
   return <main className="screen start">
     <form onSubmit={(event) => {
       event.preventDefault();
       void enter(match);
     }}>
-      <svg viewBox="-130 -36 260 72" aria-hidden strokeLinejoin="round" strokeLinecap="round">
-        {[0, 1].map((side) => <g key={side} transform={`rotate(${side * 180 - 9}) translate(-92 -12)`} color={COLORS[side]}>
-          <path d={HULL} fill="currentColor" stroke="#fffc" strokeWidth="2" />
-          <path d="M44 0H150" stroke="currentColor" strokeWidth="5" strokeDasharray="16 26" />
-        </g>)}
-      </svg>
+      <Logo />
       <h1>Six Ships</h1>
       <p>{match && !search.busy ? "You are invited to a match." : "One arena. The most kills win."}</p>
       <input name="nickname" aria-label="Your name" placeholder="Your name" maxLength={16} autoComplete="nickname"
         value={nickname} onChange={(event) => setNickname(event.target.value)} />
-      <button className="primary" disabled={search.busy}>{search.busy ? "Finding a match…" : match ? "Join the match" : "Play"}</button>
+      <button className="primary" disabled={search.busy}>{search.busy ? "Finding a match…" : action}</button>
       {search.error && <p role="alert">{search.error}</p>}
       <small className="mouse"><kbd>W</kbd><kbd>A</kbd><kbd>S</kbd><kbd>D</kbd> to fly, the mouse to aim and fire</small>
       <small className="touch">Left thumb to fly, right thumb to aim and fire</small>

@@ -1,21 +1,34 @@
 import { useEffect, useRef, useState } from "react";
-import { type Game, HEALTH, TICK_RATE, shipOf, standings } from "../server/state.ts";
+import { type Game, HEALTH, type Ship, TICK_RATE, shipOf, standings } from "../server/state.ts";
 import { Leaderboard } from "./Leaderboard.tsx";
 import { type View, play } from "./play.ts";
 import { COLORS } from "./shapes.ts";
 
 type Props = { game: Game; user: string };
 
-const Scores = ({ game, user }: Props) => <table aria-label="Scores" className="scores">
-  <tbody>{standings(game).ships.map(({ id, name, seat, kills, bot }) => <tr key={id} className={id === user ? "you" : bot ? "bot" : ""}>
-    <td><i style={{ background: COLORS[seat] }} />{name}</td><td key={kills}>{kills}</td>
-  </tr>)}</tbody>
-</table>;
+function Scores({ game, user }: Props) {
+  function classOf({ id, bot }: Ship) {
+    if (id === user) return "you";
+    return bot ? "bot" : "";
+  }
+
+  // The kills are their cell's key, so each kill replaces the cell and restarts its animation.
+  return <table aria-label="Scores" className="scores">
+    <tbody>
+      {standings(game).ships.map((ship) => <tr key={ship.id} className={classOf(ship)}>
+        <td><i style={{ background: COLORS[ship.seat] }} />{ship.name}</td>
+        <td key={ship.kills}>{ship.kills}</td>
+      </tr>)}
+    </tbody>
+  </table>;
+}
 
 function Invite() {
   const [copied, setCopied] = useState(false);
+
   async function invite(button: HTMLElement) {
-    button.blur(); // the space bar fires
+    button.blur(); // the space bar fires, and would also press a button that has the focus
+
     try {
       await navigator.clipboard.writeText(location.href);
       setCopied(true);
@@ -24,15 +37,19 @@ function Invite() {
       prompt("Send this link to a friend", location.href);
     }
   }
+
   return <button onClick={(event) => invite(event.currentTarget)}>{copied ? "Link copied" : "Invite a friend"}</button>;
 }
 
+/** The head-up display: the scores, the clock and the player's health. */
 function Hud({ game, user, transport }: Props & { transport?: string }) {
   const seconds = Math.ceil((game.endTick - game.tick) / TICK_RATE);
+  const clock = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
+
   return <header>
     <Scores game={game} user={user} />
     <div>
-      <time role="timer" className={seconds <= 10 ? "urgent" : ""}>{Math.floor(seconds / 60)}:{String(seconds % 60).padStart(2, "0")}</time>
+      <time role="timer" className={seconds <= 10 ? "urgent" : ""}>{clock}</time>
       <meter aria-label="Health" max={HEALTH} value={shipOf(game, user)?.health ?? 0} />
       <small aria-label="Transport">{transport}</small>
     </div>
@@ -41,9 +58,14 @@ function Hud({ game, user, transport }: Props & { transport?: string }) {
 }
 
 function Result({ game, user, playAgain }: Props & { playAgain: () => void }) {
-  const { winner } = standings(game);
+  function title() {
+    const { winner } = standings(game);
+    if (!winner) return "A draw";
+    return winner.id === user ? "You win" : `${winner.name} wins`;
+  }
+
   return <section className="screen result" aria-label="Result">
-    <h2>{winner?.id === user ? "You win" : winner ? `${winner.name} wins` : "A draw"}</h2>
+    <h2>{title()}</h2>
     <div className="card"><h3>Kills in this match</h3><Scores game={game} user={user} /></div>
     <Leaderboard />
     <nav><button className="primary" onClick={playAgain}>Play again</button><a href="#">Menu</a></nav>
@@ -52,20 +74,35 @@ function Result({ game, user, playAgain }: Props & { playAgain: () => void }) {
 
 export function Match({ match, nickname, playAgain }: { match: string; nickname: string; playAgain: () => void }) {
   const canvas = useRef<HTMLCanvasElement>(null);
-  const [{ game, user, transport, notice, closed }, show] = useState<View>({ user: "", notice: "Connecting…", closed: false });
-  const [unreliable, setUnreliable] = useState(true); // asks for WebTransport, until a join is slow
-  useEffect(() => play(canvas.current!, { match, nickname, unreliable }, show, () => setUnreliable(false)), [match, nickname, unreliable]);
-  const ship = game && shipOf(game, user);
-  return <main>
-    <canvas ref={canvas} aria-label="The arena" />
-    {game?.over ? <Result game={game} user={user} playAgain={playAgain} />
-      : closed ? <section className="screen result">
+  const [view, show] = useState<View>({ user: "", notice: "Connecting…", closed: false });
+  const [unreliable, setUnreliable] = useState(true); // the page asks for WebTransport, until a join is slow
+
+  useEffect(() => {
+    const onSlow = () => setUnreliable(false);
+    return play(canvas.current!, { match, nickname, unreliable }, show, onSlow);
+  }, [match, nickname, unreliable]);
+
+  function overlay() {
+    const { game, user, transport, notice, closed } = view;
+    if (game?.over) return <Result game={game} user={user} playAgain={playAgain} />;
+
+    if (closed) {
+      return <section className="screen result">
         <h2 role="alert">{notice}</h2>
         <nav><button className="primary" onClick={playAgain}>Find another match</button><a href="#">Menu</a></nav>
-      </section>
-      : <>
-        {game && <Hud game={game} user={user} transport={transport} />}
-        <p role="status">{notice || ship?.health === 0 && `Destroyed by ${ship.killer}`}</p>
-      </>}
+      </section>;
+    }
+
+    const ship = game && shipOf(game, user);
+    const destroyed = ship?.health === 0 && `Destroyed by ${ship.killer}`;
+    return <>
+      {game && <Hud game={game} user={user} transport={transport} />}
+      <p role="status">{notice || destroyed}</p>
+    </>;
+  }
+
+  return <main>
+    <canvas ref={canvas} aria-label="The arena" />
+    {overlay()}
   </main>;
 }

@@ -18,6 +18,7 @@ export class Controls {
     addEventListener("keydown", ({ code }) => this.#keys.add(code), { signal });
     addEventListener("keyup", ({ code }) => this.#keys.delete(code), { signal });
     addEventListener("blur", () => this.#keys.clear(), { signal });
+
     canvas.addEventListener("contextmenu", (event) => event.preventDefault(), { signal });
     for (const type of ["pointerdown", "pointermove", "pointerup", "pointercancel"] as const) {
       canvas.addEventListener(type, (event) => event.pointerType === "mouse" ? this.#onMouse(event) : this.#onTouch(event), { signal });
@@ -28,15 +29,21 @@ export class Controls {
     this.#listening.abort();
   }
 
-  /** `ship` is where the player's ship is on the screen. */
+  /** Returns what the player does in this tick. `ship` is where her ship is on the screen. */
   read(ship: Point) {
-    const held = (...codes: string[]) => Number(codes.some((code) => this.#keys.has(code))), { left, right } = this.sticks;
+    const { left, right } = this.sticks;
+    const held = (...codes: string[]) => Number(codes.some((code) => this.#keys.has(code)));
     const x = left?.pull.x ?? held("KeyD", "ArrowRight") - held("KeyA", "ArrowLeft");
     const y = left?.pull.y ?? held("KeyS", "ArrowDown") - held("KeyW", "ArrowUp");
-    const aims = right !== undefined && Math.hypot(right.pull.x, right.pull.y) > 0.25;
-    const toward = aims ? right.pull : this.#mouse ? { x: this.#mouse.x - ship.x, y: this.#mouse.y - ship.y } : { x, y };
-    if (toward.x || toward.y) this.#aim = Math.atan2(toward.y, toward.x);
-    const fire = aims || this.#clicked || Boolean(this.#mouse?.down || held("Space"));
+
+    // The ship aims along the right stick, or else at the mouse, or else where it flies.
+    const stickAims = right !== undefined && Math.hypot(right.pull.x, right.pull.y) > 0.25;
+    let toward = { x, y };
+    if (stickAims) toward = right.pull;
+    else if (this.#mouse) toward = { x: this.#mouse.x - ship.x, y: this.#mouse.y - ship.y };
+    if (toward.x || toward.y) this.#aim = Math.atan2(toward.y, toward.x); // without a direction, the last aim stays
+
+    const fire = stickAims || this.#clicked || Boolean(this.#mouse?.down || held("Space"));
     this.#clicked = false;
     return { x, y, aim: this.#aim, fire };
   }
@@ -48,12 +55,21 @@ export class Controls {
 
   #onTouch({ type, x, y, pointerId: pointer }: PointerEvent) {
     this.#mouse = undefined;
-    if (type === "pointerdown") this.sticks[x < innerWidth / 2 ? "left" : "right"] ??= { pointer, origin: { x, y }, pull: { x: 0, y: 0 } };
+
+    if (type === "pointerdown") {
+      const side = x < innerWidth / 2 ? "left" : "right";
+      this.sticks[side] ??= { pointer, origin: { x, y }, pull: { x: 0, y: 0 } }; // a second finger does not take a stick over
+    }
+
     for (const side of ["left", "right"] as const) {
       const stick = this.sticks[side];
       if (stick?.pointer !== pointer) continue;
-      const dx = x - stick.origin.x, dy = y - stick.origin.y, length = Math.max(STICK_RADIUS, Math.hypot(dx, dy));
+
+      const dx = x - stick.origin.x;
+      const dy = y - stick.origin.y;
+      const length = Math.max(STICK_RADIUS, Math.hypot(dx, dy));
       stick.pull = { x: dx / length, y: dy / length };
+
       if (type === "pointerup" || type === "pointercancel") delete this.sticks[side];
     }
   }

@@ -11,7 +11,8 @@ export const options = {
 } as const;
 
 async function regionOfNode(node: string) {
-  const regions: { region: string; host: string }[] = await (await fetch(`${node}/discovery/v2/ping`)).json();
+  const response = await fetch(`${node}/discovery/v2/ping`);
+  const regions: { region: string; host: string }[] = await response.json();
   return regions.find(({ host }) => host === new URL(node).hostname)?.region ?? "";
 }
 
@@ -19,8 +20,11 @@ async function regionOfNode(node: string) {
 export async function quickMatch(nickname: string) {
   const lobby = connect({ ...options, nickname, room: "lobby" });
   await lobby.ready;
-  lobby.send(await regionOfNode(lobby.node).catch(() => ""));
-  const { value: match } = await lobby[Symbol.asyncIterator]().next();
+
+  const region = await regionOfNode(lobby.node).catch(() => "");
+  lobby.send(region);
+  const { value: match } = await lobby[Symbol.asyncIterator]().next(); // the lobby's next message is its answer
+
   void lobby.close();
   return String(match);
 }

@@ -14,36 +14,72 @@ type Join = { match: string; nickname: string; unreliable: boolean };
 /** Joins a match and plays it on a canvas, until the returned function is called. */
 export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: (view: View) => void, onSlow: () => void) {
   const room = connect({ ...options, ...join, room: match, region: regionOf(match) || undefined });
-  setTimeout(() => room.status === "connecting" && onSlow(), 2000); // where UDP is dropped, WebTransport needs up to 5 s to fail
-  const controls = new Controls(canvas), renderer = new Renderer(canvas), others = new Interpolation();
-  let facts: Uint8Array | undefined, game: Game | undefined, own: Prediction | undefined, reason = "";
+
+  // Where UDP is dropped, WebTransport needs up to 5 s to fail. `onSlow` lets the caller join again without it.
+  setTimeout(() => {
+    if (room.status === "connecting") onSlow();
+  }, 2000);
+
+  const controls = new Controls(canvas);
+  const renderer = new Renderer(canvas);
+  const others = new Interpolation();
+  let own: Prediction | undefined;
+  let facts: Uint8Array | undefined;
+  let game: Game | undefined;
+  let closeReason = "";
+
+  function notice() {
+    if (room.status === "closed") return closeReason;
+    if (!game) return "Connecting…";
+    if (room.waiting || room.status !== "connected") return "Waiting for the server…";
+    return "";
+  }
 
   function updateView() {
-    const { user, transport } = room, closed = room.status === "closed", waits = room.waiting || room.status !== "connected";
-    show({ game, user, transport, closed, notice: closed ? reason : !game ? "Connecting…" : waits ? "Waiting for the server…" : "" });
+    show({ game, user: room.user, transport: room.transport, closed: room.status === "closed", notice: notice() });
   }
 
   function receive(message: Uint8Array) {
-    if (!isMotion(message)) return facts = message;
+    if (!isMotion(message)) {
+      facts = message;
+      return;
+    }
     if (!facts) return; // a datagram can overtake the first facts
+
     game = decodeGame(facts, message);
     others.add(game);
+
     const ship = shipOf(game, room.user);
-    if (ship) (own ??= new Prediction(ship)).reconcile(ship);
-    if (game.tick % 3 === 0 || game.tick === game.endTick) updateView();
+    if (ship) {
+      own ??= new Prediction(ship);
+      own.reconcile(ship);
+    }
+
+    if (game.tick % 3 === 0 || game.tick === game.endTick) updateView(); // the scores and the clock do not need every tick
   }
 
-  let last = performance.now(), unplayed = 0;
+  let lastFrame = performance.now();
+  let unplayed = 0; // the milliseconds for which the page has not made an input yet
+
   function frame(now: number) {
-    const ms = Math.min(Math.max(now - last, 0), 250);
-    last = now;
-    if (room.status !== "closed" && !game?.over) requestAnimationFrame(frame);
-    if (!game || room.status === "closed") return;
+    const ms = Math.min(Math.max(now - lastFrame, 0), 250); // a tab that was hidden does not make up for all its ticks
+    lastFrame = now;
+
+    if (room.status === "closed") return;
+    if (!game?.over) requestAnimationFrame(frame);
+    if (!game) return;
+
+    // The page makes one input for each tick, whatever its frame rate is.
     const seen = others.advance(ms);
     for (unplayed += ms; unplayed >= TICK_MS; unplayed -= TICK_MS) {
-      if (own && seen.tick < seen.endTick) room.send(own.step(controls.read(renderer.ownShip), seen), { unreliable: true });
+      if (own && seen.tick < seen.endTick) {
+        const message = own.step(controls.read(renderer.ownShip), seen);
+        room.send(message, { unreliable: true });
+      }
     }
-    renderer.draw(own?.applyTo(seen, 1 - unplayed / TICK_MS) ?? seen, room.user, controls.sticks, ms);
+
+    const shown = own?.applyTo(seen, 1 - unplayed / TICK_MS) ?? seen;
+    renderer.draw(shown, room.user, controls.sticks, ms);
   }
   requestAnimationFrame(frame);
 
@@ -51,10 +87,11 @@ export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: 
     room.on("message", receive),
     room.on("waiting", updateView),
     room.on("status", (_, why) => {
-      reason = why?.reason || "The match has ended";
+      closeReason = why?.reason || "The match has ended";
       updateView();
     }),
   ];
+
   return () => {
     for (const remove of listeners) remove();
     controls.stop();

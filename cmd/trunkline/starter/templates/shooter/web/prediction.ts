@@ -8,40 +8,56 @@ export class Prediction {
   #bullets: Bullet[] = [];
   #pending: Input[] = []; // the inputs that the backend has not confirmed
   #error = { x: 0, y: 0 }; // what is left to show of the last corrections
-  #count = 0;
+  #count = 0; // the inputs so far
 
   constructor(ship: Ship) {
     this.#ship = { ...ship };
   }
 
-  /** Plays one tick, and returns the message for the backend. After a second without a confirmation, the ship waits. */
+  /** Plays one tick, and returns the message for the backend. */
   step(controls: Omit<Input, "number" | "seenTick">, seen: Game) {
+    // After a second without a confirmation, the ship waits for the backend.
     if (this.#pending.length < TICK_RATE) {
-      const input = { ...controls, number: ++this.#count, seenTick: seen.tick }, ship = this.#ship;
+      this.#count++;
+      const input = { ...controls, number: this.#count, seenTick: seen.tick };
       this.#pending.push(input);
-      if (moveShip(ship, input)) this.#bullets.push({ id: 0, seat: ship.seat, x: ship.x, y: ship.y, aim: ship.aim, lag: 0, age: 0 });
+
+      const ship = this.#ship;
+      const fires = moveShip(ship, input);
+      if (fires) this.#bullets.push({ id: 0, seat: ship.seat, x: ship.x, y: ship.y, aim: ship.aim, lag: 0, age: 0 });
     }
+
+    // A bullet vanishes at an enemy, but only the backend decides on the damage.
     const enemies = seen.ships.filter(({ id, health }) => id !== this.#ship.id && health);
     this.#bullets = this.#bullets.filter((bullet) => moveBullet(bullet) && !enemies.some((ship) => touches(bullet, ship)));
+
     this.#error = { x: this.#error.x * 0.8, y: this.#error.y * 0.8 };
     return encodeInputs(this.#pending.slice(-MAX_BURST));
   }
 
-  /** Starts again from the backend's ship, and replays the inputs that it has not seen. */
+  /** Starts again from the backend's ship, and replays the inputs that the backend has not seen. */
   reconcile(confirmed: Ship) {
-    const before = this.#ship, ship = { ...confirmed };
+    const before = this.#ship;
+    const ship = { ...confirmed };
     this.#pending = this.#pending.filter(({ number }) => number > confirmed.lastInput);
     for (const input of this.#pending) moveShip(ship, input);
-    if (distance(before, ship) < 100) this.#error = { x: this.#error.x + before.x - ship.x, y: this.#error.y + before.y - ship.y };
     this.#ship = ship;
+
+    // A small correction is spread over the next ticks. A large one, such as a respawn, shows at once.
+    if (distance(before, ship) < 100) {
+      this.#error = { x: this.#error.x + before.x - ship.x, y: this.#error.y + before.y - ship.y };
+    }
   }
 
   /** Replaces the player's ship and bullets in a snapshot. `early` is the share of a tick that is left until the next step. */
   applyTo(seen: Game, early: number): Game {
-    const { x, y, vx, vy } = this.#ship, back = BULLET_SPEED * early;
+    const { x, y, vx, vy } = this.#ship;
     const ship = { ...this.#ship, x: x - vx * early + this.#error.x, y: y - vy * early + this.#error.y };
-    const own = this.#bullets.map((b) => ({ ...b, x: b.x - Math.cos(b.aim) * back, y: b.y - Math.sin(b.aim) * back }));
-    const bullets = [...seen.bullets.filter(({ seat }) => seat !== ship.seat), ...own];
-    return { ...seen, ships: seen.ships.with(ship.seat, ship), bullets };
+
+    const back = BULLET_SPEED * early;
+    const ownBullets = this.#bullets.map((b) => ({ ...b, x: b.x - Math.cos(b.aim) * back, y: b.y - Math.sin(b.aim) * back }));
+    const otherBullets = seen.bullets.filter(({ seat }) => seat !== ship.seat);
+
+    return { ...seen, ships: seen.ships.with(ship.seat, ship), bullets: [...otherBullets, ...ownBullets] };
   }
 }

@@ -4,8 +4,14 @@ import type { Controls } from "./controls.ts";
 import { COLORS, circle, drawArena, drawBullet, drawPointer, drawShip, drawStick } from "./shapes.ts";
 
 type Spark = Point & { angle: number; speed: number; color: string; born: number };
-const SPARK_MS = 500, FLASH_MS = 100, SHAKE_MS = 250;
-const touchScreen = matchMedia("(pointer: coarse)"), calm = matchMedia("(prefers-reduced-motion)");
+
+// How long the effects of a hit last.
+const SPARK_MS = 500;
+const FLASH_MS = 100;
+const SHAKE_MS = 250;
+
+const touchScreen = matchMedia("(pointer: coarse)");
+const reducedMotion = matchMedia("(prefers-reduced-motion)");
 
 /** Draws snapshots with a camera that follows the player, and adds the effects of hits. */
 export class Renderer {
@@ -14,49 +20,73 @@ export class Renderer {
   #pen: CanvasRenderingContext2D;
   #now = 0;
   #previous?: Game;
-  #hitAt = new Map<string, number>();
+  #hitAt = new Map<string, number>(); // when each ship was last hit
   #sparks: Spark[] = [];
 
   constructor(canvas: HTMLCanvasElement) {
     this.#pen = canvas.getContext("2d", { alpha: false })!;
   }
 
+  /** Draws one frame. `ms` is the time since the last one. */
   draw(game: Game, user: string, sticks: Controls["sticks"], ms: number) {
-    const pen = this.#pen, { width, height } = this.#clear();
-    const since = (id: string) => this.#now - (this.#hitAt.get(id) ?? -Infinity);
+    const pen = this.#pen;
+    const { width, height } = this.#clear();
     this.#now += ms;
     this.#noticeHits(game);
-    const pain = Math.max(0, 1 - since(user) / SHAKE_MS);
+
+    // A hit on the player's own ship shakes the camera and tints the screen. `pain` then fades from 1 to 0.
+    const pain = Math.max(0, 1 - this.#sinceHit(user) / SHAKE_MS);
+    const shake = reducedMotion.matches ? 0 : pain * 12;
+    const focus = shipOf(game, user) ?? { x: SIZE / 2, y: SIZE / 2 };
 
     pen.save();
-    const toScreen = this.#follow(shipOf(game, user) ?? { x: SIZE / 2, y: SIZE / 2 }, width, height, calm.matches ? 0 : pain * 12);
-    drawArena(pen);
-    for (const bullet of game.bullets) drawBullet(pen, bullet, COLORS[bullet.seat]);
-    for (const ship of game.ships) {
-      if (ship.health) drawShip(pen, ship, game.tick, { own: ship.id === user, flashes: since(ship.id) < FLASH_MS });
-    }
-    for (const { x, y, angle, speed, color, born } of this.#sparks) {
-      const left = 1 - (this.#now - born) / SPARK_MS, way = speed * (1.2 - left * left);
-      circle(pen, { x: x + Math.cos(angle) * way, y: y + Math.sin(angle) * way }, 5 * left, color);
-    }
+    const toScreen = this.#follow(focus, width, height, shake);
+    this.#drawWorld(game, user);
     pen.restore();
 
     for (const ship of game.ships) {
       if (ship.id === user) this.ownShip = toScreen(ship);
       else if (ship.health) drawPointer(pen, toScreen(ship), width, height, COLORS[ship.seat]);
     }
+
     pen.fillStyle = `rgb(255 60 90 / ${pain * 0.18})`;
     if (pain) pen.fillRect(0, 0, width, height);
-    if (!touchScreen.matches) return;
-    pen.font = "600 13px system-ui, sans-serif";
-    drawStick(pen, sticks.left, { x: 84, y: height - 96 }, "Fly");
-    drawStick(pen, sticks.right, { x: width - 84, y: height - 96 }, "Fire");
+
+    if (touchScreen.matches) {
+      pen.font = "600 13px system-ui, sans-serif";
+      drawStick(pen, sticks.left, { x: 84, y: height - 96 }, "Fly");
+      drawStick(pen, sticks.right, { x: width - 84, y: height - 96 }, "Fire");
+    }
   }
 
+  /** Draws everything that moves with the camera. */
+  #drawWorld(game: Game, user: string) {
+    const pen = this.#pen;
+    drawArena(pen);
+    for (const bullet of game.bullets) drawBullet(pen, bullet, COLORS[bullet.seat]);
+
+    for (const ship of game.ships) {
+      const flashes = this.#sinceHit(ship.id) < FLASH_MS;
+      if (ship.health) drawShip(pen, ship, game.tick, { own: ship.id === user, flashes });
+    }
+
+    for (const { x, y, angle, speed, color, born } of this.#sparks) {
+      const life = 1 - (this.#now - born) / SPARK_MS; // falls from 1 to 0
+      const way = speed * (1.2 - life * life);
+      circle(pen, { x: x + Math.cos(angle) * way, y: y + Math.sin(angle) * way }, 5 * life, color);
+    }
+  }
+
+  /** Fits the canvas to its place on the screen, paints the background, and returns the size in CSS pixels. */
   #clear() {
-    const pen = this.#pen, { canvas } = pen, { clientWidth: width, clientHeight: height } = canvas, ratio = Math.min(devicePixelRatio, 2);
+    const pen = this.#pen;
+    const { canvas } = pen;
+    const { clientWidth: width, clientHeight: height } = canvas;
+
+    const ratio = Math.min(devicePixelRatio, 2);
     const pixels = { width: Math.round(width * ratio), height: Math.round(height * ratio) };
     if (canvas.width !== pixels.width || canvas.height !== pixels.height) Object.assign(canvas, pixels);
+
     pen.setTransform(ratio, 0, 0, ratio, 0, 0);
     Object.assign(pen, { fillStyle: "#0b1020", lineCap: "round", lineJoin: "round", textAlign: "center" });
     pen.fillRect(0, 0, width, height);
@@ -65,27 +95,43 @@ export class Renderer {
 
   /** Sets the camera, and returns the mapping from the arena to the screen. The visible area does not depend on the screen's shape. */
   #follow(ship: Point, width: number, height: number, shake: number) {
-    const zoom = Math.sqrt(width * height) / (touchScreen.matches ? 940 : 1080), margin = 170;
+    const zoom = Math.sqrt(width * height) / (touchScreen.matches ? 940 : 1080);
+    const margin = 170; // the camera stops where it shows this much beyond the arena
+
     const offset = (at: number, screen: number) => {
       const slack = Math.max(0, SIZE / 2 + margin - screen / zoom / 2);
-      return screen / 2 - clamp(at, SIZE / 2 - slack, SIZE / 2 + slack) * zoom + (Math.random() - 0.5) * shake;
+      const center = clamp(at, SIZE / 2 - slack, SIZE / 2 + slack);
+      return screen / 2 - center * zoom + (Math.random() - 0.5) * shake;
     };
-    const x = offset(ship.x, width), y = offset(ship.y, height);
+    const x = offset(ship.x, width);
+    const y = offset(ship.y, height);
+
     this.#pen.transform(zoom, 0, 0, zoom, x, y);
     this.#pen.font = `600 ${Math.max(14, 12 / zoom)}px system-ui, sans-serif`;
     return (point: Point) => ({ x: x + point.x * zoom, y: y + point.y * zoom });
   }
 
+  /** Starts the effects for each ship that has lost health since the last frame. */
   #noticeHits(game: Game) {
     this.#sparks = this.#sparks.filter(({ born }) => this.#now - born < SPARK_MS);
+
     for (const { id, x, y, health, seat } of game.ships) {
-      if (health >= (this.#previous?.ships[seat].health ?? 0)) continue;
+      const healthBefore = this.#previous?.ships[seat].health ?? 0;
+      if (health >= healthBefore) continue;
       this.#hitAt.set(id, this.#now);
-      for (let i = 0; i < (health ? 8 : 40); i++) {
-        const speed = (0.3 + Math.random()) * (health ? 50 : 110), color = i % 4 ? COLORS[seat] : "#fff";
+
+      const burst = health ? { sparks: 8, speed: 50 } : { sparks: 40, speed: 110 }; // a destroyed ship explodes
+      for (let i = 0; i < burst.sparks; i++) {
+        const speed = (0.3 + Math.random()) * burst.speed;
+        const color = i % 4 ? COLORS[seat] : "#fff";
         this.#sparks.push({ x, y, angle: Math.random() * 2 * Math.PI, speed, color, born: this.#now });
       }
     }
+
     this.#previous = game;
+  }
+
+  #sinceHit(id: string) {
+    return this.#now - (this.#hitAt.get(id) ?? -Infinity);
   }
 }

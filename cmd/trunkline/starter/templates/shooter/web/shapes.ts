@@ -1,17 +1,21 @@
-// What everything looks like.
+// The functions that draw the arena, the ships, the bullets and the touch sticks.
 import { type Point, RADIUS, SHIELD_TICKS, SIZE, WALLS, clamp } from "../server/physics.ts";
 import { HEALTH, type Ship } from "../server/state.ts";
 import { STICK_RADIUS, type Stick } from "./controls.ts";
 
 type Pen = CanvasRenderingContext2D;
+
 export const COLORS = ["#4cc9f0", "#ff6b8b", "#ffd166", "#5fe3a1", "#b794ff", "#ff9f5a"];
 export const HULL = "M24 0L-16 18L-8 0L-16-18Z";
-const hull = new Path2D(HULL), flame = new Path2D("M-11 6L-34 0L-11-6Z");
+const hull = new Path2D(HULL);
+const flame = new Path2D("M-11 6L-34 0L-11-6Z");
 
+/** Fills and outlines the path that `trace` draws. An empty color leaves that part out. */
 function paint(pen: Pen, fill: string, stroke: string, lineWidth: number, trace: () => void) {
   Object.assign(pen, { fillStyle: fill, strokeStyle: stroke, lineWidth });
   pen.beginPath();
   trace();
+
   if (fill) pen.fill();
   if (stroke) pen.stroke();
 }
@@ -21,12 +25,16 @@ export const circle = (pen: Pen, { x, y }: Point, radius: number, fill: string, 
 
 export function drawArena(pen: Pen) {
   paint(pen, "#111936", "#4059c9", 4, () => pen.roundRect(0, 0, SIZE, SIZE, 14));
+
+  // The floor has a grid and a center circle.
   pen.fillStyle = "#1a2550";
   for (let at = 60; at < SIZE; at += 60) {
     pen.fillRect(at - 0.75, 2, 1.5, SIZE - 4);
     pen.fillRect(2, at - 0.75, SIZE - 4, 1.5);
   }
   circle(pen, { x: SIZE / 2, y: SIZE / 2 }, 180, "", "#25336b");
+
+  // Each wall has a shadow, a body and an inset.
   for (const { x, y, width, height } of WALLS) {
     paint(pen, "#0a0f24", "", 0, () => pen.roundRect(x + 5, y + 8, width, height, 8));
     paint(pen, "#27367a", "#5872e6", 2, () => pen.roundRect(x, y, width, height, 6));
@@ -35,7 +43,11 @@ export function drawArena(pen: Pen) {
 }
 
 export function drawBullet(pen: Pen, { x, y, aim }: Point & { aim: number }, color: string) {
-  for (const [stroke, width, length] of [[`${color}44`, 12, 26], [color, 5, 20], ["#fff", 3, 6]] as const) {
+  const glow = { stroke: `${color}44`, width: 12, length: 26 };
+  const trail = { stroke: color, width: 5, length: 20 };
+  const tip = { stroke: "#fff", width: 3, length: 6 };
+
+  for (const { stroke, width, length } of [glow, trail, tip]) {
     paint(pen, "", stroke, width, () => {
       pen.moveTo(x, y);
       pen.lineTo(x - Math.cos(aim) * length, y - Math.sin(aim) * length);
@@ -45,8 +57,11 @@ export function drawBullet(pen: Pen, { x, y, aim }: Point & { aim: number }, col
 
 export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: { own: boolean; flashes: boolean }) {
   const color = COLORS[ship.seat];
+  const isShielded = tick < ship.spawnTick + SHIELD_TICKS;
   circle(pen, ship, RADIUS + 8, `${color}1c`, own ? "#fff8" : "");
-  if (tick < ship.spawnTick + SHIELD_TICKS) circle(pen, ship, RADIUS + 13 + Math.sin(tick / 2) * 2, `${color}22`, color);
+  if (isShielded) circle(pen, ship, RADIUS + 13 + Math.sin(tick / 2) * 2, `${color}22`, color);
+
+  // The flame, the hull and the cockpit turn with the ship.
   pen.save();
   pen.translate(ship.x, ship.y);
   pen.rotate(ship.aim);
@@ -57,6 +72,8 @@ export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: {
   pen.stroke(hull);
   circle(pen, { x: 3, y: 0 }, 4, "#0b1020");
   pen.restore();
+
+  // The health bar and the name stay upright above the ship.
   for (let i = 0; i < HEALTH; i++) {
     pen.fillStyle = i < ship.health ? color : "#fff2";
     pen.fillRect(ship.x - HEALTH * 6 + i * 12 + 1, ship.y - 43, 10, 4);
@@ -67,18 +84,23 @@ export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: {
 
 /** Points from the edge of the screen to a ship that is beyond it. */
 export function drawPointer(pen: Pen, ship: Point, width: number, height: number, color: string) {
-  const x = clamp(ship.x, 14, width - 14), y = clamp(ship.y, 14, height - 14), angle = Math.atan2(ship.y - y, ship.x - x);
-  if (Math.hypot(ship.x - x, ship.y - y) < 28) return;
+  const x = clamp(ship.x, 14, width - 14);
+  const y = clamp(ship.y, 14, height - 14);
+  if (Math.hypot(ship.x - x, ship.y - y) < 28) return; // the ship itself is still visible
+
+  const angle = Math.atan2(ship.y - y, ship.x - x);
   paint(pen, `${color}cc`, "", 0, () => {
     for (const corner of [0, 2.3, -2.3]) pen.lineTo(x + Math.cos(angle + corner) * 9, y + Math.sin(angle + corner) * 9);
   });
 }
 
-/** A stick that no finger holds rests at `home`, to show where the thumb belongs. */
+/** Draws a touch stick. If no finger holds it, it rests at `home`, to show where the thumb belongs. */
 export function drawStick(pen: Pen, stick: Stick | undefined, home: Point, label: string) {
   const { origin, pull } = stick ?? { origin: home, pull: { x: 0, y: 0 } };
+  const knob = { x: origin.x + pull.x * STICK_RADIUS, y: origin.y + pull.y * STICK_RADIUS };
   circle(pen, origin, STICK_RADIUS, "#ffffff0d", "#fff3");
-  circle(pen, { x: origin.x + pull.x * STICK_RADIUS, y: origin.y + pull.y * STICK_RADIUS }, 25, stick ? "#fff8" : "#fff2");
+  circle(pen, knob, 25, stick ? "#fff8" : "#fff2");
+
   pen.fillStyle = "#fffb";
   if (!stick) pen.fillText(label, home.x, home.y + 5);
 }
