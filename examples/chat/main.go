@@ -25,13 +25,16 @@ func main() {
 		room.Data, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		return err
 	}
-	show := func(room *sdk.Room) error { // sends the whole history, so clients catch up after a crash
+
+	// show sends the whole history, so clients catch up after a crash.
+	show := func(room *sdk.Room) error {
 		history, err := os.ReadFile(room.Data.(*os.File).Name())
 		if err != nil {
 			return err
 		}
 		return room.Broadcast(history)
 	}
+
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{"localhost:7147"}, Secret: "dev-secret", Plain: true,
 	}, sdk.Handlers{
@@ -48,6 +51,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := backend.Run(ctx); err != nil {

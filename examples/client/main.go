@@ -24,6 +24,7 @@ var node = flag.String("node", "localhost:8080", "`address` of a node's client p
 
 func main() {
 	flag.Parse()
+
 	api := sdk.API{URL: "http://" + *node, App: app}
 	token := ""
 	client, err := sdk.NewClient(sdk.ClientConfig{
@@ -39,6 +40,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
 		defer stop() // ends Run
@@ -48,10 +50,12 @@ func main() {
 				return
 			}
 		}
+
 		if err := client.Flush(ctx); err != nil { // waits until the backend has handled all messages
 			log.Print(err)
 		}
 	}()
+
 	if err := client.Run(ctx); err != nil { // connects, and reconnects when a connection breaks
 		log.Fatal(err)
 	}

@@ -32,6 +32,7 @@ func main() {
 		flag.PrintDefaults()
 	}
 	flag.Parse()
+
 	if err := run(strings.Split(*addrs, ","), *plain, appSecret()); err != nil {
 		fmt.Fprintln(os.Stderr, "echo:", err)
 		os.Exit(1)

@@ -24,12 +24,15 @@ func main() {
 	addr := flag.String("node", "localhost:7147", "tunnel `address` of a node")
 	plain := flag.Bool("plain", true, "plain TCP instead of TLS")
 	flag.Parse()
+
 	secret := sdk.Secret(os.Getenv("APP_SECRET"))
 	if secret == "" {
 		secret = "dev-secret"
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{*addr}, Plain: *plain, Secret: secret,
 		Login: &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}, Nickname: &sdk.NicknameLogin{}},

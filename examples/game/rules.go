@@ -34,6 +34,7 @@ func create(r *sdk.Room, _ string, data []byte) error {
 		}
 		secret = n
 	}
+
 	r.Data = &match{secret: secret, guesses: make(map[string]int)}
 	return nil
 }
@@ -45,6 +46,7 @@ func join(r *sdk.Room, player *sdk.Session) error {
 	if len(r.Sessions()) > maxPlayers { // Sessions already includes the joining player
 		return &sdk.CloseError{Code: closeFull, Reason: "the room is full"}
 	}
+
 	_ = player.Send(fmt.Appendf(nil, "guess a number from 1 to %d", maxNumber))
 	_ = r.Broadcast(fmt.Appendf(nil, "%d in the room", len(r.Sessions())))
 	return nil
@@ -62,6 +64,7 @@ func handleGuess(r *sdk.Room, from *sdk.Session, data []byte) {
 		_ = from.Send([]byte(err.Error()))
 		return
 	}
+
 	m.guesses[from.User()]++
 	switch {
 	case n < m.secret:
@@ -70,7 +73,8 @@ func handleGuess(r *sdk.Room, from *sdk.Session, data []byte) {
 		_ = from.Send([]byte("lower"))
 	default:
 		_ = r.Broadcast(fmt.Appendf(nil, "it was %d, found with %d guesses", n, m.guesses[from.User()]))
-		m.secret, m.guesses = 1+rand.IntN(maxNumber), make(map[string]int)
+		m.secret = 1 + rand.IntN(maxNumber)
+		m.guesses = make(map[string]int)
 	}
 }
 

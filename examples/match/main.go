@@ -30,20 +30,26 @@ type match struct {
 func main() {
 	port := flag.String("port", "3000", "port to listen on")
 	flag.Parse()
+
 	m := &match{number: 1 + rand.IntN(100), players: map[net.Conn]bool{}}
+
 	// Listen on loopback only, because a direct client could forge the agent's headers.
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+*port, m))
 }
 
+// ServeHTTP serves one player's WebSocket until it closes.
 func (m *match) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
 	if err != nil {
 		return
 	}
 	defer conn.Close()
+
+	// The agent names the player in headers. A player without a name goes by her user ID.
 	name, _ := url.PathUnescape(cmp.Or(r.Header.Get("Trunkline-User-Name"), r.Header.Get("Trunkline-User-Id")))
 	m.join(conn, name)
 	defer m.leave(conn)
+
 	for {
 		text, err := wsutil.ReadClientText(conn)
 		if err != nil {
@@ -69,6 +75,7 @@ func (m *match) leave(conn net.Conn) {
 func (m *match) guess(conn net.Conn, name, text string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	guess, err := strconv.Atoi(text)
 	switch {
 	case err != nil:
@@ -83,13 +90,14 @@ func (m *match) guess(conn net.Conn, name, text string) {
 	}
 }
 
+// broadcast sends text to all players. The caller holds m.mu.
 func (m *match) broadcast(text string) {
 	for conn := range m.players {
 		send(conn, text)
 	}
 }
 
-// send disconnects a player who does not read, so that the others can play on.
+// send writes text to one player. It disconnects a player who does not read, so that the others can play on.
 func send(conn net.Conn, text string) {
 	conn.SetWriteDeadline(time.Now().Add(time.Second))
 	if err := wsutil.WriteServerText(conn, []byte(text)); err != nil {

@@ -4,17 +4,22 @@ import WebSocket from "ws";
 import type { rooms } from "./rooms.ts";
 
 const options = { nodes: process.env.NODE_URL, WebSocket };
-const ann = await connect<typeof rooms>(options), bob = await connect<typeof rooms>(options);
-const hers = ann.bag(ann.user), his = bob.bag(bob.user);
+const ann = await connect<typeof rooms>(options);
+const bob = await connect<typeof rooms>(options);
+const hers = ann.bag(ann.user);
+const his = bob.bag(bob.user);
 
 const id = await hers.offer({ to: bob.user, give: "sword", want: "shield" });
 await until(his, () => his.state?.incoming.length);
+
 await his.answer({ id, yes: true });
 await until(hers, () => !hers.state?.outgoing.length);
 console.log(`Ann has: ${hers.state?.items}. Bob has: ${his.state?.items}.`);
 
-console.log(`Bob is member ${(await bob.guild().joined).members.length} of the guild.`);
+const { members } = await bob.guild().joined;
+console.log(`Bob is member ${members.length} of the guild.`);
 await ann.guild().joined.catch((error) => console.log(`Ann cannot join: ${isRefusal(error) ? error.code : error}`));
+
 await Promise.all([ann.close(), bob.close()]);
 
 /** Waits for a post to change a bag. */

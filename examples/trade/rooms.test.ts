@@ -4,10 +4,14 @@ import { startGame } from "@trunkline/rooms/testing";
 import { rooms } from "./rooms.ts";
 
 test("a trade survives a crash at each step, and decides who may join the guild", async (t) => {
-  const game = await startGame(t, rooms), ann = game.as("ann"), bob = game.as("bob");
+  const game = await startGame(t, rooms);
+  const ann = game.as("ann");
+  const bob = game.as("bob");
+
   const id = await ann.bag("ann").offer({ to: "bob", give: "sword", want: "shield" });
   await game.crash();
   await game.awaitPosts();
+
   await bob.bag("bob").answer({ id, yes: true });
   await game.crash();
   await game.awaitPosts();

@@ -22,14 +22,16 @@ export class Bag extends Room {
     this.post(Bag, offer.to).offered(offer);
     return offer.id;
   });
+
   answer = call(z.object({ id: text, yes: z.boolean() }), ({ id, yes }) => {
     const offer = take(this.state.incoming, (offer) => offer.id === id);
     if (!offer) return refuse("no-offer");
-    if (yes && !take(this.state.items, (item) => item === offer.want)) return refuse("no-item"); // this puts the offer back
+    if (yes && !take(this.state.items, (item) => item === offer.want)) return refuse("no-item"); // a refusal puts the offer back
     if (yes) this.state.items.push(offer.give);
     this.post(Bag, offer.from).answered(id, yes);
   });
 
+  // Other rooms ask or post to these methods. Pages can reach only calls.
   has(item: string) { return this.state.items.includes(item); }
   offered(offer: Offer) { this.state.incoming.push(offer); }
   answered(id: string, yes: boolean) {
@@ -41,6 +43,7 @@ export class Bag extends Room {
 export class Guild extends Room {
   state = { members: [] as string[] };
   view() { return this.state; }
+
   async join() {
     if (this.state.members.includes(this.user)) return;
     if (!await this.ask(Bag, this.user).has("sword")) return refuse("need-a-sword");

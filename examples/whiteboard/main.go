@@ -18,11 +18,13 @@ import (
 
 const maxBoardBytes = 1_000_000 // a whole board must fit in one message
 
+// strokePattern matches a stroke: its color, and the coordinates of its two ends.
 var strokePattern = regexp.MustCompile(`^#[0-9a-f]{6}( \d{1,4}){4};$`)
 
 func main() {
 	node := flag.String("node", "localhost:7147", "`address` of a node's tunnel port")
 	flag.Parse()
+
 	backend, err := sdk.NewBackend(sdk.BackendConfig{Addrs: []string{*node}, Secret: "dev-secret", Plain: true}, sdk.Handlers{
 		NewRoom: func(room *sdk.Room, _ string, _ []byte) error { return openBoard(room) },
 		Join: func(room *sdk.Room, session *sdk.Session) error {
@@ -39,6 +41,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := backend.Run(ctx); err != nil {
@@ -46,6 +49,7 @@ func main() {
 	}
 }
 
+// openBoard opens the room's file for appending, and keeps it in room.Data.
 func openBoard(room *sdk.Room) (err error) {
 	dir := filepath.Join(os.TempDir(), "whiteboard")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -55,6 +59,7 @@ func openBoard(room *sdk.Room) (err error) {
 	return err
 }
 
+// sendBoard replaces the drawing on one player's page with the stored one.
 func sendBoard(room *sdk.Room, to *sdk.Session) error {
 	strokes, err := os.ReadFile(room.Data.(*os.File).Name())
 	if err != nil {
@@ -63,12 +68,15 @@ func sendBoard(room *sdk.Room, to *sdk.Session) error {
 	return to.Send(append([]byte("clear"), strokes...))
 }
 
+// handleLine handles a page's command or stroke. It stores a change before it broadcasts the change.
 func handleLine(room *sdk.Room, from *sdk.Session, line []byte) error {
 	file := room.Data.(*os.File)
 	info, err := file.Stat()
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+
+	switch {
 	case string(line) == "reload":
 		return sendBoard(room, from)
 	case string(line) == "clear":
@@ -83,5 +91,6 @@ func handleLine(room *sdk.Room, from *sdk.Session, line []byte) error {
 	if err != nil {
 		return err
 	}
+
 	return room.Broadcast(line)
 }

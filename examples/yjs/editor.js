@@ -13,14 +13,19 @@ const room = new URLSearchParams(location.search).get("room") || "notes";
 
 login({ nodes: `http://${NODE}`, app: APP, remember: true }).then((token) => {
   const doc = new Doc();
+
   // With a BroadcastChannel, two windows of one browser would not need the server.
   const provider = new WebsocketProvider(`ws://${NODE}/room`, encodeURIComponent(room), doc, { params: { token }, disableBc: true });
   provider.on("sync", (synced) => {
     state.textContent = synced ? `Connected to the room "${room}".` : "Waiting for the server. Keep typing.";
   });
 
+  // The other editors show this name and color at the user's cursor.
   const hue = doc.clientID % 360;
   provider.awareness.setLocalStateField("user", { name: `Guest ${hue}`, color: `hsl(${hue} 70% 40%)`, colorLight: `hsl(${hue} 70% 40% / .2)` });
+
   const shared = yCollab(doc.getText(), provider.awareness);
-  new EditorView({ parent, extensions: [shared, keymap.of(yUndoManagerKeymap), EditorView.lineWrapping, placeholder("Write something")] }).focus();
+  const extensions = [shared, keymap.of(yUndoManagerKeymap), EditorView.lineWrapping, placeholder("Write something")];
+  const editor = new EditorView({ parent, extensions });
+  editor.focus();
 });
