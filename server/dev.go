@@ -180,11 +180,15 @@ func (c *DevConfig) certificateHosts() []string {
 // newDevNode binds the port that only a development node has, and returns the node's hooks.
 func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
-	banner := dev.Banner{Version: r.proc.Version, CAFile: r.caFile, DataDir: s.DataDir, TLS: s.TLS, DNSZone: s.DNSZone, InsecureUDP: s.InsecureUDP}
+	if failure := listenHTTPS(s, b, dev.HTTPSPort); failure != "" {
+		// Most users may not bind this port, and few need it, so the failure is no warning.
+		r.log.Debug("cannot listen on the port for Hathora SDKs", "port", dev.HTTPSPort, "err", failure)
+	}
+
+	banner := dev.Banner{Version: r.proc.Version, CAFile: r.caFile, DataDir: s.DataDir, TLS: s.TLS}
 	banner.Route = r.dev.Route
 	banner.Static = s.Static
 	banner.Network = r.dev.Network.Get()
-	banner.HTTPSError = listenHTTPS(s, b, dev.HTTPSPort)
 	banner.Addrs = b.addresses()
 	local, _ := machineAddrs() // on error, the banner just has no address for other devices
 	if remote := dialableAddr(b.addr("client"), local); remote != b.addr("client") {
@@ -194,7 +198,7 @@ func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 }
 
 // listenHTTPS binds a second client port for Hathora SDKs, unless TLS is off or --client-addr has a custom port. A bind
-// error is not fatal, so listenHTTPS returns only its text for the banner.
+// error is not fatal, so listenHTTPS returns only its text.
 func listenHTTPS(s *Config, b sockets, port string) (failure string) {
 	host, given, _ := net.SplitHostPort(s.ClientAddr) // validated by Check
 	if given != "8080" || s.TLS == "off" {

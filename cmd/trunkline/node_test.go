@@ -190,13 +190,21 @@ func TestDevPrintsBanner(t *testing.T) {
 	a := startNode(t, "dev")
 	app := wire.AppIDOf(server.DevSecret).String()
 	for _, want := range []string{
-		a.ports.Client[0], a.ports.Tunnel[0], a.ports.TCP[0], a.ports.Admin[0], app, server.DevSecret, "NODE_EXTRA_CA_CERTS=" + a.ports.CAFile,
+		a.ports.Client[0], a.ports.Tunnel[0], a.ports.Admin[0], app, server.DevSecret, "CA       " + a.ports.CAFile,
 		"curl", "trunkline token --admin " + a.adminURL(),
 	} {
 		if !strings.Contains(a.out.String(), want) {
 			t.Errorf("the banner lacks %s:\n%s", want, a.out.String())
 		}
 	}
+	if strings.Contains(a.out.String(), "Hathora") {
+		t.Errorf("the banner speaks of Hathora:\n%s", a.out.String())
+	}
+
+	if status := a.mustRun(t, "", "status"); !strings.Contains(status, a.ports.TCP[0]) {
+		t.Errorf("the status lacks the address for TCP clients:\n%s", status)
+	}
+
 	if status := a.stop(t); status != exitOK {
 		t.Errorf("status %d after SIGTERM: %s", status, a.err.String())
 	}

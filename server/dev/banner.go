@@ -17,28 +17,25 @@ const HTTPSPort = "443"
 type Banner struct {
 	Addrs      map[string][]string // the bound addresses, by socket name
 	RemoteAddr string              // the client address for other devices, if the port is bound on all interfaces
-	HTTPSError string              // why HTTPSPort could not be bound
 	Route      *Route              // nil without --room
 	Network    admin.DevNetwork
 
-	Version, CAFile               string
-	DataDir, TLS, DNSZone, Static string // the values of these flags
-	InsecureUDP                   bool
+	Version, CAFile      string
+	DataDir, TLS, Static string // the values of these flags
 }
 
-// text returns the console's URL, the addresses, the dev app and example commands.
+// text returns what a newcomer needs: the console's URL, the addresses for clients and backends, the dev app and example commands.
+// 'trunkline status' lists the other addresses.
 func (b Banner) text(members []Member, hasBots bool) string {
 	addrs := b.Addrs
-	nodes, storage, udp := "one node", "everything in memory", "DTLS"
+	nodes, storage := "one node", "everything in memory"
 	if len(members) > 1 {
 		nodes = fmt.Sprintf("%d nodes", len(members))
 	}
 	if b.DataDir != "" {
 		storage = "data in " + b.DataDir
 	}
-	if b.InsecureUDP {
-		udp = "not encrypted"
-	}
+
 	var out strings.Builder
 	fmt.Fprintf(&out, "Open %s\n\n", consoleURL(addrs["admin"][0]))
 	fmt.Fprintf(&out, "Trunkline %s is up: %s, %s.\n\n", b.Version, nodes, storage)
@@ -46,6 +43,7 @@ func (b Banner) text(members []Member, hasBots bool) string {
 		fmt.Fprintf(&out, "Clients have a bad network: %v ms of lag, %v ms of jitter and %v%% loss. The console can change it.\n\n",
 			n.LagMillis, n.JitterMillis, n.LossPercent)
 	}
+
 	line := func(name, description string, addrs ...string) {
 		if len(addrs) > 0 {
 			fmt.Fprintf(&out, "  %-8s %-40s %s\n", name, strings.Join(addrs, " "), description)
@@ -55,21 +53,14 @@ func (b Banner) text(members []Member, hasBots bool) string {
 	if b.RemoteAddr != "" {
 		line("", "for other devices", b.RemoteAddr)
 	}
-	if b.HTTPSError != "" {
-		line("", "cannot listen on port "+HTTPSPort+" for Hathora SDKs: "+b.HTTPSError, "")
-	}
 	if b.Static != "" {
 		line("site", "the files in "+b.Static, b.siteURL())
 	}
-	line("quic", "QUIC and WebTransport (UDP)", addrs["quic"]...)
 	line("tunnels", "backends", addrs["tunnel"]...)
-	line("tcp", "TCP clients", addrs["tcp"]...)
-	line("udp", "UDP clients ("+udp+")", addrs["udp"]...)
-	line("dns", "name server for "+b.DNSZone, addrs["dns"]...)
-	line("admin", "console, metrics, health, JSON API", addrs["admin"]...)
 	for _, other := range members[1:] {
 		line(other.Name, "region "+other.Region, other.IP)
 	}
+
 	_, port, _ := net.SplitHostPort(addrs["client"][0])
 	_ = bannerExamples.Execute(&out, map[string]any{ // writing to memory cannot fail
 		"App": wire.AppIDOf(Secret).String(), "Secret": Secret, "CA": b.CAFile, "TLS": b.TLS,
@@ -131,11 +122,6 @@ A new game, with its backend:
 Backend (in a clone of Trunkline):
   node examples/chat/backend.mjs {{.Tunnel}}
   go run ./examples/{{if eq .Tunnel "localhost:7147" "127.0.0.1:7147"}}chat{{else}}echo -node {{.Tunnel}}{{end}}
-{{- if ne .TLS "off"}}
-
-Backend on a Hathora SDK:
-  {{with .CA}}NODE_EXTRA_CA_CERTS={{.}} {{end}}COORDINATOR_HOST={{.Host}} APP_SECRET={{.Secret}} node YOUR-BACKEND.mjs
-{{- end}}
 {{- end}}
 
 Shell:

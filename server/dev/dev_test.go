@@ -18,8 +18,8 @@ func TestBannerMatchesBoundAddresses(t *testing.T) {
 			addrs[name] = []string{net.JoinHostPort(host, port)}
 		}
 		text := Banner{Addrs: addrs}.text(make([]Member, 1), false)
-		if !strings.Contains(text, want) || !strings.Contains(text, addrs["dns"][0]) {
-			t.Errorf("banner on %s lacks %q or the DNS address:\n%s", host, want, text)
+		if !strings.Contains(text, want) || !strings.Contains(text, addrs["tunnel"][0]) || strings.Contains(text, addrs["dns"][0]) {
+			t.Errorf("banner on %s lacks %q or the tunnel address, or has the DNS address:\n%s", host, want, text)
 		}
 	}
 }
