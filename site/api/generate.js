@@ -15,7 +15,7 @@ const options = {
   readme: "none",
   router: "module",
   disableSources: true,
-  excludeTags: ["@template"], // the table of type parameters has them
+  excludeTags: ["@template", "@overload"], // the table of type parameters has the templates
   excludeExternals: true,
   groupOrder: ["Functions", "Classes", "Constructors", "Properties", "Accessors", "Methods", "*"],
   sort: ["source-order"],
@@ -39,8 +39,24 @@ const options = {
  */
 function isInternal(reflection) {
   if (reflection.kindOf(ReflectionKind.Constructor)) return reflection.parent?.name !== "CloseError";
-  return ["Frame", "Pipe"].includes(reflection.name);
+  return ["Frame", "Pipe", "Given", "openStore", "Writer", "State", "FencedError"].includes(reflection.name);
 }
+
+/**
+ * Leaves the first signature of `serve`, with `T` in place of each `Given<T>`. The rest only guides TypeScript's inference.
+ * @param {import("typedoc").ProjectReflection} project
+ */
+function simplifyServe(project) {
+  const [first, ...overloads] = project.children?.find(({ name }) => name === "serve")?.signatures ?? [];
+  for (const overload of overloads) project.removeReflection(overload);
+
+  const handlers = first?.parameters?.find(({ name }) => name === "handlers")?.type;
+  if (handlers?.type !== "reference") return;
+  handlers.typeArguments = handlers.typeArguments?.flatMap((given) => given.type === "reference" && given.typeArguments || given);
+}
+
+/** A table of type parameters in which no row has a description. It would only repeat the signature above it. */
+const EMPTY_TABLE = /^#+ Type Parameters\n\n(?:\| Type Parameter \|\n(?:.+\n)+|.+\n.+\n(?:.+\| {2}\|\n)+)\n/gm;
 
 /** The file that lists the exports of each package. JSDoc cannot pass on a type without a copy. */
 const ENTRIES = { client: "client.js", backend: "backend.js", rooms: "rooms.ts" };
@@ -50,13 +66,15 @@ async function render(name, entry) {
   const out = join(root, ".build/api", name);
   const app = await Application.bootstrapWithPlugins({ ...options, entryPoints: [join(import.meta.dirname, entry)], out });
   app.converter.on("resolveBegin", ({ project }) => {
+    simplifyServe(project);
     for (const internal of Object.values(project.reflections).filter(isInternal)) project.removeReflection(internal);
   });
   const project = await app.convert();
   if (project) await app.generateOutputs(project);
   if (!project || app.logger.hasErrors()) throw new Error(`TypeDoc could not describe sdk/js/${name}`);
   const notice = `This page is generated from the JSDoc in [sdk/js/${name}](../../sdk/js/${name}). To change it, edit the JSDoc and run \`make site-api\`.`;
-  return `# JavaScript ${name} API\n\n${notice}\n\n${readFileSync(join(out, "README.md"), "utf8")}`;
+  const body = readFileSync(join(out, "README.md"), "utf8").replace(EMPTY_TABLE, "");
+  return `# JavaScript ${name} API\n\n${notice}\n\n${body}`;
 }
 
 for (const [name, entry] of Object.entries(ENTRIES)) {
