@@ -9,8 +9,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func (f *fakeTunnel) SendTrace(t tunnel.Trace) {
-	if t.Kind == wire.TraceAskActivity {
+func (f *fakeTunnel) SendTrace(tunnel.Trace) {}
+
+func (f *fakeTunnel) SendNotice(n tunnel.Notice) {
+	if _, asks := n.(tunnel.AskActivity); asks {
 		f.record("ask")
 	}
 }
@@ -37,8 +39,8 @@ func TestOperatorsShareOneQuestionAboutARoom(t *testing.T) {
 		stale, want := wire.Activity{Ticks: 1}, wire.Activity{Ticks: 60}
 		epoch := m.row().Epoch
 		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) {
-			s.Traced(tunnel.Trace{Kind: wire.TraceActivity, Room: 7, Epoch: epoch - 1, User: string(stale.Append(nil))})
-			s.Traced(tunnel.Trace{Kind: wire.TraceActivity, Room: 7, Epoch: epoch, User: string(want.Append(nil))})
+			s.Noticed(tunnel.Measured{Room: 7, Epoch: epoch - 1, Activity: &stale})
+			s.Noticed(tunnel.Measured{Room: 7, Epoch: epoch, Activity: &want})
 		})
 		for range 2 {
 			if got := <-answers; got == nil || *got != want {

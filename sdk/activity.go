@@ -110,13 +110,13 @@ func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 
 func wholeMicros(d time.Duration) uint64 { return uint64(max(d.Microseconds(), 0)) }
 
-// reportActivity answers the node's TraceAskActivity.
+// reportActivity answers the node's tunnel.AskActivity.
 func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {
-	answer := tunnel.Trace{Kind: wire.TraceActivity, Room: id, Epoch: epoch}
+	answer := tunnel.Measured{Room: id, Epoch: epoch}
 	if r := att.b.findRoom(id, epoch); r != nil {
 		activity := r.activity.measure(lease.Now())
-		answer.User = string(activity.Append(nil))
+		answer.Activity = &activity
 	}
-	att.tun.SendTrace(answer)
+	att.tun.SendNotice(answer)
 	att.scheduleFlush()
 }

@@ -11,14 +11,14 @@ func (att *attachment) offerReporting() (withdraw func()) {
 	if !att.b.runsProcesses() || !att.tun.SupportsProcesses() {
 		return func() {}
 	}
-	att.b.agent.SetTunnel(func(f agenthooks.Report) {
-		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceProcess, Room: f.Room, Epoch: f.Epoch, Code: uint16(f.News), Index: f.Process, User: f.Body})
+	att.b.agent.SetTunnel(func(report agenthooks.Report) {
+		att.tun.SendNotice(tunnel.ProcessReport(report))
 		att.scheduleFlush()
 	})
 	return func() { att.b.agent.SetTunnel(nil) }
 }
 
-// stopProcess passes the node's TraceStopProcess to the agent, if it runs a process for each room of this backend.
+// stopProcess passes the node's tunnel.StopProcess to the agent, if it runs a process for each room of this backend.
 func (att *attachment) stopProcess(id wire.RoomID, epoch wire.Epoch) {
 	if att.b.runsProcesses() && att.b.findRoom(id, epoch) != nil {
 		att.b.agent.StopProcess(id)

@@ -407,19 +407,31 @@ func (att *attachment) PostAnswered(try tunnel.PostTry, result wire.PostResult) 
 	}
 }
 
+// Noticed passes the node's notice to the part of the backend that it concerns.
+func (att *attachment) Noticed(n tunnel.Notice) {
+	switch n := n.(type) {
+	case tunnel.AskActivity:
+		att.reportActivity(n.Room, n.Epoch)
+	case tunnel.AskCheck:
+		att.answerCheck(n)
+	case tunnel.StopProcess:
+		att.stopProcess(n.Room, n.Epoch)
+	case tunnel.NotePart:
+		att.notes.receive(n)
+	case tunnel.Stays:
+		if r := att.b.findRoom(n.Room, n.Epoch); r != nil {
+			r.lateStart.stays.Broadcast()
+		}
+	case tunnel.StartedElsewhere:
+		if att.b.runsProcesses() {
+			att.b.agent.StartedElsewhere(n.Room, n.Took)
+		}
+	}
+}
+
 // Traced passes the node's instruction to a room's trace, or keeps it for a room that is about to be loaded.
 func (att *attachment) Traced(f tunnel.Trace) {
-	wasForStart := att.tracedStart(f)
-	if wasForStart {
-		return
-	}
-	if f.Kind == wire.TraceAskActivity {
-		att.reportActivity(f.Room, f.Epoch)
-	} else if f.Kind == wire.TraceAskCheck {
-		att.answerCheck(f)
-	} else if f.Kind == wire.TraceStopProcess {
-		att.stopProcess(f.Room, f.Epoch)
-	} else if f.Kind == wire.TracePostponed {
+	if f.Kind == wire.TracePostponed {
 		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
 			att.b.logArgs(f.Room, f.Epoch, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)...)
 	} else if r := att.b.findRoom(f.Room, f.Epoch); r != nil {

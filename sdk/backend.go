@@ -207,7 +207,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	defer b.attached.Store(nil)
 	a.SetFinishTime(b.cfg.FinishWithin)
 	if b.store != nil {
-		a.OnFindRooms(func(rooms []wire.Held) { b.findRooms(ctx, rooms, a.FoundRooms) })
+		a.OnFindRooms(func(rooms []tunnel.StoredRoom) { b.findRooms(ctx, rooms, a.FoundRooms) })
 	}
 	a.Renew(&b.lease)
 	b.cfg.Log.Info("attached to "+a.addr.String(), "backend", uint64(a.Backend()))

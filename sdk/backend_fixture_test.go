@@ -318,6 +318,7 @@ func (s *sink) RoomDeleted(wire.RoomID, wire.Epoch)        {}
 func (s *sink) GraceAsked(time.Duration)                   {}
 func (s *sink) Fetch(tunnel.FetchPart)                     {}
 func (s *sink) Post(tunnel.PostTry, wire.PostRequest)      {}
+func (s *sink) Noticed(tunnel.Notice)                      {}
 func (s *sink) Traced(tunnel.Trace)                        {}
 func (s *sink) Lost(uint32, uint64)                        {}
 func (s *sink) SetFinishTime(time.Duration)                {}

@@ -21,16 +21,16 @@ const (
 	maxSampleTime  = 5 * time.Second
 )
 
-// checkResult is the code and the user of a TraceChecked frame.
+// checkResult is the outcome and the body of a tunnel.Checked.
 type checkResult struct {
 	outcome wire.CheckOutcome
 	body    []byte
 }
 
-// answerCheck handles a TraceAskCheck on the tunnel's reader.
-func (att *attachment) answerCheck(f tunnel.Trace) {
+// answerCheck runs on the tunnel's reader.
+func (att *attachment) answerCheck(q tunnel.AskCheck) {
 	answer := func(result checkResult) {
-		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceChecked, Room: f.Room, Index: f.Index, Code: uint16(result.outcome), User: string(result.body)})
+		att.tun.SendNotice(tunnel.Checked{Room: q.Room, Number: q.Number, Outcome: result.outcome, Body: result.body})
 		att.scheduleFlush()
 	}
 	inBackground := func(check func(context.Context) checkResult) {
@@ -48,16 +48,16 @@ func (att *attachment) answerCheck(f tunnel.Trace) {
 		})
 	}
 
-	switch wire.Check(f.Code) {
+	switch q.Check {
 	case wire.CheckPing:
 		answer(checkResult{})
 	case wire.CheckSample:
 		inBackground(att.b.sampleStore)
 	case wire.CheckRoom:
-		if r := att.b.newestRoom(f.Room); r != nil {
+		if r := att.b.newestRoom(q.Room); r != nil {
 			r.checkRunning(answer)
 		} else {
-			inBackground(func(ctx context.Context) checkResult { return att.rehearse(ctx, f.Room) })
+			inBackground(func(ctx context.Context) checkResult { return att.rehearse(ctx, q.Room) })
 		}
 	}
 }

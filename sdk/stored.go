@@ -6,7 +6,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
-	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
 // This file connects a backend and its rooms to package commit.
@@ -156,7 +156,7 @@ func (b *Backend) storeHealth() Health {
 }
 
 // findRooms answers the node's question for the rooms that the store has. It gives no answer if the store fails.
-func (b *Backend) findRooms(ctx context.Context, rooms []wire.Held, answer func([]wire.Held)) {
+func (b *Backend) findRooms(ctx context.Context, rooms []tunnel.StoredRoom, answer func([]tunnel.StoredRoom)) {
 	if len(rooms) == 0 {
 		b.store.RequestCheck()
 		return

@@ -64,13 +64,13 @@ type incomingNote struct {
 	began   time.Time
 }
 
-func (x *noteExchange) receive(f tunnel.Trace) {
-	if f.Index == 0 {
+func (x *noteExchange) receive(part tunnel.NotePart) {
+	if part.Offset == 0 {
 		x.dropOld()
-		x.incoming[f.Room] = &incomingNote{began: time.Now()}
+		x.incoming[part.Room] = &incomingNote{began: time.Now()}
 	}
-	if note := x.incoming[f.Room]; note != nil {
-		note.encoded = tunnel.AppendNote(note.encoded, f)
+	if note := x.incoming[part.Room]; note != nil {
+		note.encoded = tunnel.AppendNote(note.encoded, part)
 	}
 }
 
@@ -101,30 +101,9 @@ func (x *noteExchange) ask(ctx context.Context, att *attachment, r *Room, note s
 	if err := tunnel.SendNote(ctx, att.tun, r.id, r.epoch, 0, note.encode()); err != nil {
 		return err
 	}
-	att.tun.SendTrace(tunnel.Trace{
-		Kind: wire.TraceUnstarted, Room: r.id, Epoch: r.epoch, Index: uint64(note.Waited.Milliseconds()), User: string(tried.Append(nil)),
-	})
+	att.tun.SendNotice(tunnel.Unstarted{Room: r.id, Epoch: r.epoch, Tried: tried, Waited: note.Waited})
 	att.scheduleFlush()
 	return nil
-}
-
-// tracedStart handles a Trace frame that concerns a start, and reports whether f is one.
-func (att *attachment) tracedStart(f tunnel.Trace) bool {
-	switch f.Kind {
-	case wire.TraceNote:
-		att.notes.receive(f)
-	case wire.TraceStays:
-		if r := att.b.findRoom(f.Room, f.Epoch); r != nil {
-			r.lateStart.stays.Broadcast()
-		}
-	case wire.TraceStartedElsewhere:
-		if att.b.runsProcesses() {
-			att.b.agent.StartedElsewhere(f.Room, time.Duration(f.Index)*time.Millisecond)
-		}
-	default:
-		return false
-	}
-	return true
 }
 
 // lateStart implements agenthooks.Start, which describes the methods.
@@ -174,9 +153,7 @@ func (s *lateStart) Succeed(took time.Duration) {
 	if !att.tun.SupportsProcesses() {
 		return
 	}
-	att.tun.SendTrace(tunnel.Trace{
-		Kind: wire.TraceStarted, Room: r.id, Epoch: r.epoch, Index: uint64(took.Milliseconds()), User: string(failed.Append(nil)),
-	})
+	att.tun.SendNotice(tunnel.Started{Room: r.id, Epoch: r.epoch, Failed: failed, Took: took})
 	att.scheduleFlush()
 }
 

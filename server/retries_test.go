@@ -103,6 +103,7 @@ func (b *stuckSender) Flush()                                    { b.tunnel.Flus
 func (*stuckSender) Data(uint32, uint64, []byte, bool)           {}
 func (*stuckSender) Closed(uint32, uint64, wire.Code, []byte)    {}
 func (*stuckSender) Acked(uint32, uint64)                        {}
+func (*stuckSender) Noticed(tunnel.Notice)                       {}
 func (*stuckSender) Traced(tunnel.Trace)                         {}
 func (*stuckSender) GoAway()                                     {}
 

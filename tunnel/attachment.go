@@ -23,7 +23,7 @@ type Attachment struct {
 
 	// These are set before Run, which calls them in its reader.
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
-	findRooms  func([]KeptRoom)       // nil without OnFindRooms
+	findRooms  func([]StoredRoom)     // nil without OnFindRooms
 	onGrace    func(GraceChange)      // nil without FitGrace
 
 	renewer   leaseRenewer // keeps the backend's lease, and chooses its grace period
@@ -93,7 +93,7 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	case wire.Fetch:
 		return handleFetch(f, a.fetches.receive)
 	case wire.Trace:
-		h.Traced(traceOf(f))
+		handleTrace(f, h)
 	case wire.RoomRefuse:
 		h.CreateCanceled(f.Room, f.Epoch)
 	case wire.Handled:

@@ -7,6 +7,7 @@
 //
 // Some frames have several meanings. Each meaning has its own method at the sender and at the receiver, so no other package
 // needs to know which frame carries it. sink.go and handler.go list the receivers' methods.
+// The frame Trace has too many meanings for that, so each one that is not about crashes is a type of [Notice] (notice.go).
 //
 // # Parts
 //

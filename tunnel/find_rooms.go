@@ -9,28 +9,35 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has both ends of wire.FeatureFindRooms.
+// This file has both ends of wire.FeatureFindRooms. The question and its answer both travel in a Hold frame.
+// During a registration, that frame has another meaning: it lists each KeptRoom.
+
+// StoredRoom is a room that the node looks for in a backend's store.
+type StoredRoom struct {
+	Room  wire.RoomID
+	Epoch wire.Epoch // in the question, the table's epoch or 0; in the answer, the store's last epoch, or 0 if the store lacks the room
+}
 
 // probeRoom is the room for which ProbeStore asks. It is almost certainly missing, so the answer costs one call of the store.
 const probeRoom wire.RoomID = math.MaxUint64
 
 // roomSearch passes a backend's answers to the node's calls that wait for them. After init, it is safe for concurrent use.
 type roomSearch struct {
-	supported     bool            // both ends have wire.FeatureFindRooms; constant
-	found         chan []KeptRoom // keeps one answer that the node has not taken yet
-	storeAnswered chans.Signal    // at each answer for probeRoom, which never reaches found
+	supported     bool              // both ends have wire.FeatureFindRooms; constant
+	found         chan []StoredRoom // keeps one answer that the node has not taken yet
+	storeAnswered chans.Signal      // at each answer for probeRoom, which never reaches found
 }
 
 func (s *roomSearch) init(features wire.Features) {
 	s.supported = features&wire.FeatureFindRooms != 0
-	s.found = make(chan []KeptRoom, 1)
+	s.found = make(chan []StoredRoom, 1)
 }
 
 func (s *roomSearch) handleAnswer(f *wire.Frame) error {
 	if !s.supported {
 		return newError(ReasonType, wire.ErrType)
 	}
-	rooms, err := wire.DecodeHolds(nil, f.Payload, wire.MaxFindRooms)
+	rooms, err := roomListOf(f)
 	if err != nil {
 		return newError(ReasonFrame, err)
 	}
@@ -47,27 +54,27 @@ func (t *native) ProbeStore(ctx context.Context) error {
 		return nil
 	}
 	answered := t.search.storeAnswered.Next()
-	t.FindRooms([]KeptRoom{{Room: probeRoom, Epoch: 1}})
+	t.FindRooms([]StoredRoom{{Room: probeRoom, Epoch: 1}})
 	if !chans.Wait(ctx, answered) {
 		return ctx.Err()
 	}
 	return nil
 }
 
-func (t *native) FindRooms(rooms []KeptRoom) {
+func (t *native) FindRooms(rooms []StoredRoom) {
 	if t.search.supported {
 		t.sendControl(roomListFrame(rooms))
 		t.Flush()
 	}
 }
 
-func (t *native) FoundRooms() <-chan []KeptRoom { return t.search.found }
+func (t *native) FoundRooms() <-chan []StoredRoom { return t.search.found }
 
 // OnFindRooms makes Run call find with each list of the node. find must not block. Call OnFindRooms before Run.
-func (a *Attachment) OnFindRooms(find func(rooms []KeptRoom)) { a.findRooms = find }
+func (a *Attachment) OnFindRooms(find func(rooms []StoredRoom)) { a.findRooms = find }
 
 // FoundRooms answers a list of the node.
-func (a *Attachment) FoundRooms(rooms []KeptRoom) {
+func (a *Attachment) FoundRooms(rooms []StoredRoom) {
 	a.sendControl(roomListFrame(rooms))
 	a.Flush()
 }
@@ -76,7 +83,7 @@ func (a *Attachment) handleFindRooms(f *wire.Frame) error {
 	if a.features&wire.FeatureFindRooms == 0 {
 		return newError(ReasonType, wire.ErrType)
 	}
-	rooms, err := wire.DecodeHolds(nil, f.Payload, wire.MaxFindRooms)
+	rooms, err := roomListOf(f)
 	if err != nil && len(f.Payload) > 0 {
 		return newError(ReasonFrame, err)
 	}
@@ -86,7 +93,15 @@ func (a *Attachment) handleFindRooms(f *wire.Frame) error {
 	return nil
 }
 
-func roomListFrame(rooms []KeptRoom) *wire.Frame {
+func roomListOf(f *wire.Frame) (rooms []StoredRoom, err error) {
+	entries, err := wire.DecodeHolds(nil, f.Payload, wire.MaxFindRooms)
+	for _, entry := range entries {
+		rooms = append(rooms, StoredRoom(entry))
+	}
+	return rooms, err
+}
+
+func roomListFrame(rooms []StoredRoom) *wire.Frame {
 	f := &wire.Frame{Type: wire.Hold}
 	for _, room := range rooms {
 		f.Payload = binary.BigEndian.AppendUint64(f.Payload, uint64(room.Room))

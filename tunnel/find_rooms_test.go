@@ -9,19 +9,19 @@ import (
 )
 
 func TestListOfRoomsToFind(t *testing.T) {
-	rooms := []KeptRoom{{Room: 2, Epoch: 7}}
+	rooms := []StoredRoom{{Room: 2, Epoch: 7}}
 	if got, want := hex.EncodeToString(wire.AppendFrame(nil, roomListFrame(rooms))), "00000012160000000000000000020000000000000007"; got != want {
 		t.Errorf("the frame is %s, want %s", got, want)
 	}
-	var asked [][]KeptRoom
-	backend := &Attachment{features: wire.FeatureFindRooms, findRooms: func(list []KeptRoom) { asked = append(asked, list) }}
+	var asked [][]StoredRoom
+	backend := &Attachment{features: wire.FeatureFindRooms, findRooms: func(list []StoredRoom) { asked = append(asked, list) }}
 	node := new(native)
 	node.search.init(wire.FeatureFindRooms)
 	for name, handle := range map[string]func(*wire.Frame) error{"backend": backend.handleFindRooms, "node": node.search.handleAnswer} {
 		if err := handle(roomListFrame(rooms)); err != nil {
 			t.Errorf("the %s rejects a list: %v", name, err)
 		}
-		for _, bad := range []*wire.Frame{{Payload: []byte{1}}, roomListFrame(make([]KeptRoom, wire.MaxFindRooms+1))} {
+		for _, bad := range []*wire.Frame{{Payload: []byte{1}}, roomListFrame(make([]StoredRoom, wire.MaxFindRooms+1))} {
 			if handle(bad) == nil {
 				t.Errorf("the %s accepts a list of %d bytes", name, len(bad.Payload))
 			}

@@ -8,6 +8,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // must not block or retain slices.
 type Handler interface {
 	commonHandler
+	traceReceiver
 	// SaveRoom asks the old backend to save a room. Reply with Uplink.Handled and Uplink.Release, or with Uplink.SaveFailed.
 	SaveRoom(room wire.RoomID, epoch wire.Epoch)
 	// RoomHandled tells the new backend a client's last message that the old one has handled.
@@ -20,8 +21,6 @@ type Handler interface {
 	AlarmRefused(room wire.RoomID, epoch wire.Epoch, reason string)
 	// PostAnswered answers Uplink.Post.
 	PostAnswered(try PostTry, result wire.PostResult)
-	// Traced is called for each Trace frame.
-	Traced(t Trace)
 	// GoAway is called when the node asks the backend to reconnect to another node.
 	GoAway()
 	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.

@@ -37,8 +37,9 @@ func (t *legacy) AnswerPin(wire.RoomID, wire.Epoch, string) {}
 func (t *legacy) CancelCreate(wire.RoomID, wire.Epoch)      {}
 func (t *legacy) AnswerPost(PostTry, wire.PostResult)       {}
 func (t *legacy) SendTrace(Trace)                           {}
-func (t *legacy) FindRooms([]KeptRoom)                      {}
-func (t *legacy) FoundRooms() <-chan []KeptRoom             { return nil }
+func (t *legacy) SendNotice(Notice)                         {}
+func (t *legacy) FindRooms([]StoredRoom)                    {}
+func (t *legacy) FoundRooms() <-chan []StoredRoom           { return nil }
 func (t *legacy) ProbeStore(context.Context) error          { return nil }
 
 func (t *legacy) Features() wire.Features { return 0 }

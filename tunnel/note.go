@@ -9,12 +9,12 @@ import (
 
 // This file carries the note of a room that has failed to start. See wire.TraceNote.
 
-// NoteBurst is how much of a note a sender queues before it waits for a round trip, because Trace frames need no credit.
+// NoteBurst is how much of a note a sender queues before it waits for a round trip, because notices need no credit.
 const NoteBurst = 256 << 10
 
 // A NoteSender is either end of a tunnel.
 type NoteSender interface {
-	SendTrace(Trace)
+	SendNotice(Notice)
 	Probe(context.Context) error
 }
 
@@ -22,7 +22,7 @@ type NoteSender interface {
 func SendNote(ctx context.Context, to NoteSender, room wire.RoomID, epoch wire.Epoch, offset int, note []byte) error {
 	for burst := range slices.Chunk(note, NoteBurst) {
 		for part := range slices.Chunk(burst, wire.MaxUser) {
-			to.SendTrace(Trace{Kind: wire.TraceNote, Room: room, Epoch: epoch, Index: uint64(offset), User: string(part)})
+			to.SendNotice(NotePart{Room: room, Epoch: epoch, Offset: uint64(offset), Data: part})
 			offset += len(part)
 		}
 		if len(note) <= wire.MaxUser {
@@ -35,14 +35,14 @@ func SendNote(ctx context.Context, to NoteSender, room wire.RoomID, epoch wire.E
 	return nil
 }
 
-// AppendNote returns note with the part in the TraceNote frame f. A first part replaces the note. The result is nil if a part is
+// AppendNote returns note with one more part. A first part replaces the note. The result is nil if a part is
 // missing, or if the note exceeds wire.MaxNote.
-func AppendNote(note []byte, f Trace) []byte {
+func AppendNote(note []byte, part NotePart) []byte {
 	switch {
-	case f.Index == 0:
-		return []byte(f.User)
-	case f.Index != uint64(len(note)) || len(note)+len(f.User) > wire.MaxNote:
+	case part.Offset == 0:
+		return slices.Clone(part.Data)
+	case part.Offset != uint64(len(note)) || len(note)+len(part.Data) > wire.MaxNote:
 		return nil
 	}
-	return append(note, f.User...)
+	return append(note, part.Data...)
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// noteParts is a NoteSender that keeps its frames.
-type noteParts []Trace
+// noteParts is a NoteSender that keeps its parts.
+type noteParts []NotePart
 
-func (p *noteParts) SendTrace(f Trace)           { *p = append(*p, f) }
+func (p *noteParts) SendNotice(n Notice)         { *p = append(*p, n.(NotePart)) }
 func (p *noteParts) Probe(context.Context) error { return nil }
 
 func partsOf(t *testing.T, note []byte) (parts noteParts) {
@@ -27,8 +27,8 @@ func partsOf(t *testing.T, note []byte) (parts noteParts) {
 func TestGoldenNoteParts(t *testing.T) {
 	full := strings.Repeat("a", wire.MaxUser)
 	want := noteParts{
-		{Kind: 16, Room: 5, Epoch: 9, Index: 0, User: full},
-		{Kind: 16, Room: 5, Epoch: 9, Index: wire.MaxUser, User: "rest"},
+		{Room: 5, Epoch: 9, Offset: 0, Data: []byte(full)},
+		{Room: 5, Epoch: 9, Offset: wire.MaxUser, Data: []byte("rest")},
 	}
 	if got := partsOf(t, []byte(full+"rest")); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -36,11 +36,11 @@ func TestGoldenNoteParts(t *testing.T) {
 }
 
 func TestANoteEndsAtItsLimit(t *testing.T) {
-	note := AppendNote(make([]byte, wire.MaxNote-1, wire.MaxNote), Trace{Index: wire.MaxNote - 1, User: "a"})
+	note := AppendNote(make([]byte, wire.MaxNote-1, wire.MaxNote), NotePart{Offset: wire.MaxNote - 1, Data: []byte("a")})
 	if len(note) != wire.MaxNote {
 		t.Fatalf("the largest note has %d bytes", len(note))
 	}
-	if note = AppendNote(note, Trace{Index: wire.MaxNote, User: "a"}); note != nil {
+	if note = AppendNote(note, NotePart{Offset: wire.MaxNote, Data: []byte("a")}); note != nil {
 		t.Errorf("a note has grown to %d bytes", len(note))
 	}
 }
@@ -64,10 +64,10 @@ func FuzzAppendNote(f *testing.F) {
 			t.Fatalf("%q has become %q", note, got)
 		}
 		moved := &parts[part%uint(len(parts))]
-		if offset == 0 || offset == moved.Index { // a first part, or no change
+		if offset == 0 || offset == moved.Offset { // a first part, or no change
 			return
 		}
-		moved.Index = offset
+		moved.Offset = offset
 		if got := join(nil, parts); got != nil {
 			t.Errorf("a part at the wrong offset %d has left %q", offset, got)
 		}

@@ -260,6 +260,7 @@ func readExactly(t testing.TB, r io.Reader, want []byte) {
 // Other tests cover these calls, through the node and the SDK.
 func (n *recorder) GraceAsked(time.Duration)                                 {}
 func (n *recorder) Stalled(wire.RoomID, wire.Epoch, wire.WaitReason, string) {}
+func (n *recorder) Noticed(Notice)                                           {}
 func (n *recorder) Traced(Trace)                                             {}
 func (n *recorder) Lost(uint32, uint64)                                      {}
 func (n *recorder) RoomDeleted(wire.RoomID, wire.Epoch)                      {}

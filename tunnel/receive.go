@@ -110,7 +110,7 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	case wire.Fetch:
 		return handleFetch(f, sink.Fetch)
 	case wire.Trace:
-		sink.Traced(traceOf(f))
+		handleTrace(f, sink)
 	case wire.Stall:
 		sink.Stalled(f.Room, f.Epoch, wire.WaitReason(f.Size), string(f.Payload))
 	case wire.Grace:

@@ -15,6 +15,7 @@ type Sink interface {
 	RoomSink
 	AlarmSink
 	StopSink
+	traceReceiver
 	// RoomHandled is called with a client's last message that the room has handled before its move.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 	// RoomReleased is called when the backend releases a room.
@@ -33,8 +34,6 @@ type Sink interface {
 	Post(try PostTry, q wire.PostRequest)
 	// Fetch is called for each frame of a request from one room to another. Reply with Tunnel.AnswerFetch or Tunnel.AbortFetch.
 	Fetch(part FetchPart)
-	// Traced is called for each Trace frame.
-	Traced(t Trace)
 	// Leaving is called when a native backend announces its shutdown.
 	Leaving()
 	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.

@@ -6,26 +6,22 @@ import (
 
 // This file carries the frame Trace of wire.FeatureTrace. It bypasses the rooms' queues in both directions.
 
-// Trace is the content of a Trace frame. Its Kind determines which other fields count.
+// Trace is a frame about a room's handlers and their crashes. Its Kind determines which other fields count.
+// Each kind with another subject is a [Notice].
 type Trace struct {
 	Kind   wire.TraceKind
 	Room   wire.RoomID
 	Epoch  wire.Epoch
-	Code   uint16 // a wire.Handler, a wire.ProcessNews, or the count of wire.TraceAlarmFailed
+	Code   uint16 // a wire.Handler, wire.TraceHasBlocked, or the count of wire.TraceAlarmFailed
 	Index  uint64
 	Client wire.ClientID
-	User   string // or the body of wire.TraceActivity or wire.TraceProcess
+	User   string
 }
 
 // SendTrace queues a Trace frame. It ends the tunnel unless both ends have wire.FeatureTrace.
-func (m *connMux) SendTrace(t Trace) {
-	m.sendControl(&wire.Frame{
-		Type: wire.Trace, Size: uint32(t.Kind), Room: t.Room, Epoch: t.Epoch,
-		Code: wire.Code(t.Code), Index: t.Index, Client: t.Client, User: []byte(t.User),
-	})
-}
+func (m *connMux) SendTrace(t Trace) { m.sendControl(traceFrame(t)) }
 
-// SupportsProcesses reports whether the node takes the Trace frames about a room's process and its start.
+// SupportsProcesses reports whether the node takes the notices about a room's process and its start.
 func (a *Attachment) SupportsProcesses() bool { return hasProcesses(a.features) }
 
 // SupportsProcesses reports the same of a tunnel's backend.
@@ -34,6 +30,30 @@ func SupportsProcesses(t Tunnel) bool { return hasProcesses(t.Features()) }
 func hasProcesses(f wire.Features) bool {
 	const needed = wire.FeatureTrace | wire.FeatureProcesses
 	return f&needed == needed
+}
+
+// traceReceiver is the part of a Sink or a Handler that takes what Trace frames carry.
+type traceReceiver interface {
+	// Traced is called for each frame about a room's handlers and their crashes. It must ignore unknown kinds.
+	Traced(t Trace)
+	// Noticed is called for each notice. It must ignore those that are meant for the other end of a tunnel.
+	Noticed(n Notice)
+}
+
+func handleTrace(f *wire.Frame, to traceReceiver) {
+	t := traceOf(f)
+	if notice := noticeIn(t); notice != nil {
+		to.Noticed(notice)
+	} else {
+		to.Traced(t)
+	}
+}
+
+func traceFrame(t Trace) *wire.Frame {
+	return &wire.Frame{
+		Type: wire.Trace, Size: uint32(t.Kind), Room: t.Room, Epoch: t.Epoch,
+		Code: wire.Code(t.Code), Index: t.Index, Client: t.Client, User: []byte(t.User),
+	}
 }
 
 func traceOf(f *wire.Frame) Trace {

@@ -139,11 +139,13 @@ type nativeCalls interface {
 	CancelCreate(room wire.RoomID, epoch wire.Epoch)
 	// SendTrace queues a Trace frame. It requires wire.FeatureTrace.
 	SendTrace(t Trace)
+	// SendNotice queues a notice. It requires wire.FeatureTrace.
+	SendNotice(n Notice)
 
 	// FindRooms asks for the epochs of up to wire.MaxFindRooms rooms. It does nothing if the backend is too old, or has no store.
-	FindRooms(rooms []KeptRoom)
+	FindRooms(rooms []StoredRoom)
 	// FoundRooms has the answers. It keeps one, and drops further ones.
-	FoundRooms() <-chan []KeptRoom
+	FoundRooms() <-chan []StoredRoom
 	// ProbeStore waits until the backend has had an answer from its store. It returns nil at once if FindRooms would do nothing.
 	ProbeStore(context.Context) error
 }

@@ -56,17 +56,12 @@ func (q *activityQuestions) ask(about assignment) *activityQuestion {
 	question := &activityQuestion{ended: make(chan struct{})}
 	question.timeout = time.AfterFunc(q.conn.Conn.RTT()+activityTimeout, func() { q.end(about, nil) })
 	q.open[about] = question
-	q.conn.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceAskActivity, Room: about.ID, Epoch: about.epoch})
+	q.conn.Conn.SendNotice(tunnel.AskActivity{Room: about.ID, Epoch: about.epoch})
 	return question
 }
 
-// answered handles a TraceActivity frame.
-func (q *activityQuestions) answered(f tunnel.Trace) {
-	answer := new(wire.Activity)
-	if err := answer.Decode([]byte(f.User)); err != nil {
-		answer = nil
-	}
-	q.end(assignment{q.conn.key(f.Room), f.Epoch}, answer)
+func (q *activityQuestions) answered(n tunnel.Measured) {
+	q.end(assignment{q.conn.key(n.Room), n.Epoch}, n.Activity)
 }
 
 // end does nothing without an open question.

@@ -23,7 +23,7 @@ type CheckQuestion struct {
 	ID    uint64 // the operator's choice, which keeps it from getting the answer to an earlier question
 }
 
-// A CheckAnswer has the code and the user of a TraceChecked frame.
+// A CheckAnswer is a backend's answer to a CheckQuestion.
 type CheckAnswer struct {
 	Outcome wire.CheckOutcome
 	Body    []byte
@@ -41,13 +41,13 @@ type checkRelay struct {
 	conn *backendConn // constant
 
 	mu         sync.Mutex
-	lastIndex  uint64                       // guarded by mu, like the maps
+	lastNumber uint64                       // guarded by mu, like the maps
 	open       map[CheckQuestion]*openCheck // until the answer is fetched
-	unanswered map[uint64]*openCheck        // by the index of the frame
+	unanswered map[uint64]*openCheck        // by their numbers
 }
 
 type openCheck struct {
-	index    uint64
+	number   uint64
 	expiry   *time.Timer
 	answered chan struct{}
 	answer   CheckAnswer // set before answered is closed
@@ -108,25 +108,24 @@ func (r *checkRelay) ask(q CheckQuestion) *openCheck {
 		return check
 	}
 
-	r.lastIndex++
-	check := &openCheck{index: r.lastIndex, answered: make(chan struct{})}
+	r.lastNumber++
+	check := &openCheck{number: r.lastNumber, answered: make(chan struct{})}
 	check.expiry = time.AfterFunc(checkTTL, func() { r.forget(q, check) })
 	r.open[q] = check
-	r.unanswered[check.index] = check
-	r.conn.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceAskCheck, Code: uint16(q.Check), Room: q.Room, Index: check.index})
+	r.unanswered[check.number] = check
+	r.conn.Conn.SendNotice(tunnel.AskCheck{Room: q.Room, Number: check.number, Check: q.Check})
 	return check
 }
 
-// answered handles a TraceChecked frame.
-func (r *checkRelay) answered(f tunnel.Trace) {
+func (r *checkRelay) answered(n tunnel.Checked) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	check := r.unanswered[f.Index]
+	check := r.unanswered[n.Number]
 	if check == nil {
 		return
 	}
-	delete(r.unanswered, f.Index)
-	check.answer = CheckAnswer{Outcome: wire.CheckOutcome(f.Code), Body: []byte(f.User)}
+	delete(r.unanswered, n.Number)
+	check.answer = CheckAnswer{Outcome: n.Outcome, Body: n.Body}
 	close(check.answered)
 }
 
@@ -134,7 +133,7 @@ func (r *checkRelay) forget(q CheckQuestion, check *openCheck) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	check.expiry.Stop()
-	delete(r.unanswered, check.index)
+	delete(r.unanswered, check.number)
 	if r.open[q] == check {
 		delete(r.open, q)
 	}

@@ -79,7 +79,7 @@ func (u unstartedMover) ask(q unstartedRoom) {
 		defer t.starts.endMove(q.note)
 		to := u.move(ctx, q)
 		if to == 0 {
-			t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStays, Room: q.ID, Epoch: q.epoch}) // ignored if the room has left after all
+			t.Conn.SendNotice(tunnel.Stays{Room: q.ID, Epoch: q.epoch}) // ignored if the room has left after all
 			t.Conn.Flush()
 			return
 		}
@@ -215,7 +215,7 @@ func (u unstartedMover) AcceptProof(q Proof) error {
 	if onProcess := t.owner.OnProcess; onProcess != nil {
 		onProcess(ProcessReport{App: q.App, BackendName: t.process.Name, Room: q.ID, StartedElsewhere: true})
 	}
-	t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStartedElsewhere, Room: q.ID, Index: uint64(q.Took.Milliseconds())})
+	t.Conn.SendNotice(tunnel.StartedElsewhere{Room: q.ID, Took: q.Took})
 	t.Conn.Flush()
 	return nil
 }

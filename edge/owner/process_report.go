@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ProcessReport is a frame of the kind wire.TraceProcess, with its sender. The room may have left that backend, or never have been there.
+// ProcessReport is a tunnel.ProcessReport with its sender. The room may have left that backend, or never have been there.
 type ProcessReport struct {
 	App         wire.AppID
 	BackendName string
@@ -16,26 +16,26 @@ type ProcessReport struct {
 	Process     uint64 // identifies one of the room's processes
 	Body        string // not checked
 
-	// StartedElsewhere marks the one report that is no frame: the room has failed to start on the backend, and has started on another.
+	// StartedElsewhere marks the one report that the node makes itself: the room has failed to start on the backend, and has started on another.
 	// It has only App, BackendName and Room.
 	StartedElsewhere bool
 }
 
-// passProcessReport hands a frame to onProcess, which may be nil.
-func (c *backendConn) passProcessReport(f tunnel.Trace, onProcess func(ProcessReport)) {
+// passProcessReport hands an agent's report to onProcess, which may be nil.
+func (c *backendConn) passProcessReport(n tunnel.ProcessReport, onProcess func(ProcessReport)) {
 	if onProcess == nil || !tunnel.SupportsProcesses(c.Conn) {
 		return
 	}
 	onProcess(ProcessReport{
-		App: c.process.App, BackendName: c.process.Name, Room: f.Room, Epoch: f.Epoch, News: wire.ProcessNews(f.Code), Process: f.Index, Body: f.User,
+		App: c.process.App, BackendName: c.process.Name, Room: n.Room, Epoch: n.Epoch, News: n.News, Process: n.Process, Body: n.Body,
 	})
 }
 
 // confirmIfReady keeps the row of a room whose process is ready. That process may run on although it has answered no client, and its
 // agent releases the room when it ends.
-func (t *Tunnel) confirmIfReady(f tunnel.Trace) {
-	if row := t.row(f.Room); wire.ProcessNews(f.Code) == wire.NewsReady && row.Tentative && row.Assigns(t.Backend, f.Epoch) {
-		t.owner.ConfirmRow(t.key(f.Room), f.Epoch)
+func (t *Tunnel) confirmIfReady(n tunnel.ProcessReport) {
+	if row := t.row(n.Room); n.News == wire.NewsReady && row.Tentative && row.Assigns(t.Backend, n.Epoch) {
+		t.owner.ConfirmRow(t.key(n.Room), n.Epoch)
 	}
 }
 
@@ -43,7 +43,7 @@ func (t *Tunnel) confirmIfReady(f tunnel.Trace) {
 func (o *Owner) StopProcess(key room.Key) {
 	row := o.rooms.Row(key)
 	if t := o.Tunnel(row.Backend); t != nil && tunnel.SupportsProcesses(t.Conn) {
-		t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStopProcess, Room: key.ID, Epoch: row.Epoch})
+		t.Conn.SendNotice(tunnel.StopProcess{Room: key.ID, Epoch: row.Epoch})
 		t.Conn.Flush()
 	}
 }

@@ -2,7 +2,6 @@ package owner
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -14,7 +13,7 @@ const (
 	noteOverhead = 16 << 10
 )
 
-// startReports reads what one tunnel's agent says about the starts of its rooms. Only the tunnel's reader may call traced.
+// startReports reads what one tunnel's agent says about the starts of its rooms. Only the tunnel's reader may call noticed.
 type startReports struct {
 	// These fields are constant.
 	tunnel *Tunnel
@@ -28,31 +27,31 @@ type startReports struct {
 	noteRoom wire.RoomID
 }
 
-func (r *startReports) traced(f tunnel.Trace) {
+func (r *startReports) noticed(n tunnel.Notice) {
 	t := r.tunnel
 	if !tunnel.SupportsProcesses(t.Conn) {
 		return
 	}
-	switch f.Kind {
-	case wire.TraceNote:
-		r.note = tunnel.AppendNote(r.note, f)
-		r.noteRoom = f.Room
-	case wire.TraceUnstarted:
-		r.askForMove(f)
-	case wire.TraceStarted:
+	switch n := n.(type) {
+	case tunnel.NotePart:
+		r.note = tunnel.AppendNote(r.note, n)
+		r.noteRoom = n.Room
+	case tunnel.Unstarted:
+		r.askForMove(n)
+	case tunnel.Started:
 		r.isProven.Store(true)
-		if t.isAssigned(f.Room, f.Epoch) {
-			r.mover.prove(t.key(f.Room), wire.DecodeBackends([]byte(f.User)), millisecondsOf(f))
+		if t.isAssigned(n.Room, n.Epoch) {
+			r.mover.prove(t.key(n.Room), n.Failed, n.Took)
 		}
 	}
 }
 
-func (r *startReports) askForMove(f tunnel.Trace) {
+func (r *startReports) askForMove(n tunnel.Unstarted) {
 	t := r.tunnel
 	q := unstartedRoom{
-		tunnel: t, assignment: assignment{t.key(f.Room), f.Epoch}, tried: wire.DecodeBackends([]byte(f.User)), waited: millisecondsOf(f),
+		tunnel: t, assignment: assignment{t.key(n.Room), n.Epoch}, tried: n.Tried, waited: n.Waited,
 	}
-	if r.noteRoom == f.Room && r.noteBytes.Load() < maxNoteBytes {
+	if r.noteRoom == n.Room && r.noteBytes.Load() < maxNoteBytes {
 		q.note = r.note
 	}
 	r.note = nil
@@ -62,8 +61,3 @@ func (r *startReports) askForMove(f tunnel.Trace) {
 
 // endMove follows each call of unstartedMover.ask.
 func (r *startReports) endMove(note []byte) { r.noteBytes.Add(-int64(len(note) + noteOverhead)) }
-
-// millisecondsOf returns the time in a frame's index, up to a day.
-func millisecondsOf(f tunnel.Trace) time.Duration {
-	return time.Duration(min(f.Index, uint64(24*time.Hour/time.Millisecond))) * time.Millisecond
-}

@@ -319,7 +319,7 @@ func (t *Tunnel) sweep() {
 	t.owner.rowKeeper.fillStore(&t.backendConn)
 }
 
-// Traced handles a Trace frame.
+// Traced handles the backend's report that a room's handler starts, has ended or has failed.
 func (t *Tunnel) Traced(f tunnel.Trace) {
 	if !t.byTrace.hasFeature() {
 		return
@@ -331,21 +331,31 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 		} else {
 			t.handlerFailed(failure{f.Room, f.Epoch, handler})
 		}
-	case wire.TraceNote, wire.TraceUnstarted, wire.TraceStarted:
-		t.starts.traced(f)
 	case wire.TraceStart:
 		t.byTrace.started(f)
 	case wire.TraceEnd:
 		t.byTrace.ended(f.Room)
 	case wire.TraceAsk:
 		t.byTrace.answerAsk(f)
-	case wire.TraceActivity:
-		t.activity.answered(f)
-	case wire.TraceChecked:
-		t.checks.answered(f)
-	case wire.TraceProcess:
-		t.confirmIfReady(f)
-		t.passProcessReport(f, t.owner.OnProcess)
+	}
+}
+
+// Noticed passes the backend's notice to the part of the tunnel that it concerns.
+func (t *Tunnel) Noticed(n tunnel.Notice) {
+	if !t.byTrace.hasFeature() {
+		return
+	}
+
+	switch n := n.(type) {
+	case tunnel.Measured:
+		t.activity.answered(n)
+	case tunnel.Checked:
+		t.checks.answered(n)
+	case tunnel.ProcessReport:
+		t.confirmIfReady(n)
+		t.passProcessReport(n, t.owner.OnProcess)
+	case tunnel.NotePart, tunnel.Unstarted, tunnel.Started:
+		t.starts.noticed(n)
 	}
 }
 

@@ -120,10 +120,15 @@ func (w *Watcher) examine(ctx context.Context, b placement.Backend, conn tunnel.
 	if w.AdoptsAny {
 		return w.adopt(ctx, b, 0, "no backend has the app's former store, so the app now uses this backend's; rooms that it lacks start empty")
 	}
-	asked := w.Cluster.Table().LastStoredRooms(b.App, wire.MaxFindRooms)
+
+	var asked []tunnel.StoredRoom
+	for _, room := range w.Cluster.Table().LastStoredRooms(b.App, wire.MaxFindRooms) {
+		asked = append(asked, tunnel.StoredRoom(room))
+	}
 	if len(asked) == 0 {
 		return true
 	}
+
 	conn.FindRooms(asked)
 	select {
 	case found := <-conn.FoundRooms():
@@ -154,10 +159,10 @@ func (w *Watcher) adopt(ctx context.Context, b placement.Backend, former wire.St
 // isSameStore compares the table's rooms with those of a store. Only one backend gets an epoch, so a room in the expected epoch is proof.
 // Without epochs it takes most of the rooms, because a store that was once deployed by mistake may have a few of the same names.
 // The store of another cluster may have all the names, but not this cluster's generation.
-func isSameStore(asked, found []wire.Held, generation uint32) bool {
+func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 	present := 0
 	for _, room := range asked {
-		i := slices.IndexFunc(found, func(h wire.Held) bool { return h.Room == room.Room && h.Epoch != 0 })
+		i := slices.IndexFunc(found, func(r tunnel.StoredRoom) bool { return r.Room == room.Room && r.Epoch != 0 })
 		switch {
 		case i < 0:
 		case room.Epoch == found[i].Epoch:

@@ -4,14 +4,15 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Proves rule 39.5.
 func TestRoomsTellTheAppsStoreFromAnother(t *testing.T) {
-	rooms := func(epochs []wire.Epoch) (list []wire.Held) {
+	rooms := func(epochs []wire.Epoch) (list []tunnel.StoredRoom) {
 		for i, epoch := range epochs {
-			list = append(list, wire.Held{Room: wire.RoomID(i), Epoch: epoch})
+			list = append(list, tunnel.StoredRoom{Room: wire.RoomID(i), Epoch: epoch})
 		}
 		return list
 	}

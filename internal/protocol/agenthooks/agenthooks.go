@@ -24,7 +24,7 @@ type Hooks struct {
 // Send queues a report on one tunnel. It does not block.
 type Send func(Report)
 
-// Report is the content of a Trace frame of the kind wire.TraceProcess.
+// Report is what the backend sends as a tunnel.ProcessReport, whose fields it has.
 type Report struct {
 	News    wire.ProcessNews
 	Room    wire.RoomID

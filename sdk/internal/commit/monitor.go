@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -126,11 +127,11 @@ func warnIfVersioned(ctx context.Context, bucket store.Bucket, log *slog.Logger)
 }
 
 // FindRooms answers the node's question for the rooms that the store has, by setting their epochs.
-func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []wire.Held) error {
+func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []tunnel.StoredRoom) error {
 	var reads sync.WaitGroup
 	errs := make([]error, len(rooms))
 	for i := range rooms {
-		reads.Go(func() { rooms[i].Epoch, errs[i] = findEpoch(ctx, m, rooms[i]) })
+		reads.Go(func() { rooms[i].Epoch, errs[i] = findEpoch(ctx, m, wire.Held(rooms[i])) })
 	}
 	reads.Wait()
 	return errors.Join(errs...)
