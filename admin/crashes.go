@@ -8,7 +8,7 @@ import (
 
 // RoomCrash describes a handler of a room that has recently crashed or blocked its backends.
 type RoomCrash struct {
-	// Handler is "create", "load", "join", "message", "leave", "request", "alarm", "post", "postFailed", "save", "do" or "release".
+	// Handler is the handler's name in the JavaScript SDK, such as "message" or "alarm". wire.Handler lists all handlers.
 	Handler string `json:"handler"`
 	// Action is "message_dropped", "alarm_failed", "user_refused", "request_refused", "quarantined", or "lifted" once a refusal
 	// has ended.

@@ -3,7 +3,6 @@ package sdk
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,23 +69,13 @@ func (a *roomActivity) ticked(m *tickMeter, start, end time.Time) {
 	}
 }
 
-// survived takes the name that Failure.Handler has.
-func (a *roomActivity) survived(handler string) {
+// countError records an error after which the room kept running.
+func (a *roomActivity) countError(handler wire.Handler) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.errors++
-	a.lastHandler = handlerNumber(handler)
+	a.lastHandler = handler
 	a.lastError = lease.Now()
-}
-
-// handlerNumber returns 0 for an unknown name.
-func handlerNumber(name string) wire.Handler {
-	for h := wire.Handler(1); h.String() != wire.Handler(0).String(); h++ {
-		if strings.EqualFold(h.String(), name) {
-			return h
-		}
-	}
-	return 0
 }
 
 func (a *roomActivity) measure(now time.Time) (out wire.Activity) {

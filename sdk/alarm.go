@@ -76,14 +76,14 @@ func (r *Room) Alarm() time.Time {
 
 // callAlarm returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
 func (r *Room) callAlarm(info AlarmInfo) error {
-	err := r.failures.call("Alarm", nil, func() error { return r.handlers().Alarm(r, info) })
+	err := r.failures.call(wire.HandlerAlarm, nil, func() error { return r.handlers().Alarm(r, info) })
 	switch {
 	case err == nil, errors.Is(err, errContinued):
 		return nil
 	case errors.Is(err, errPanic):
 		return err
 	}
-	goesOn := r.failures.report(Failure{Handler: "Alarm", Err: err})
+	goesOn := r.failures.report(Failure{Handler: handlerName(wire.HandlerAlarm), Err: err})
 	if goesOn {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // minRoomAge limits how often a room whose ticks fail is reloaded.
@@ -46,9 +47,6 @@ const (
 	Continue
 )
 
-// These are values of Failure.Handler on which the SDK's own behaviour depends.
-const handlerEvery, handlerMessage, handlerSave = "Every", "Message", "Save"
-
 var (
 	errPanic     = errors.New("handler panicked")
 	errContinued = errors.New("the function has panicked, and the room goes on")
@@ -75,59 +73,59 @@ type failures struct {
 }
 
 // catch runs one of the application's handlers.
-func (fl *failures) catch(name string, handler func()) (p *caughtPanic) {
+func (fl *failures) catch(handler wire.Handler, run func()) (p *caughtPanic) {
 	defer func() {
 		value := recover()
 		if value != nil {
 			p = &caughtPanic{value, debug.Stack()}
 		}
 		fl.trace.end()
-		if name == handlerEvery || name == handlerSave { // ticks and their commits would never let a room become idle
+		if handler == wire.HandlerEvery || handler == wire.HandlerSave { // ticks and their commits would never let a room become idle
 			fl.commits.Changed(commit.Plain)
 		} else {
 			fl.commits.Changed(commit.Use)
 		}
 	}()
 	fl.excuse.reset()
-	handler()
+	run()
 	return nil
 }
 
 // call runs a handler and returns its error. After a panic, it returns errContinued if the room goes on. Otherwise it returns
 // errPanic, and the caller must give up the room.
-func (fl *failures) call(name string, s *Session, handler func() error) (err error) {
-	p := fl.catch(name, func() { err = handler() })
+func (fl *failures) call(handler wire.Handler, s *Session, run func() error) (err error) {
+	p := fl.catch(handler, func() { err = run() })
 	if p != nil {
-		return fl.handlePanic(name, s, p)
+		return fl.handlePanic(handler, s, p)
 	}
 	return err
 }
 
-func (fl *failures) handlePanic(name string, s *Session, p *caughtPanic) error {
-	goesOn := fl.report(p.failure(name, s))
+func (fl *failures) handlePanic(handler wire.Handler, s *Session, p *caughtPanic) error {
+	goesOn := fl.report(p.failure(handler, s))
 	if goesOn {
 		return errContinued
 	}
 	if fl.excuse.granted {
-		fl.logger().Warn("reloading a room whose handler was interrupted", "handler", name, "err", p.value)
+		fl.logger().Warn("reloading a room whose handler was interrupted", "handler", handlerName(handler), "err", p.value)
 	} else {
-		p.log(fl.roomEnv, name)
+		p.log(fl.roomEnv, handlerName(handler))
 	}
 	fl.commits.Abandon()
 	return errPanic
 }
 
 // callWithoutRecovery is like call, for a handler after whose failure the room cannot go on.
-func (fl *failures) callWithoutRecovery(name string, handler func() error) (err error) {
-	p := fl.catch(name, func() { err = handler() })
+func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) (err error) {
+	p := fl.catch(handler, func() { err = run() })
 	if p != nil {
-		p.log(fl.roomEnv, name)
+		p.log(fl.roomEnv, handlerName(handler))
 		fl.commits.Abandon()
-		fl.ask(p.failure(name, nil))
+		fl.ask(p.failure(handler, nil))
 		return errPanic
 	}
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended {
-		fl.ask(Failure{Handler: name, Err: err})
+		fl.ask(Failure{Handler: handlerName(handler), Err: err})
 	}
 	return err
 }
@@ -144,12 +142,14 @@ func (fl *failures) ask(f Failure) Recovery {
 	if !hasLease || fl.inPhase(phaseGone) {
 		return Reload
 	}
-	if f.Handler == handlerMessage {
+
+	failed := handlerNumber(f.Handler)
+	if failed == wire.HandlerMessage {
 		f.Session.delayClose()
 	}
 	recovery := Reload
 	// The call counts as a use of the room only if the failed handler does.
-	p := fl.catch(f.Handler, func() { recovery = fl.room.callError(f) })
+	p := fl.catch(failed, func() { recovery = fl.room.callError(f) })
 	if p != nil {
 		p.log(fl.roomEnv, "Error")
 	}
@@ -162,7 +162,7 @@ func (fl *failures) report(f Failure) (goesOn bool) {
 	if recovery != Continue {
 		return false
 	}
-	fl.activity.survived(f.Handler)
+	fl.activity.countError(handlerNumber(f.Handler))
 	mayLog := fl.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) // any client may be able to cause the failure
 	if mayLog {
 		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.label(), f.Handler, f.Err, f.Stack))
@@ -170,12 +170,12 @@ func (fl *failures) report(f Failure) (goesOn bool) {
 	return true
 }
 
-func (p *caughtPanic) failure(handler string, s *Session) Failure {
+func (p *caughtPanic) failure(handler wire.Handler, s *Session) Failure {
 	err, isError := p.value.(error)
 	if !isError {
 		err = fmt.Errorf("%v", p.value)
 	}
-	return Failure{Handler: handler, Session: s, Err: err, Stack: p.stack}
+	return Failure{Handler: handlerName(handler), Session: s, Err: err, Stack: p.stack}
 }
 
 func (p *caughtPanic) log(env *roomEnv, handler string) {

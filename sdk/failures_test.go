@@ -103,7 +103,7 @@ func TestPanicAbandonsARoomUnlessErrorContinues(t *testing.T) {
 		fl.kind.Store(&kind{Handlers: Handlers{Error: func(*Room, Failure) Recovery { return Reload }}}) // only shows that there is one
 		fl.life.begin()
 		fl.life.phase = c.phase
-		got := fl.call("Join", nil, func() error { panic("broken") })
+		got := fl.call(wire.HandlerJoin, nil, func() error { panic("broken") })
 		if got != c.want || r.abandoned != (c.want == errPanic) {
 			t.Errorf("%s: got %v, and abandoned is %v", name, got, r.abandoned)
 		}

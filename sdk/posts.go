@@ -131,12 +131,12 @@ func (b *Backend) hurryPosts() (rooms int) {
 // callPost returns nil or a *CloseError if the handler has decided, and errContinued if it has failed and the room goes on. After any
 // other error, the room is abandoned.
 func (r *Room) callPost(post Post) error {
-	err := r.failures.call("Post", nil, func() error { return r.handlers().Post(r, post) })
+	err := r.failures.call(wire.HandlerPost, nil, func() error { return r.handlers().Post(r, post) })
 	_, isRefusal := errors.AsType[*CloseError](err)
 	if err == nil || isRefusal || errors.Is(err, errContinued) || errors.Is(err, errPanic) {
 		return err
 	}
-	goesOn := r.failures.report(Failure{Handler: "Post", Err: err})
+	goesOn := r.failures.report(Failure{Handler: handlerName(wire.HandlerPost), Err: err})
 	if goesOn {
 		return errContinued
 	}
@@ -147,7 +147,7 @@ func (r *Room) callPost(post Post) error {
 
 // callPostFailed returns nil unless the room is abandoned.
 func (r *Room) callPostFailed(failure PostFailure) error {
-	err := r.failures.call("PostFailed", nil, func() error { r.handlers().PostFailed(r, failure); return nil })
+	err := r.failures.call(wire.HandlerPostFailed, nil, func() error { r.handlers().PostFailed(r, failure); return nil })
 	if errors.Is(err, errContinued) {
 		return nil
 	}

@@ -39,7 +39,7 @@ func (s *Session) setConnected(connected bool) bool {
 func (s *Session) disconnect() {
 	changed := s.setConnected(false)
 	if changed {
-		s.call("Disconnect", wire.HandlerLeave, wire.HandlerDisconnect, s.room.handlers().Disconnect)
+		s.call(wire.HandlerLeave, wire.HandlerDisconnect, s.room.handlers().Disconnect)
 	}
 }
 
@@ -51,7 +51,7 @@ func (s *Session) reconnect() {
 	changed := s.setConnected(true)
 	if changed {
 		s.presence.hadGap.Store(gap)
-		s.call("Reconnect", wire.HandlerJoin, wire.HandlerReconnect, s.room.handlers().Reconnect)
+		s.call(wire.HandlerJoin, wire.HandlerReconnect, s.room.handlers().Reconnect)
 	}
 }
 

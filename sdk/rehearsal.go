@@ -111,7 +111,7 @@ func (x *rehearsal) load() {
 	watched.Error = x.noteFailure
 	r.kind.Store(&watched)
 
-	err := r.failures.call("Load", nil, func() error {
+	err := r.failures.call(wire.HandlerLoad, nil, func() error {
 		switch {
 		case watched.Load != nil:
 			return watched.Load(r)
@@ -139,7 +139,7 @@ func (x *rehearsal) save() {
 	if !r.inPhase(phaseActive) {
 		return
 	}
-	err := r.failures.call(handlerSave, nil, func() error {
+	err := r.failures.call(wire.HandlerSave, nil, func() error {
 		content, err := r.handlers().Save(r)
 		if err != nil {
 			return err

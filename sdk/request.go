@@ -186,7 +186,7 @@ func (q *request) handleOnce() bool {
 		}
 	}
 	q.mayDetach.Store(true)
-	err := r.failures.call("Request", nil, q.callHandler)
+	err := r.failures.call(wire.HandlerRequest, nil, q.callHandler)
 	q.mayDetach.Store(false)
 	switch {
 	case errors.Is(err, errPanic):

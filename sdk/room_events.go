@@ -78,7 +78,7 @@ func (r *Room) handleDo(f func()) error {
 		return ErrGone
 	}
 	r.commits.Changed(commit.Do)
-	err := r.failures.call("Do", nil, func() error { f(); return nil })
+	err := r.failures.call(wire.HandlerDo, nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
 		r.releaseAfterPanic(wire.HandlerDo)
 		return ErrGone
@@ -102,7 +102,7 @@ func (r *Room) stepTick(t *ticker, f func(elapsed time.Duration)) {
 		defer close(done)
 		active := r.worker.beginTask()
 		if active && t.ctx.Err() == nil {
-			r.callTimer(handlerEvery, wire.HandlerEvery, func() { f(t.interval) })
+			r.callTimer(wire.HandlerEvery, func() { f(t.interval) })
 		}
 	}})
 	if queued {
@@ -118,7 +118,7 @@ func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
 	}
 	elapsed, late := t.begin(lease.Now())
 	r.commits.Ticked(late)
-	r.callTimer(handlerEvery, wire.HandlerEvery, func() { f(elapsed) })
+	r.callTimer(wire.HandlerEvery, func() { f(elapsed) })
 	r.activity.ticked(t.meter, t.last, lease.Now())
 	if t.ctx.Err() == nil {
 		t.timer.Reset(t.planNext(lease.Now()))
@@ -128,18 +128,18 @@ func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
 func (r *Room) handleRejoined() {
 	due := r.rejoins.finish()
 	if due {
-		r.callTimer("Rejoined", wire.HandlerRejoined, func() { r.handlers().Rejoined(r) })
+		r.callTimer(wire.HandlerRejoined, func() { r.handlers().Rejoined(r) })
 	}
 }
 
 // callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
 // client's doing, so the room stays until it has reached minRoomAge.
-func (r *Room) callTimer(name string, reported wire.Handler, f func()) {
-	err := r.failures.call(name, nil, func() error { f(); return nil })
+func (r *Room) callTimer(handler wire.Handler, f func()) {
+	err := r.failures.call(handler, nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
 		r.beginRelease()
 		chans.Sleep(r.life.ctx, minRoomAge-r.life.age())
-		r.releaseAfterPanic(reported)
+		r.releaseAfterPanic(handler)
 	}
 }
 
@@ -149,7 +149,7 @@ func (r *Room) callError(f Failure) Recovery { return r.handlers().Error(r, f) }
 // callSave runs Handlers.Save. A room without a store stays, even after a panic.
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
-	err = r.failures.callWithoutRecovery(handlerSave, func() (err error) {
+	err = r.failures.callWithoutRecovery(wire.HandlerSave, func() (err error) {
 		content, err = r.handlers().Save(r)
 		return err
 	})

@@ -271,9 +271,9 @@ func (r *Room) handleGone(initialized bool) {
 func (r *Room) callGone() {
 	if r.handlers().Gone != nil {
 		r.trace.begin(wire.HandlerRelease, clientKey{}, 0)
-		p := r.failures.catch("Gone", func() { r.handlers().Gone(r) })
+		p := r.failures.catch(wire.HandlerRelease, func() { r.handlers().Gone(r) })
 		if p != nil {
-			p.log(&r.roomEnv, "Gone")
+			p.log(&r.roomEnv, handlerName(wire.HandlerRelease))
 		}
 	}
 }

@@ -186,10 +186,8 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 
 func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 	h := r.handlers()
-	handlerName := "NewRoom"
 	handler := wire.HandlerCreate
 	if loading {
-		handlerName = "Load"
 		handler = wire.HandlerLoad
 	}
 	r.trace.begin(handler, clientKey{}, 0)
@@ -198,7 +196,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 		return errLeft
 	}
 	r.life.unborn = !loading && r.commits.Saved() == nil
-	err := r.failures.callWithoutRecovery(handlerName, func() error {
+	err := r.failures.callWithoutRecovery(handler, func() error {
 		switch {
 		case loading && h.Load != nil:
 			return h.Load(r)

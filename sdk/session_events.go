@@ -66,7 +66,7 @@ func (s *Session) handleOpen(e *event) {
 		r.setJoining(s)
 		defer r.setJoining(nil)
 		s.setConnected(true)
-		err := r.failures.call("Join", s, func() error {
+		err := r.failures.call(wire.HandlerJoin, s, func() error {
 			if r.handlers().Join == nil {
 				return nil
 			}
@@ -223,13 +223,13 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 // callMessage is like failures.call, with fewer frames. Otherwise each new worker would have to grow its stack once more.
 func (s *Session) callMessage(payload []byte) error {
 	r := s.room
-	p := r.failures.catch(handlerMessage, func() {
+	p := r.failures.catch(wire.HandlerMessage, func() {
 		if r.handlers().Message != nil {
 			r.handlers().Message(r, s, payload)
 		}
 	})
 	if p != nil {
-		return r.failures.handlePanic(handlerMessage, s, p)
+		return r.failures.handlePanic(wire.HandlerMessage, s, p)
 	}
 	return nil
 }
@@ -342,11 +342,11 @@ func (s *Session) remove(resumed func() bool) {
 func (s *Session) callLeave() {
 	s.setConnected(false)
 	s.room.commits.Left(s.client)
-	s.call("Leave", wire.HandlerLeave, wire.HandlerLeave, s.room.handlers().Leave)
+	s.call(wire.HandlerLeave, wire.HandlerLeave, s.room.handlers().Leave)
 }
 
 // call runs an optional handler, which the node knows as traced while it runs, and as failed after a panic.
-func (s *Session) call(name string, traced, failed wire.Handler, handler func(*Room, *Session)) {
+func (s *Session) call(traced, failed wire.Handler, handler func(*Room, *Session)) {
 	if handler == nil {
 		return
 	}
@@ -356,7 +356,7 @@ func (s *Session) call(name string, traced, failed wire.Handler, handler func(*R
 	if current != phaseActive { // a room that leaves calls Gone instead
 		return
 	}
-	err := r.failures.call(name, s, func() error { handler(r, s); return nil })
+	err := r.failures.call(failed, s, func() error { handler(r, s); return nil })
 	if errors.Is(err, errPanic) {
 		r.releaseAfterPanic(failed)
 	}
