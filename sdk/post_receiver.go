@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/posts"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -29,8 +30,9 @@ type postReceiver struct {
 	*roomEnv
 	room     receivingRoom
 	requests *roomRequests
+	failures *failures
 
-	senders senderList
+	senders posts.Senders
 }
 
 // incomingBatch is the body of a request from another room.
@@ -132,7 +134,7 @@ func (p *postReceiver) takesPosts() bool {
 
 // handle reports whether the sender need not repeat a post. It sets the outcome and the detail of the batch's answer.
 func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
-	isNew, outcome := p.senders.check(b.Sender, post)
+	isNew, outcome := p.senders.Check(b.Sender, post)
 	if !isNew {
 		b.answer.Outcome = outcome
 		return true
@@ -188,7 +190,7 @@ func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (m
 }
 
 func (p *postReceiver) expect(b *incomingBatch, post *wire.BatchedPost) {
-	p.senders.expect(b.Sender, post, time.Now())
+	p.senders.Expect(b.Sender, post, time.Now())
 	p.commits.Changed(commit.Plain)
 }
 
@@ -196,7 +198,7 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 	if !p.room.mayBlockKind() {
 		p.requests.expiry.markWanted()
 	}
-	err := p.room.callPost(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
+	err := p.runHandler(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
 	refusal, isRefusal := errors.AsType[*CloseError](err)
 	switch {
 	case err == nil:
@@ -219,9 +221,29 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 	return true
 }
 
+// runHandler calls Handlers.Post. It returns nil or a *CloseError if the handler has decided, and errContinued if the handler has failed
+// and the room goes on. After any other error, the room is abandoned.
+func (p *postReceiver) runHandler(post Post) error {
+	err := p.failures.call(wire.HandlerPost, nil, func() error { return p.room.callPost(post) })
+	_, isRefusal := errors.AsType[*CloseError](err)
+	if err == nil || isRefusal || errors.Is(err, errContinued) || errors.Is(err, errPanic) {
+		return err
+	}
+
+	// The handler has returned an error of its own, which Handlers.Error has yet to see.
+	goesOn := p.failures.report(Failure{Handler: handlerName(wire.HandlerPost), Err: err})
+	if goesOn {
+		return errContinued
+	}
+
+	p.logger().Error("a post's handler has failed, so its room is reloaded", "from", post.From, "err", err)
+	p.commits.Abandon()
+	return err
+}
+
 // record adds a post's number to the checkpoint that has the handler's changes.
 func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
-	p.senders.record(b.Sender, post, outcome, time.Now())
+	p.senders.Record(b.Sender, post, outcome, time.Now())
 	p.b.retries.forget(p.retryKey(b, post))
 	if outcome != wire.PostRefused {
 		p.requests.expiry.markWanted()
