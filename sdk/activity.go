@@ -3,7 +3,6 @@ package sdk
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,23 +69,13 @@ func (a *roomActivity) ticked(m *tickMeter, start, end time.Time) {
 	}
 }
 
-// survived takes the name that Failure.Handler has.
-func (a *roomActivity) survived(handler string) {
+// countError records an error after which the room kept running.
+func (a *roomActivity) countError(handler wire.Handler) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.errors++
-	a.lastHandler = handlerNumber(handler)
+	a.lastHandler = handler
 	a.lastError = lease.Now()
-}
-
-// handlerNumber returns 0 for an unknown name.
-func handlerNumber(name string) wire.Handler {
-	for h := wire.Handler(1); h.String() != wire.Handler(0).String(); h++ {
-		if strings.EqualFold(h.String(), name) {
-			return h
-		}
-	}
-	return 0
 }
 
 func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
@@ -110,13 +99,13 @@ func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 
 func wholeMicros(d time.Duration) uint64 { return uint64(max(d.Microseconds(), 0)) }
 
-// reportActivity answers the node's TraceAskActivity.
+// reportActivity answers the node's tunnel.AskActivity.
 func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {
-	answer := tunnel.Trace{Kind: wire.TraceActivity, Room: id, Epoch: epoch}
+	answer := tunnel.Measured{Room: id, Epoch: epoch}
 	if r := att.b.findRoom(id, epoch); r != nil {
 		activity := r.activity.measure(lease.Now())
-		answer.User = string(activity.Append(nil))
+		answer.Activity = &activity
 	}
-	att.tun.SendTrace(answer)
+	att.tun.SendNotice(answer)
 	att.scheduleFlush()
 }

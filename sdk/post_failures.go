@@ -84,7 +84,7 @@ func (s *postSender) callHandler(q *postQueue) {
 
 // runHandler calls Handlers.PostFailed. It returns nil unless the room is abandoned.
 func (s *postSender) runHandler(failure PostFailure) error {
-	err := s.failures.call("PostFailed", nil, func() error {
+	err := s.failures.call(wire.HandlerPostFailed, nil, func() error {
 		s.room.callPostFailed(failure)
 		return nil
 	})

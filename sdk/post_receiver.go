@@ -224,14 +224,14 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 // runHandler calls Handlers.Post. It returns nil or a *CloseError if the handler has decided, and errContinued if the handler has failed
 // and the room goes on. After any other error, the room is abandoned.
 func (p *postReceiver) runHandler(post Post) error {
-	err := p.failures.call("Post", nil, func() error { return p.room.callPost(post) })
+	err := p.failures.call(wire.HandlerPost, nil, func() error { return p.room.callPost(post) })
 	_, isRefusal := errors.AsType[*CloseError](err)
 	if err == nil || isRefusal || errors.Is(err, errContinued) || errors.Is(err, errPanic) {
 		return err
 	}
 
 	// The handler has returned an error of its own, which Handlers.Error has yet to see.
-	goesOn := p.failures.report(Failure{Handler: "Post", Err: err})
+	goesOn := p.failures.report(Failure{Handler: handlerName(wire.HandlerPost), Err: err})
 	if goesOn {
 		return errContinued
 	}
