@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// tickWindow is the least length of a tickMeter's window. sdk/js/backend/activity.js is the twin of this file.
+// tickWindow is the least length of a tickMeter's window. sdk/js/backend/room/activity.js is the twin of this file.
 const tickWindow = 2 * time.Second
 
 // roomActivity measures a room's ticks, and counts the failures that the room survives. The node asks for both when an operator

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file answers the checks of 'trunkline rollout', which wire.Check describes. sdk/js/backend/rollout.js is its twin.
+// This file answers the checks of 'trunkline rollout', which wire.Check describes. sdk/js/backend/room/rollout.js is its twin.
 
 const (
 	samplesPerKind = 8

@@ -31,7 +31,7 @@ func (r *Room) Committed() <-chan error {
 	return result
 }
 
-// confirmations has the calls of Room.Committed until the room's worker passes them to its commits. sdk/js/backend/confirmations.js is
+// confirmations has the calls of Room.Committed until the room's worker passes them to its commits. sdk/js/backend/commit/confirmations.js is
 // its twin. Room.mu guards it.
 type confirmations struct {
 	asked []chan<- error

@@ -47,7 +47,7 @@ func (r *Room) closeDeleted() {
 }
 
 // deletion knows how far a call of Room.Delete has got, and closes the players of the deleted room. Package commit removes the room
-// from the store in between. sdk/js/backend/deletion.js is its twin. The room's worker calls the methods that do not say otherwise.
+// from the store in between. sdk/js/backend/room/deletion.js is its twin. The room's worker calls the methods that do not say otherwise.
 type deletion struct {
 	*roomEnv
 	asked     atomic.Bool // Delete was called; set with mu held, and never cleared

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file selects the handlers of each room. sdk/js/backend/kinds.js is its twin.
+// This file selects the handlers of each room. sdk/js/backend/room/kinds.js is its twin.
 
 const (
 	// nameWait is how long a room that has moved here without its name waits for a caller who knows that.

@@ -13,7 +13,7 @@ import (
 )
 
 // This file has the part of a postSender that answers `trunkline rooms why` and `trunkline rooms give-up`.
-// sdk/js/backend/inquiries.js is its twin.
+// sdk/js/backend/posts/inquiries.js is its twin.
 
 // slowTry is the age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results.
 const slowTry = time.Second

@@ -9,7 +9,7 @@ import (
 )
 
 // backendRegion is the region of a backend: the configured one, or else that of the nearest node that the backend has used.
-// sdk/js/backend/region.js has the same rules.
+// sdk/js/backend/network/region.js has the same rules.
 type backendRegion struct {
 	configured bool   // name is BackendConfig.Region, and never changes
 	name       string // empty if the node has not told it

@@ -25,7 +25,7 @@ var errCopyOnlyReads = errors.New("a copy of a room in a rollout may only GET or
 
 // A rehearsal runs Load, some ticks, Save and Gone on a copy of a stored room. The copy has the epoch 0 and a Backend of its own, and
 // is like a room whose tunnel is down. It commits nothing, and its alarm, posts and messages stay in memory. It may read other rooms.
-// sdk/js/backend/rehearsal.js is its twin.
+// sdk/js/backend/room/rehearsal.js is its twin.
 type rehearsal struct {
 	// These never change.
 	room   *Room

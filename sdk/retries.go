@@ -10,7 +10,7 @@ import (
 
 // This file has the one rule for the handlers Alarm, Post and PostFailed, which run again after a failure. Only the process in which
 // one has failed keeps the pause, so a new release tries at once. A post's day begins when it is made, and that of the other two
-// at their first failure. sdk/js/backend/retries.js is its twin.
+// at their first failure. sdk/js/backend/room/retries.js is its twin.
 
 const (
 	// The pause doubles between these limits.

@@ -11,7 +11,7 @@ import (
 )
 
 // This file decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's
-// name only if that name selects the handlers that the room already has. sdk/js/backend/room-name.js is its twin.
+// name only if that name selects the handlers that the room already has. sdk/js/backend/room/name.js is its twin.
 
 // errUnclaimed refuses a caller whose name selects a kind, while other handlers have written the room's content. The start of its
 // reason makes the sender of a post wait.

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// This file finds the nearest node for a backend. sdk/js/backend/seeker.js has the same rules.
+// This file finds the nearest node for a backend. sdk/js/backend/network/seeker.js has the same rules.
 
 const (
 	// probeDelay lets the end of a handshake pass. A probe right behind it would wait for the node's work, or for a proxy's delayed ACK.

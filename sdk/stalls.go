@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sdk/js/backend/stalls.js has the same rules and times.
+// sdk/js/backend/room/stalls.js has the same rules and times.
 const (
 	// stallAfter is how long a room must stand still to be reported. The nodes take up to 750 ms more to tell its clients.
 	stallAfter         = time.Second

@@ -22,7 +22,7 @@ const (
 )
 
 // A roomTrace tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node
-// turns it on for a while after repeated crashes. sdk/js/backend/trace.js is its twin.
+// turns it on for a while after repeated crashes. sdk/js/backend/room/trace.js is its twin.
 type roomTrace struct {
 	env        *roomEnv    // nil until the frame that loads the room has arrived
 	id         wire.RoomID // never changes

@@ -2,7 +2,7 @@ package tunnel
 
 import "time"
 
-// sdk/js/backend/grace.js has the same rules and times.
+// sdk/js/backend/tunnel/grace.js has the same rules and times.
 const (
 	// A measurement is the shortest round trip among at least measureRenewals renewals, which arrive over at least measureTime. One
 	// pause of the process or the network therefore changes nothing.

@@ -24,7 +24,7 @@ import (
 
 // A marker follows a figure in the manual, and names its source: a flag's default, or a constant of a Go package or a JavaScript file.
 //
-//	30 s<!-- flag serve hold -->     3<!-- const agent maxFailures -->     5 s<!-- const sdk/js/backend/store.js RETRY -->
+//	30 s<!-- flag serve hold -->     3<!-- const agent maxFailures -->     5 s<!-- const sdk/js/backend/store/store.js RETRY -->
 var (
 	marker       = regexp.MustCompile(`<!-- (flag|const) ([^>]+) (\S+) -->`)
 	markedFigure = regexp.MustCompile(`(\d[\d,]*(?:\.\d+)?)\s?([A-Za-z]*)` + "[`*]*$")

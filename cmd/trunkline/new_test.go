@@ -18,7 +18,7 @@ func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
 	}
 	for _, name := range []string{
 		".gitignore", ".trunkline/trunkline", "vendor/client/types/react.d.ts", "vendor/backend/backend.js",
-		"vendor/rooms/server/rooms.js", "vendor/rooms/types/page/react.d.ts",
+		"vendor/backend/testing/keeper.js", "vendor/rooms/server/rooms.js", "vendor/rooms/types/page/react.d.ts",
 	} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			t.Error(err)

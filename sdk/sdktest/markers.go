@@ -16,7 +16,7 @@ const markerPrefixSize, markerSize = 8, 8 + 4
 
 // markers makes and recognizes the kit's own messages, which neither handlers nor tests see. A marker follows a session's earlier
 // messages, so its arrival shows that those have arrived, including the unreliable ones. It is safe for concurrent use.
-// sdk/js/backend/kit-markers.js is its twin.
+// sdk/js/backend/testing/markers.js is its twin.
 type markers struct {
 	prefix [markerPrefixSize]byte // never changes
 	latest atomic.Uint32          // the number of the latest marker, or 0 before the first

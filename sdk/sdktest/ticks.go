@@ -54,7 +54,7 @@ type gameLoop struct {
 	waited time.Duration // the room's time since the loop was last due; only gameLoops.tick uses it
 }
 
-// gameLoops are the loops of one room, in the order of their start. sdk/js/backend/kit-ticks.js is its twin.
+// gameLoops are the loops of one room, in the order of their start. sdk/js/backend/testing/ticks.js is its twin.
 type gameLoops []*gameLoop
 
 // tick moves the room's time by its shortest interval. A slower loop runs in the tick that is nearest to its own time.

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file reads rooms for tools, and never writes. sdk/js/backend/inspect.js is its twin.
+// This file reads rooms for tools, and never writes. sdk/js/backend/store/inspect.js is its twin.
 
 // FolderLister is a [Bucket] that can list its folders, as [Dir], [Postgres] and [S3] do.
 type FolderLister interface {

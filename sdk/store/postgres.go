@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 )
 
-// Postgres is a [Bucket] in a table of PostgreSQL, which sdk/js/backend/postgres.js shares. The program brings the driver, such
+// Postgres is a [Bucket] in a table of PostgreSQL, which sdk/js/backend/store/postgres.js shares. The program brings the driver, such
 // as github.com/jackc/pgx/v5/stdlib.
 //
 // Calls that wait for a connection share one statement, so many rooms need only a small pool.

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// sdk/js/backend/postgres-batches.js has the same rules.
+// sdk/js/backend/store/postgres-batches.js has the same rules.
 const (
 	maxBatchCalls = 100
 	maxBatchBytes = 1 << 20

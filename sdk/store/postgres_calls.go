@@ -12,7 +12,7 @@ import (
 )
 
 // Each of these statements runs a list of calls, which is JSON in $2. A row of the result has a call's number as an int32, and then one
-// of its values. sdk/js/backend/postgres-calls.js has the same statements, and docs/internals/design/store.md explains them.
+// of its values. sdk/js/backend/store/postgres-calls.js has the same statements, and docs/internals/design/store.md explains them.
 const (
 	// callsSQL makes the prefix a column, so that the planner looks up whole keys and never scans a prefix.
 	callsSQL = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)

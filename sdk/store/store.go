@@ -3,7 +3,7 @@
 //
 // Most backends only set sdk.BackendConfig.Store to a [Dir], a [Postgres] or an [S3]. Tools look into a store with
 // [ListRooms] and [ReadRoom]. Only [Postgres] starts goroutines, which end soon after the calls that they serve.
-// docs/internals/design/store.md explains the rules and the format, which sdk/js/backend/store.js shares.
+// docs/internals/design/store.md explains the rules and the format, which sdk/js/backend/store/store.js shares.
 package store
 
 import (

@@ -194,7 +194,7 @@ func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
 	script := fmt.Sprintf(`
 		import assert from "node:assert/strict";
 		import { FencedError, directoryBucket, openStore, s3Bucket } from "../js/backend/backend.js";
-		import { checkStore } from "../js/backend/store.js";
+		import { checkStore } from "../js/backend/store/store.js";
 		const bucket = %s, room = (2n ** 64n - 1n).toString(36), epoch = 2n ** 63n + 1n;
 		assert.equal(await checkStore(bucket), %d);
 		await assert.rejects(openStore(bucket, room, epoch - 1n), FencedError);

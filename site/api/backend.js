@@ -8,12 +8,12 @@ export * from "../../sdk/js/backend/backend.js";
 export { startApp, testBucket } from "../../sdk/js/backend/testing.js";
 
 // The package exports these only as types.
-export { TestApp } from "../../sdk/js/backend/kit-app.js";
-export { Player } from "../../sdk/js/backend/kit-player.js";
-export { Writer } from "../../sdk/js/backend/store.js";
-/** @typedef {import("../../sdk/js/backend/kit-app.js").Access} Access */
-/** @typedef {import("../../sdk/js/backend/kit-app.js").KitOptions} KitOptions */
-/** @typedef {import("../../sdk/js/backend/kit-player.js").PlayerEvents} PlayerEvents */
-/** @typedef {import("../../sdk/js/backend/kit-app.js").TestContext} TestContext */
-/** @typedef {import("../../sdk/js/backend/kit-app.js").TestOptions} TestOptions */
-/** @typedef {import("../../sdk/js/backend/kit-app.js").User} User */
+export { TestApp } from "../../sdk/js/backend/testing/app.js";
+export { Player } from "../../sdk/js/backend/testing/player.js";
+export { Writer } from "../../sdk/js/backend/store/store.js";
+/** @typedef {import("../../sdk/js/backend/testing/app.js").Access} Access */
+/** @typedef {import("../../sdk/js/backend/testing/app.js").KitOptions} KitOptions */
+/** @typedef {import("../../sdk/js/backend/testing/player.js").PlayerEvents} PlayerEvents */
+/** @typedef {import("../../sdk/js/backend/testing/app.js").TestContext} TestContext */
+/** @typedef {import("../../sdk/js/backend/testing/app.js").TestOptions} TestOptions */
+/** @typedef {import("../../sdk/js/backend/testing/app.js").User} User */

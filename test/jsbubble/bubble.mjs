@@ -4,7 +4,7 @@ import { advance, idle, nextDue, reset } from "./clock.mjs";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { Duplex } from "node:stream";
-import { Dialer } from "../../sdk/js/backend/dial.js";
+import { Dialer } from "../../sdk/js/backend/network/dial.js";
 
 /** @typedef {{ Type: string, ID?: number, Text?: string, Data?: string, Message?: unknown }} TurnEvent */
 

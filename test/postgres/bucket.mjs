@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import pg from "pg";
 import { postgresBucket, readRoom } from "../../sdk/js/backend/backend.js";
-import { checkStore } from "../../sdk/js/backend/store.js";
+import { checkStore } from "../../sdk/js/backend/store/store.js";
 import { testBucket } from "../../sdk/js/backend/testing.js";
 import * as commitActions from "./commits.mjs";
 

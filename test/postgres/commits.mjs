@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { FencedError, openStore } from "../../sdk/js/backend/backend.js";
-import { assumeChecked } from "../../sdk/js/backend/store.js";
+import { assumeChecked } from "../../sdk/js/backend/store/store.js";
 
 const CROWD_SIZE = 300, REJECTED = 50, HELD = 150, FENCED = 160, MEDIUM = 170, LARGE = 180;
 const SPECIAL = { [REJECTED]: "rejected", [HELD]: "held", [MEDIUM]: "m".repeat(100 << 10), [LARGE]: "l".repeat(2 << 20) };

@@ -1,5 +1,5 @@
 // Package outbound opens a backend's connections, directly or through the HTTP proxy that the environment names.
-// sdk/js/backend/outbound.js has the same rules. No error contains the proxy's credentials. Goroutines end with their dial.
+// sdk/js/backend/network/outbound.js has the same rules. No error contains the proxy's credentials. Goroutines end with their dial.
 package outbound
 
 import (

@@ -22,7 +22,7 @@ import (
 // A commit passes through the functions of this file in their order. After adds what waits for it, and Advance finds it due. Start
 // takes a checkpoint, and launch gives that to a goroutine, on which write awaits the reminder and calls the store. The goroutine
 // finishes the waiters and wakes the worker. There, AwaitFlight passes the result to succeed, or returns it for handleFailure.
-// The calls that block the room until such a result come last. sdk/js/backend/commits.js is this file's twin.
+// The calls that block the room until such a result come last. sdk/js/backend/commit/commits.js is this file's twin.
 
 const (
 	// maxRejections is how many commits in a row the bucket may reject before the room asks for another backend.

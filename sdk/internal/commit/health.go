@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sdk/js/backend/health.js has the same rules and times.
+// sdk/js/backend/commit/health.js has the same rules and times.
 const (
 	// failAfter is how long a failing store keeps its rooms, from the start of the check. If it fails for all backends, they all
 	// report that meanwhile.

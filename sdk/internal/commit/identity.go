@@ -27,7 +27,7 @@ var errStoreChanged = errors.New("the file store/id is missing or has changed, a
 	"or restart the backend and run 'trunkline apps adopt-store'")
 
 // storeIdentity tells whether a bucket is still the store with which the backend has started. The file store/id is the quick way
-// to tell. If that is missing or has changed, the rooms decide. sdk/js/backend/identity.js has the same rules.
+// to tell. If that is missing or has changed, the rooms decide. sdk/js/backend/commit/identity.js has the same rules.
 type storeIdentity struct {
 	id      wire.StoreID       // constant while rooms run
 	folders store.FolderLister // nil if the bucket cannot list its folders

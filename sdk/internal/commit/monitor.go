@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sdk/js/backend/monitor.js has the same rules and times.
+// sdk/js/backend/commit/monitor.js has the same rules and times.
 const (
 	// checkInterval is the pause between two checks of the store, and the age at which a room's call counts as slow.
 	checkInterval = time.Second

@@ -2,7 +2,7 @@ package commit
 
 import "time"
 
-// sdk/js/backend/schedule.js has the same rules and times.
+// sdk/js/backend/commit/schedule.js has the same rules and times.
 const (
 	// SaveInterval is the delay of a commit that nothing waits for, and the pause after a failed commit.
 	SaveInterval      = time.Second

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// sdk/js/backend/nodes.js has the same rules.
+// sdk/js/backend/network/nodes.js has the same rules.
 const (
 	// headStart is how long a configured address is dialed alone.
 	headStart = 250 * time.Millisecond

@@ -1,5 +1,5 @@
 // Package homing decides when an SDK returns to a nearer node: which nodes it probes, and how long one must have been ready.
-// sdk/js/backend/homing.js has the same rules.
+// sdk/js/backend/network/homing.js has the same rules.
 //
 // [Survey] (survey.go) has the results of one connection's probes, and [Backoff] (homing.go) the wait before the next return.
 //

@@ -1,13 +1,13 @@
 // The objects that handlers receive.
 
 import { CloseError, warnUnknownKeys } from "./checks.js";
-import { fetchFromRoom } from "./room-fetch.js";
-import { Ticker } from "./ticker.js";
-/** @import { Info } from "./bodies.js" */
+import { fetchFromRoom } from "./requests/room-fetch.js";
+import { Ticker } from "./room/ticker.js";
+/** @import { Info } from "./tunnel/bodies.js" */
 /** @import { Data } from "./checks.js" */
-/** @import { FetchOptions } from "./room-fetch.js" */
-/** @import { RoomState } from "./room.js" */
-/** @import { SessionState } from "./session.js" */
+/** @import { FetchOptions } from "./requests/room-fetch.js" */
+/** @import { RoomState } from "./room/room.js" */
+/** @import { SessionState } from "./sessions/session.js" */
 
 const BROADCAST_OPTIONS = ["except", "unreliable"], SEND_OPTIONS = ["unreliable"];
 

@@ -11,51 +11,51 @@ import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
-import { FEATURE_GRACE, NODES, encodeRegistration } from "./bodies.js";
+import { FEATURE_GRACE, NODES, encodeRegistration } from "./tunnel/bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { HOLD } from "./codec.js";
-import { parseAddress } from "./dial.js";
-import { explain } from "./explain.js";
-import { Backoff } from "./homing.js";
-import { Kinds } from "./kinds.js";
-import { LimitedWarning } from "./limited-warning.js";
-import { DEGRADED } from "./monitor.js";
-import { NodeDialer, waitAtMost } from "./nodes.js";
-import { DialError } from "./outbound.js";
-import { BackendRegion } from "./region.js";
-import { LAST_WAIT_MS } from "./requests.js";
-import { TunnelFetches } from "./room-fetch.js";
+import { parseAddress } from "./network/dial.js";
+import { explain } from "./network/explain.js";
+import { Backoff } from "./network/homing.js";
+import { Kinds } from "./room/kinds.js";
+import { LimitedWarning } from "./util/limited-warning.js";
+import { DEGRADED } from "./commit/monitor.js";
+import { NodeDialer, waitAtMost } from "./network/nodes.js";
+import { DialError } from "./network/outbound.js";
+import { BackendRegion } from "./network/region.js";
+import { LAST_WAIT_MS } from "./requests/requests.js";
+import { TunnelFetches } from "./requests/room-fetch.js";
 import { Router } from "./router.js";
-import { warnIfVersioned } from "./s3.js";
+import { warnIfVersioned } from "./store/s3.js";
 import { SecretSearch, trim } from "./secret.js";
-import { Seeker, allowManyListeners } from "./seeker.js";
-import { checkStore } from "./store.js";
-import { PROBE_MS, Tunnel } from "./tunnel.js";
+import { Seeker, allowManyListeners } from "./network/seeker.js";
+import { checkStore } from "./store/store.js";
+import { PROBE_MS, Tunnel } from "./tunnel/tunnel.js";
 
 export { CloseError, Room, Session };
-export { directoryBucket } from "./buckets.js";
-export { fetchRoom } from "./fetch.js";
-export { listRooms, readRoom } from "./inspect.js";
-export { postgresBucket } from "./postgres.js";
-export { s3Bucket } from "./s3.js";
-export { FencedError, openStore } from "./store.js";
+export { directoryBucket } from "./store/buckets.js";
+export { fetchRoom } from "./requests/fetch.js";
+export { listRooms, readRoom } from "./store/inspect.js";
+export { postgresBucket } from "./store/postgres.js";
+export { s3Bucket } from "./store/s3.js";
+export { FencedError, openStore } from "./store/store.js";
 export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
 /** @typedef {import("./checks.js").Data} Data */
-/** @typedef {import("./fetch.js").AppAccess} AppAccess */
-/** @typedef {import("./room-fetch.js").FetchOptions} FetchOptions */
+/** @typedef {import("./requests/fetch.js").AppAccess} AppAccess */
+/** @typedef {import("./requests/room-fetch.js").FetchOptions} FetchOptions */
 /** @typedef {import("./token.js").UserToken} UserToken */
-/** @typedef {import("./postgres.js").PostgresOptions} PostgresOptions */
-/** @typedef {import("./postgres.js").PostgresPool} PostgresPool */
-/** @typedef {import("./s3.js").S3Options} S3Options */
-/** @typedef {import("./store.js").Bucket} Bucket */
-/** @typedef {import("./store.js").ReadOnlyBucket} ReadOnlyBucket */
-/** @typedef {import("./store.js").State} State */
-/** @typedef {import("./store.js").Writer} Writer */
-/** @typedef {import("./inspect.js").RoomSnapshot} RoomSnapshot */
-/** @typedef {import("./requests.js").Caller} Caller */
-/** @template [SessionData=any] @typedef {import("./failures.js").Failure<SessionData>} Failure */
+/** @typedef {import("./store/postgres.js").PostgresOptions} PostgresOptions */
+/** @typedef {import("./store/postgres.js").PostgresPool} PostgresPool */
+/** @typedef {import("./store/s3.js").S3Options} S3Options */
+/** @typedef {import("./store/store.js").Bucket} Bucket */
+/** @typedef {import("./store/store.js").ReadOnlyBucket} ReadOnlyBucket */
+/** @typedef {import("./store/store.js").State} State */
+/** @typedef {import("./store/store.js").Writer} Writer */
+/** @typedef {import("./store/inspect.js").RoomSnapshot} RoomSnapshot */
+/** @typedef {import("./requests/requests.js").Caller} Caller */
+/** @template [SessionData=any] @typedef {import("./room/failures.js").Failure<SessionData>} Failure */
 /**
  * What a room does after an exception. "continue" keeps the handler's changes, and counts its event as handled. "reload", or no result,
  * logs the exception, drops the uncommitted changes and releases the room.
@@ -63,7 +63,7 @@ export { issueToken } from "./token.js";
  */
 /** @typedef {{ retries: number }} AlarmInfo `retries` counts the failed runs of the handler for this alarm */
 /** @typedef {{ from: string, kind?: string }} PostInfo `from` is the sender's name, or its ID if it has none. `kind` is its `room.kind` */
-/** @typedef {import("./post-failures.js").PostFailure} PostFailure */
+/** @typedef {import("./posts/failures.js").PostFailure} PostFailure */
 
 /**
  * @typedef {object} Options
@@ -88,7 +88,7 @@ export { issueToken } from "./token.js";
  * @property {number} [finishWithin] the milliseconds that HTTP requests may take to finish when the backend closes, or when their room
  *   moves or is released. Event streams are not waited for. It is 20,000 by default, and at most one hour
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
- * @property {import("./store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
+ * @property {import("./store/store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
  * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
@@ -371,7 +371,7 @@ export class Backend {
 
   /**
    * Returns the tunnel's replacement after a GoAway or at a nearer node, or undefined if the tunnel has ended without one.
-   * @param {{ tunnel: Tunnel, address: string, dialed?: import("./nodes.js").Dialed }} current
+   * @param {{ tunnel: Tunnel, address: string, dialed?: import("./network/nodes.js").Dialed }} current
    * @param {ReturnType<typeof parseAddress>[]} targets
    */
   async #awaitReplacement(current, targets) {
@@ -473,7 +473,7 @@ export class Backend {
 
   /**
    * Starts a tunnel on the result of a dial.
-   * @param {import("./nodes.js").Dialed | Error} result
+   * @param {import("./network/nodes.js").Dialed | Error} result
    * @param {ReturnType<typeof parseAddress>} target
    * @param {{ timeout: number, old?: Tunnel, probe?: boolean, roundTrip?: number }} how `roundTrip` is the distance to the node, if known
    */

@@ -1,24 +1,24 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
-import { ASK_ACTIVITY, reportActivity } from "./activity.js";
-import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
-import { Exchange } from "./exchange.js";
-import { logGraceChange } from "./grace.js";
-import { Lease } from "./lease.js";
-import { LimitedWarning } from "./limited-warning.js";
-import { FAILED, StoreMonitor } from "./monitor.js";
-import { Retries } from "./retries.js";
-import { ASK_CHECK, answerCheck } from "./rollout.js";
-import { TunnelFetches } from "./room-fetch.js";
-import { nameOf } from "./room-name.js";
-import { RoomState } from "./room.js";
-import { CAUSES, Stalls } from "./stalls.js";
-import { logPostponement } from "./trace.js";
-import { Uplink } from "./uplink.js";
+import { ASK_ACTIVITY, reportActivity } from "./room/activity.js";
+import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./tunnel/bodies.js";
+import { Exchange } from "./requests/exchange.js";
+import { logGraceChange } from "./tunnel/grace.js";
+import { Lease } from "./tunnel/lease.js";
+import { LimitedWarning } from "./util/limited-warning.js";
+import { FAILED, StoreMonitor } from "./commit/monitor.js";
+import { Retries } from "./room/retries.js";
+import { ASK_CHECK, answerCheck } from "./room/rollout.js";
+import { TunnelFetches } from "./requests/room-fetch.js";
+import { nameOf } from "./room/name.js";
+import { RoomState } from "./room/room.js";
+import { CAUSES, Stalls } from "./room/stalls.js";
+import { logPostponement } from "./room/trace.js";
+import { Uplink } from "./tunnel/uplink.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Log } from "./backend.js" */
-/** @import { Kinds } from "./kinds.js" */
-/** @import { Bucket } from "./store.js" */
-/** @import { Tunnel } from "./tunnel.js" */
+/** @import { Kinds } from "./room/kinds.js" */
+/** @import { Bucket } from "./store/store.js" */
+/** @import { Tunnel } from "./tunnel/tunnel.js" */
 
 /** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, finishWithin: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number, retryPosts?: boolean }} Limits */
 
@@ -37,7 +37,7 @@ export class Router {
   intake = "open";
   /** The app's ID, once a node has told it. @type {Buffer | undefined} */
   app;
-  /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
+  /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./commit/unsavable.js").Candidates>} */
   unsavableRooms = new Map();
   retries = new Retries();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
@@ -207,7 +207,7 @@ export class Router {
     else room.sessions.open(frame, join);
   }
 
-  /** @param {Tunnel} tunnel @param {Required<Frame>} frame @param {import("./room.js").Start} start */
+  /** @param {Tunnel} tunnel @param {Required<Frame>} frame @param {import("./room/room.js").Start} start */
   #findOrLoad(tunnel, frame, start = {}) {
     const existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
     if (!existing) room.initialize(start);

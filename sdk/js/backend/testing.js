@@ -1,4 +1,4 @@
-// @trunkline/backend/testing has the kit that tests handlers, in the files kit-*.js, and the test of a Bucket, in this file. The Go
+// @trunkline/backend/testing has the kit that tests handlers, in the folder testing, and the test of a Bucket, in this file. The Go
 // packages sdk/sdktest and sdk/store/buckettest are their twins.
 
 /// <reference types="node" preserve="true" />
@@ -6,17 +6,17 @@
 import { randomBytes } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-export { startApp } from "./kit-app.js";
+export { startApp } from "./testing/app.js";
 
-/** @template [RoomData=any] @typedef {import("./kit-app.js").TestApp<RoomData>} TestApp */
-/** @typedef {import("./kit-app.js").Access} Access */
-/** @typedef {import("./kit-app.js").KitOptions} KitOptions */
-/** @typedef {import("./kit-app.js").TestContext} TestContext */
-/** @typedef {import("./kit-app.js").TestOptions} TestOptions */
-/** @typedef {import("./kit-app.js").User} User */
-/** @typedef {import("./kit-player.js").Player} Player */
-/** @typedef {import("./kit-player.js").PlayerEvents} PlayerEvents */
-/** @typedef {import("./store.js").Bucket} Bucket */
+/** @template [RoomData=any] @typedef {import("./testing/app.js").TestApp<RoomData>} TestApp */
+/** @typedef {import("./testing/app.js").Access} Access */
+/** @typedef {import("./testing/app.js").KitOptions} KitOptions */
+/** @typedef {import("./testing/app.js").TestContext} TestContext */
+/** @typedef {import("./testing/app.js").TestOptions} TestOptions */
+/** @typedef {import("./testing/app.js").User} User */
+/** @typedef {import("./testing/player.js").Player} Player */
+/** @typedef {import("./testing/player.js").PlayerEvents} PlayerEvents */
+/** @typedef {import("./store/store.js").Bucket} Bucket */
 
 const LARGE_FILE = 5 << 20, WRITERS = 8;
 /** More than a page of most listings. */

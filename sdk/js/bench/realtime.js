@@ -7,10 +7,10 @@ import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { directoryBucket, postgresBucket, serve } from "../backend/backend.js";
-import { allowPeeks, createAndPeek } from "../backend/peek.js";
+import { allowPeeks, createAndPeek } from "../backend/store/peek.js";
 /** @import { AddressInfo } from "node:net" */
 /** @import { Room } from "../backend/backend.js" */
-/** @import { Bucket } from "../backend/store.js" */
+/** @import { Bucket } from "../backend/store/store.js" */
 
 const SEATS = 8, UNITS = 250, WORLD_SIZE = 10_000, TICK_SIZE = 64;
 const SLOW_CALL_MS = 50, POOL_SIZE = 10;

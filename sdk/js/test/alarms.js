@@ -2,9 +2,9 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { format } from "node:util";
-import { ALARM } from "../backend/bodies.js";
-import { STATE, decodeRecord } from "../backend/record.js";
-import { PIN } from "../backend/reminder.js";
+import { ALARM } from "../backend/tunnel/bodies.js";
+import { STATE, decodeRecord } from "../backend/store/record.js";
+import { PIN } from "../backend/room/reminder.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
 import { ANONYMOUS, WAKE, startRequests } from "./http.js";
 import { memoryBucket } from "./node.js";

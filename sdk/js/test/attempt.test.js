@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeRegistration } from "../backend/bodies.js";
+import { encodeRegistration } from "../backend/tunnel/bodies.js";
 
 test("the last kept room numbers the registration", () => {
   const registration = { incarnation: Buffer.alloc(16), capacity: 0, maxMessage: 1, texts: [] };

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { directoryBucket, postgresBucket } from "../backend/backend.js";
-import { checkStore } from "../backend/store.js";
+import { checkStore } from "../backend/store/store.js";
 import { testBucket } from "../backend/testing.js";
 
 const correct = (files) => ({

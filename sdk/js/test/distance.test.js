@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DATA } from "../backend/codec.js";
-import { StaleFilter } from "../backend/stale.js";
-import { Uplink } from "../backend/uplink.js";
-import { ResponseWindow } from "../backend/window.js";
+import { StaleFilter } from "../backend/tunnel/stale.js";
+import { Uplink } from "../backend/tunnel/uplink.js";
+import { ResponseWindow } from "../backend/tunnel/window.js";
 
 const PART = 32 << 10, MIB = 1 << 20;
 

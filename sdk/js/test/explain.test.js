@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explain } from "../backend/explain.js";
+import { explain } from "../backend/network/explain.js";
 
 test("only an error at a local address without wss:// advises trunkline dev", () => {
   for (const [address, advisesDev] of [

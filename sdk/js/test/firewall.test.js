@@ -10,9 +10,9 @@ import { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { WebSocketServer } from "ws";
-import { Dialer, parseAddress } from "../backend/dial.js";
-import { Outbound, bypassesProxy } from "../backend/outbound.js";
-import { FrameStream } from "../backend/websocket.js";
+import { Dialer, parseAddress } from "../backend/network/dial.js";
+import { Outbound, bypassesProxy } from "../backend/network/outbound.js";
+import { FrameStream } from "../backend/network/websocket.js";
 import { App, LONG_GRACE, startNode, until } from "./node.js";
 
 const NODE = { host: "edge.test", port: 7147 };

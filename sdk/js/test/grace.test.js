@@ -3,9 +3,9 @@ import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
 import { serve } from "../backend/backend.js";
-import { encodeRegistration } from "../backend/bodies.js";
+import { encodeRegistration } from "../backend/tunnel/bodies.js";
 import { HEARTBEAT_ACK, HELLO, REGISTERED, encode } from "../backend/codec.js";
-import { Lease } from "../backend/lease.js";
+import { Lease } from "../backend/tunnel/lease.js";
 import { App, startNode, until } from "./node.js";
 
 const node = await startNode();

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { Dialer, parseAddress } from "../backend/dial.js";
+import { Dialer, parseAddress } from "../backend/network/dial.js";
 import { startNode } from "./node.js";
 
 const node = await startNode();

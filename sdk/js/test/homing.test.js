@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Backoff, INTERVAL_MS, Survey } from "../backend/homing.js";
-import { BackendRegion } from "../backend/region.js";
+import { Backoff, INTERVAL_MS, Survey } from "../backend/network/homing.js";
+import { BackendRegion } from "../backend/network/region.js";
 
 /** Runs rounds until a node is chosen, or for an hour. Each node maps a time to its round trip, or to undefined while it is not ready. */
 function survey(own, nodes) {

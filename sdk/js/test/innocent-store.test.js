@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { directoryBucket } from "../backend/backend.js";
-import { FAILED, StoreMonitor } from "../backend/monitor.js";
-import { RoomWriter } from "../backend/room-writer.js";
-import { checkStore } from "../backend/store.js";
+import { FAILED, StoreMonitor } from "../backend/commit/monitor.js";
+import { RoomWriter } from "../backend/commit/room-writer.js";
+import { checkStore } from "../backend/store/store.js";
 import { delay, hooked, pool, tempDir } from "./stores.js";
 
 const quiet = { info() {}, warn() {}, error() {} }, content = { content: Buffer.from("a") };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fetchRoom, readRoom, serve } from "../backend/backend.js";
-import { memoryBucket } from "../backend/kit-backend.js";
+import { memoryBucket } from "../backend/testing/backend.js";
 import { App, LONG_GRACE, startNode, until } from "./node.js";
 
 const node = await startNode(LONG_GRACE);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Lease, now } from "../backend/lease.js";
+import { Lease, now } from "../backend/tunnel/lease.js";
 import { App, startNode, until } from "./node.js";
 
 const node = await startNode("--grace=2s");

@@ -4,7 +4,7 @@ import net from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fetchRoom } from "../backend/backend.js";
-import { encodeProbe } from "../backend/bodies.js";
+import { encodeProbe } from "../backend/tunnel/bodies.js";
 import { CLOSE, GO_AWAY, HELLO, encode } from "../codec.js";
 import { App, LONG_GRACE, startNode, until } from "./node.js";
 

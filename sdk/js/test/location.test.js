@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { directoryBucket, openStore, s3Bucket } from "../backend/backend.js";
-import { checkStore } from "../backend/store.js";
+import { checkStore } from "../backend/store/store.js";
 
 const CHARACTERS = JSON.parse(readFileSync(new URL("../../store/testdata/hidden_locations.json", import.meta.url), "utf8"));
 

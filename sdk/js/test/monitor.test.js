@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { ROOM_STORE } from "../backend/bodies.js";
-import { DEGRADED, FAILED } from "../backend/monitor.js";
-import { checkStore } from "../backend/store.js";
+import { ROOM_STORE } from "../backend/tunnel/bodies.js";
+import { DEGRADED, FAILED } from "../backend/commit/monitor.js";
+import { checkStore } from "../backend/store/store.js";
 import { DATA, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE } from "../codec.js";
 import { until } from "./clock.js";
 import { memoryBucket } from "./node.js";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
 import { openStore } from "../backend/backend.js";
-import { HANDLED, ROOM_STORE } from "../backend/bodies.js";
+import { HANDLED, ROOM_STORE } from "../backend/tunnel/bodies.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
 import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";

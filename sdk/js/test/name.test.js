@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { directoryBucket, openStore } from "../backend/backend.js";
-import { checkStore } from "../backend/store.js";
+import { checkStore } from "../backend/store/store.js";
 import { memoryBucket } from "./node.js";
 import { open, startRouter } from "./router.js";
 

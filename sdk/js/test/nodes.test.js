@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
-import { NODES } from "../backend/bodies.js";
+import { NODES } from "../backend/tunnel/bodies.js";
 import { GO_AWAY, REGISTERED, encode } from "../backend/codec.js";
-import { parseAddress } from "../backend/dial.js";
-import { NodeDialer } from "../backend/nodes.js";
+import { parseAddress } from "../backend/network/dial.js";
+import { NodeDialer } from "../backend/network/nodes.js";
 import { App, startNode, until } from "./node.js";
 
 /** Starts a node that accepts every backend, and responds to a request for the nodes with `node.list`. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { StoreMonitor } from "../backend/monitor.js";
-import { allowPeeks } from "../backend/peek.js";
-import { RoomWriter } from "../backend/room-writer.js";
-import { FencedError, checkStore } from "../backend/store.js";
+import { StoreMonitor } from "../backend/commit/monitor.js";
+import { allowPeeks } from "../backend/store/peek.js";
+import { RoomWriter } from "../backend/commit/room-writer.js";
+import { FencedError, checkStore } from "../backend/store/store.js";
 import { until } from "./clock.js";
 import { memoryBucket } from "./node.js";
 import { delay, hooked } from "./stores.js";

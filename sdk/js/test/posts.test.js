@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { readRoom } from "../backend/backend.js";
-import { FEATURE_POSTS, POST } from "../backend/bodies.js";
-import * as posts from "../backend/posts.js";
-import { decodeRecord, encodeRecord } from "../backend/record.js";
-import { SenderList } from "../backend/senders.js";
+import { FEATURE_POSTS, POST } from "../backend/tunnel/bodies.js";
+import * as posts from "../backend/posts/posts.js";
+import { decodeRecord, encodeRecord } from "../backend/store/record.js";
+import { SenderList } from "../backend/posts/senders.js";
 import { START, World } from "./alarms.js";
 import { until } from "./node.js";
 

@@ -8,8 +8,8 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { fetchRoom, s3Bucket } from "../backend/backend.js";
-import { fetchThroughProxy } from "../backend/proxied.js";
-import { warnIfVersioned } from "../backend/s3.js";
+import { fetchThroughProxy } from "../backend/network/proxied.js";
+import { warnIfVersioned } from "../backend/store/s3.js";
 import { App, LONG_GRACE, memoryBucket, startNode } from "./node.js";
 
 const KEYS = { accessKey: "a", secretKey: "s" };

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { readRoom, serve } from "../backend/backend.js";
-import { STATE, decodeRecord, encodeRecord } from "../backend/record.js";
-import { CommitSchedule } from "../backend/schedule.js";
+import { STATE, decodeRecord, encodeRecord } from "../backend/store/record.js";
+import { CommitSchedule } from "../backend/commit/schedule.js";
 import { START, World } from "./alarms.js";
 import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 

@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { format } from "node:util";
 import { CloseError } from "../backend/backend.js";
-import { FEATURE_TRACE, TRACE } from "../backend/bodies.js";
+import { FEATURE_TRACE, TRACE } from "../backend/tunnel/bodies.js";
 import { CLOSE, DATA, ROOM_RELEASE, ROOM_RELEASED } from "../codec.js";
 import { startRequests } from "./http.js";
 import { memoryBucket } from "./node.js";

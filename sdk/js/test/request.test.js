@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { CloseError } from "../backend/backend.js";
-import { ROOM_STORE } from "../backend/bodies.js";
+import { ROOM_STORE } from "../backend/tunnel/bodies.js";
 import { ACCEPT, ACK, CLOSE, CREDIT, DATA, NOT_OWNER, RESUMED, ROOM_RELEASE } from "../codec.js";
 import { ANONYMOUS, OWN_HOST, SERVER, startRequests } from "./http.js";
 import { until } from "./node.js";

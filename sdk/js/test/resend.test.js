@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SEQUENCE } from "../backend/bodies.js";
-import { Kinds } from "../backend/kinds.js";
+import { SEQUENCE } from "../backend/tunnel/bodies.js";
+import { Kinds } from "../backend/room/kinds.js";
 import { Router } from "../backend/router.js";
 import { ACCEPT, BROADCAST, CLOSE, DATA, GAP, OPEN, RESUMED, decode } from "../codec.js";
 

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import net from "node:net";
 import { describe, test } from "node:test";
 import { CloseError } from "../backend/backend.js";
-import { encodeRequest } from "../backend/room-fetch.js";
+import { encodeRequest } from "../backend/requests/room-fetch.js";
 import { startApp } from "../backend/testing.js";
 import { App, BINARY, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 

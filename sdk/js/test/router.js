@@ -1,7 +1,7 @@
 // Runs a backend's rooms without a node, for tests that need an exact order of frames.
 
-import { Kinds } from "../backend/kinds.js";
-import { now } from "../backend/lease.js";
+import { Kinds } from "../backend/room/kinds.js";
+import { now } from "../backend/tunnel/lease.js";
 import { Router } from "../backend/router.js";
 import { OPEN, decode, encode } from "../codec.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import WebSocket from "ws";
-import { ROUND_TRIP } from "../backend/bodies.js";
+import { ROUND_TRIP } from "../backend/tunnel/bodies.js";
 import { RESUMED, encode } from "../codec.js";
 import { App, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";

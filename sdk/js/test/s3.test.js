@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import { openStore, s3Bucket } from "../backend/backend.js";
-import { CredentialsSource } from "../backend/s3-credentials.js";
-import { S3Request } from "../backend/s3-request.js";
-import { checkStore } from "../backend/store.js";
+import { CredentialsSource } from "../backend/store/s3-credentials.js";
+import { S3Request } from "../backend/store/s3-request.js";
+import { checkStore } from "../backend/store/store.js";
 import { testBucket } from "../backend/testing.js";
 
 const KEYS = { accessKey: "a", secretKey: "s" };

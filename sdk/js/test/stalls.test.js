@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { GraceFitter } from "../backend/grace.js";
-import { CommitSchedule } from "../backend/schedule.js";
-import { CAUSES, Stalls } from "../backend/stalls.js";
+import { GraceFitter } from "../backend/tunnel/grace.js";
+import { CommitSchedule } from "../backend/commit/schedule.js";
+import { CAUSES, Stalls } from "../backend/room/stalls.js";
 import { until } from "./clock.js";
 import { memoryBucket } from "./node.js";
 import { open, startRouter } from "./router.js";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { FencedError, directoryBucket, openStore, s3Bucket } from "../backend/backend.js";
-import { sign } from "../backend/s3-credentials.js";
+import { sign } from "../backend/store/s3-credentials.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
 import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { promiseHooks } from "node:v8";
-import { FEATURE_TRACE, TRACE } from "../backend/bodies.js";
-import { sessionKey } from "../backend/session-key.js";
-import { RoomTrace } from "../backend/trace.js";
+import { FEATURE_TRACE, TRACE } from "../backend/tunnel/bodies.js";
+import { sessionKey } from "../backend/sessions/key.js";
+import { RoomTrace } from "../backend/room/trace.js";
 import { DATA } from "../codec.js";
 import { open, startRouter } from "./router.js";
 

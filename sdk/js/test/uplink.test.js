@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DATA } from "../backend/codec.js";
-import { Uplink } from "../backend/uplink.js";
+import { Uplink } from "../backend/tunnel/uplink.js";
 
 test("a frame that waits for credit keeps no memory of other frames", () => {
   const written = [], tunnel = { window: 1 << 20, unsentBytes: Infinity, waiting: new Set(), write: (bytes) => written.push(bytes) };

@@ -38,7 +38,8 @@ if (rejoinWait) {
   Object.assign(options, { rejoinWait: Number(rejoinWait), saveEvery: 200, grace: 300 });
   handlers.rejoined = (room) => writeSync(1, `rejoined ${Math.round(performance.now() - room.data.loadedAt)}\n`);
 }
-if (existsSync(`${checkout}/sdk/js/backend/outbox.js`)) { // the twin of posts.go
+const hasPosts = ["posts/outbox.js", "outbox.js"].some((file) => existsSync(`${checkout}/sdk/js/backend/${file}`)); // 0.5.0 has no folders
+if (hasPosts) { // the twin of posts.go
   const { request: respond } = handlers;
   handlers.post = (room, data, { from }) => count(room, `post from ${from}`);
   handlers.request = (room, request) => {

@@ -1,8 +1,8 @@
-import type { Info } from "./bodies.js";
+import type { Info } from "./tunnel/bodies.js";
 import type { Data } from "./checks.js";
-import type { FetchOptions } from "./room-fetch.js";
-import type { RoomState } from "./room.js";
-import type { SessionState } from "./session.js";
+import type { FetchOptions } from "./requests/room-fetch.js";
+import type { RoomState } from "./room/room.js";
+import type { SessionState } from "./sessions/session.js";
 /**
  * A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend.
  * @template [RoomData=any]

@@ -2,28 +2,28 @@
 import { Room, Session } from "./api.js";
 import { CloseError } from "./checks.js";
 export { CloseError, Room, Session };
-export { directoryBucket } from "./buckets.js";
-export { fetchRoom } from "./fetch.js";
-export { listRooms, readRoom } from "./inspect.js";
-export { postgresBucket } from "./postgres.js";
-export { s3Bucket } from "./s3.js";
-export { FencedError, openStore } from "./store.js";
+export { directoryBucket } from "./store/buckets.js";
+export { fetchRoom } from "./requests/fetch.js";
+export { listRooms, readRoom } from "./store/inspect.js";
+export { postgresBucket } from "./store/postgres.js";
+export { s3Bucket } from "./store/s3.js";
+export { FencedError, openStore } from "./store/store.js";
 export { issueToken } from "./token.js";
 export type Log = Pick<Console, "info" | "warn" | "error">;
 export type Data = import("./checks.js").Data;
-export type AppAccess = import("./fetch.js").AppAccess;
-export type FetchOptions = import("./room-fetch.js").FetchOptions;
+export type AppAccess = import("./requests/fetch.js").AppAccess;
+export type FetchOptions = import("./requests/room-fetch.js").FetchOptions;
 export type UserToken = import("./token.js").UserToken;
-export type PostgresOptions = import("./postgres.js").PostgresOptions;
-export type PostgresPool = import("./postgres.js").PostgresPool;
-export type S3Options = import("./s3.js").S3Options;
-export type Bucket = import("./store.js").Bucket;
-export type ReadOnlyBucket = import("./store.js").ReadOnlyBucket;
-export type State = import("./store.js").State;
-export type Writer = import("./store.js").Writer;
-export type RoomSnapshot = import("./inspect.js").RoomSnapshot;
-export type Caller = import("./requests.js").Caller;
-export type Failure<SessionData = any> = import("./failures.js").Failure<SessionData>;
+export type PostgresOptions = import("./store/postgres.js").PostgresOptions;
+export type PostgresPool = import("./store/postgres.js").PostgresPool;
+export type S3Options = import("./store/s3.js").S3Options;
+export type Bucket = import("./store/store.js").Bucket;
+export type ReadOnlyBucket = import("./store/store.js").ReadOnlyBucket;
+export type State = import("./store/store.js").State;
+export type Writer = import("./store/store.js").Writer;
+export type RoomSnapshot = import("./store/inspect.js").RoomSnapshot;
+export type Caller = import("./requests/requests.js").Caller;
+export type Failure<SessionData = any> = import("./room/failures.js").Failure<SessionData>;
 export type Recovery = "continue" | "reload" | void;
 export type AlarmInfo = {
     retries: number;
@@ -32,7 +32,7 @@ export type PostInfo = {
     from: string;
     kind?: string;
 };
-export type PostFailure = import("./post-failures.js").PostFailure;
+export type PostFailure = import("./posts/failures.js").PostFailure;
 export type Options = {
     /**
      * tunnel addresses as "host:port". The backend tries them in turn. A URL such as
@@ -109,7 +109,7 @@ export type Options = {
     /**
      * the bucket for the content of the app's rooms. It requires the handler `save`
      */
-    store?: import("./store.js").Bucket;
+    store?: import("./store/store.js").Bucket;
     /**
      * the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
      */

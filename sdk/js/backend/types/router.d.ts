@@ -1,14 +1,14 @@
-import { Lease } from "./lease.js";
-import { LimitedWarning } from "./limited-warning.js";
-import { StoreMonitor } from "./monitor.js";
-import { Retries } from "./retries.js";
-import { RoomState } from "./room.js";
-import { Stalls } from "./stalls.js";
+import { Lease } from "./tunnel/lease.js";
+import { LimitedWarning } from "./util/limited-warning.js";
+import { StoreMonitor } from "./commit/monitor.js";
+import { Retries } from "./room/retries.js";
+import { RoomState } from "./room/room.js";
+import { Stalls } from "./room/stalls.js";
 import type { Frame } from "./codec.js";
 import type { Log } from "./backend.js";
-import type { Kinds } from "./kinds.js";
-import type { Bucket } from "./store.js";
-import type { Tunnel } from "./tunnel.js";
+import type { Kinds } from "./room/kinds.js";
+import type { Bucket } from "./store/store.js";
+import type { Tunnel } from "./tunnel/tunnel.js";
 export type Limits = {
     maxMessage: number;
     keep: number;
@@ -44,8 +44,8 @@ export declare class Router {
     intake: "open" | "paused" | "refused";
     /** The app's ID, once a node has told it. @type {Buffer | undefined} */
     app: Buffer | undefined;
-    /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
-    unsavableRooms: Map<string, import("./unsavable.js").Candidates>;
+    /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./commit/unsavable.js").Candidates>} */
+    unsavableRooms: Map<string, import("./commit/unsavable.js").Candidates>;
     retries: Retries;
     /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */
     constructor(kinds: Kinds, log: Log, limits: Limits, store?: Bucket);

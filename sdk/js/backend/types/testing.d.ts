@@ -1,14 +1,14 @@
 /// <reference types="node" preserve="true" />
-export { startApp } from "./kit-app.js";
-export type TestApp<RoomData = any> = import("./kit-app.js").TestApp<RoomData>;
-export type Access = import("./kit-app.js").Access;
-export type KitOptions = import("./kit-app.js").KitOptions;
-export type TestContext = import("./kit-app.js").TestContext;
-export type TestOptions = import("./kit-app.js").TestOptions;
-export type User = import("./kit-app.js").User;
-export type Player = import("./kit-player.js").Player;
-export type PlayerEvents = import("./kit-player.js").PlayerEvents;
-export type Bucket = import("./store.js").Bucket;
+export { startApp } from "./testing/app.js";
+export type TestApp<RoomData = any> = import("./testing/app.js").TestApp<RoomData>;
+export type Access = import("./testing/app.js").Access;
+export type KitOptions = import("./testing/app.js").KitOptions;
+export type TestContext = import("./testing/app.js").TestContext;
+export type TestOptions = import("./testing/app.js").TestOptions;
+export type User = import("./testing/app.js").User;
+export type Player = import("./testing/player.js").Player;
+export type PlayerEvents = import("./testing/player.js").PlayerEvents;
+export type Bucket = import("./store/store.js").Bucket;
 /**
  * Rejects with an error that names each rule that a bucket breaks. It works in new folders named test-*, and deletes their files.
  * It cannot test that a file survives a crash of the storage.

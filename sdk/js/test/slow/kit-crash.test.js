@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
-import { HOST, sharedNode } from "../../backend/kit-node.js";
+import { HOST, sharedNode } from "../../backend/testing/node.js";
 import { startApp } from "../../backend/testing.js";
 import { BINARY } from "../node.js";
 

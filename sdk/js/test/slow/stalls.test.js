@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { directoryBucket } from "../../backend/backend.js";
-import { CAUSES } from "../../backend/stalls.js";
+import { CAUSES } from "../../backend/room/stalls.js";
 import { App, startNode, until } from "../node.js";
 
 const node = await startNode();

@@ -13,7 +13,7 @@ import { createRoot } from "react-dom/client";
 import WebSocket from "ws";
 import { z } from "zod";
 import { issueToken } from "../../backend/backend.js";
-import { memoryBucket } from "../../backend/kit-backend.js";
+import { memoryBucket } from "../../backend/testing/backend.js";
 import { connect, isRefusal, locate } from "../../rooms/page/client.js";
 import { useRoom } from "../../rooms/page/react.js";
 import { Room, call, event, handlersOf, refuse, serve } from "../../rooms/server/rooms.js";

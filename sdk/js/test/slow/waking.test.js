@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { directoryBucket } from "../../backend/backend.js";
-import { STATE, decodeRecord } from "../../backend/record.js";
+import { STATE, decodeRecord } from "../../backend/store/record.js";
 import { App, startNode, until } from "../node.js";
 
 const node = await startNode("--grace=500ms"), root = mkdtempSync(join(tmpdir(), "trunkline-waking-"));

@@ -1,6 +1,6 @@
 // Prints what a backend sends if its handler returns `fetch(url)`, for each argument. It runs on Node, Bun and Deno.
 
-import { Reply } from "../../backend/reply.js";
+import { Reply } from "../../backend/requests/reply.js";
 
 for (const url of process.argv.slice(2)) {
   const response = await fetch(url, { headers: url.endsWith("range") ? { range: "bytes=0-" } : {} });

@@ -1,0 +1,370 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { ROOM_STORE } from "../tunnel/bodies.js";
+import { Queue } from "../util/queue.js";
+import { CommitSchedule, SAVE_INTERVAL_MS } from "./schedule.js";
+import { CAUSES } from "../room/stalls.js";
+import { sameAlarm } from "./stored.js";
+/** @import { RoomState, Task } from "../room/room.js" */
+/** @import { Router } from "../router.js" */
+/** @import { SessionState } from "../sessions/session.js" */
+/** @import { Cause } from "../room/stalls.js" */
+/** @import { State } from "../store/store.js" */
+/** @import { Commit, StoredRoom } from "./stored.js" */
+
+/** How many commits in a row the bucket may reject before the room asks for another backend. */
+const MAX_REJECTIONS = 4;
+/** How long a room waits for its own turn after another room's rejected commit has got through. */
+const SHARED_FAULT_MS = 10_000;
+/** How many commits in a row may fail without a fault of the bucket before the room is reloaded. */
+const MAX_INVALID_SAVES = 5;
+/** How long a commit that is due waits for further handlers to share it. */
+const MAX_COMMIT_DELAY_MS = 100;
+/** The longest backoff of a room that fails before it commits. It is below the node's timeout for a move. */
+const MAX_RELEASE_DELAY_MS = 8000;
+const TIMER_MARGIN_MS = 10, MAX_TIMER_MS = 2 ** 31 - 1;
+
+const ignore = () => {};
+
+/**
+ * Writes a stored room's checkpoints in the background, one at a time. Its async methods block the room, and must run in its tasks.
+ * sdk/internal/commit/commits.go is its twin.
+ */
+export class Committer {
+  #room;
+  #stored;
+  #router;
+  #schedule;
+  /** The commit in flight. @type {Promise<void> | undefined} */
+  #flight;
+  /** The acknowledgements and responses that must not leave before a change is committed. @type {Queue<{ change: number, finish: (saved: boolean) => void }>} */
+  #waiters = new Queue();
+  /** The start of the next commit, while it waits in the room's inbox. @type {{ task: Task, since: number } | undefined} */
+  #queued;
+  /** @type {{ handle: NodeJS.Timeout, due: number } | undefined} */
+  #timer;
+  #rejections = 0;
+  /** The first rejection since the last commit. @type {number | undefined} */
+  #rejectedSince;
+  #invalidSaves = 0;
+  /** Whether the room is abandoned, and has had its last commit. */
+  #finished = false;
+
+  /** @param {RoomState} room @param {StoredRoom} stored @param {Router} router */
+  constructor(room, stored, router) {
+    this.#room = room;
+    this.#stored = stored;
+    this.#router = router;
+    this.#schedule = new CommitSchedule(router.limits);
+  }
+
+  /** Calls `finish` when the room's changes so far are committed, or when they never will be. @param {(saved: boolean) => void} finish */
+  after(finish) {
+    if (this.#stored.uncommitted) this.#waiters.push({ change: this.#stored.changes, finish });
+    else finish(true);
+  }
+
+  /** Lets the next commit start as soon as none is in flight. */
+  hurry() {
+    this.#schedule.urgent = true;
+    this.advance();
+  }
+
+  /** Records a reliable message. @param {string} client @param {number} size */
+  received(client, size) {
+    this.#schedule.received(client, size);
+    this.advance();
+  }
+
+  /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+  expectAck(client) {
+    this.#schedule.expectAck(client);
+    this.advance();
+  }
+
+  /** Records how late a tick has started. @param {number} late */
+  ticked(late) {
+    this.#schedule.ticked(late);
+  }
+
+  /** Records the end of a session. @param {string} client */
+  left(client) {
+    this.#schedule.left(client);
+    this.advance();
+  }
+
+  /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */
+  advance() {
+    if (!this.#stored.uncommitted) return this.#schedule.clear();
+    if (this.#queued || !this.#mayStart) return;
+    const now = performance.now(), due = this.#schedule.due(now);
+    if (due === this.#timer?.due) return;
+    this.#stopTimer();
+    if (due <= now) {
+      this.#queued = { task: () => this.#startQueued(), since: now };
+      return this.#room.enqueue(this.#queued.task);
+    }
+    const handle = setTimeout(() => {
+      this.#timer = undefined;
+      this.advance();
+    }, due - now).unref();
+    this.#timer = { handle, due };
+  }
+
+  /** Whether the room's commits have hung or failed for too long. */
+  get overdue() {
+    return this.#schedule.pauseAt < Infinity && performance.now() >= this.#schedule.pauseAt && this.#running;
+  }
+
+  /** Whether the room must call `catchUp` before its next task. */
+  get behind() {
+    return this.overdue || this.#queued !== undefined && performance.now() - this.#queued.since > MAX_COMMIT_DELAY_MS && !this.#room.paused;
+  }
+
+  /** Starts a commit that has waited behind too many tasks, or pauses an overdue room until a commit succeeds. */
+  async catchUp() {
+    if (!this.overdue) return this.#startQueued();
+    await this.#stall(CAUSES.overdueCommit, this.#commitWhile(() => this.overdue));
+  }
+
+  /**
+   * Whether the room must call `shortenLead` before a reliable message. One client's upload never stops a game that has ticks.
+   * @param {SessionState} session @param {number} size
+   */
+  exceedsLead(session, size) {
+    if (this.#room.tickers.size) return false;
+    return this.#schedule.exceedsLead(session.key, size, session.api.info?.transport) && this.#stored.uncommitted && this.#running;
+  }
+
+  /** Pauses the room until it has committed enough of a client's messages, and has a lease. @param {SessionState} session @param {number} size */
+  async shortenLead(session, size) {
+    await this.#stall(CAUSES.lead, this.#commitWhile(() => this.exceedsLead(session, size)));
+    await nextTurn(); // the acknowledgements must leave before the next reply
+    await this.#room.awaitLease();
+  }
+
+  /** Commits the room for as long as it is ahead. @param {() => boolean} isAhead */
+  async #commitWhile(isAhead) {
+    await this.#flight?.catch(ignore);
+    while (isAhead() && this.#stored.uncommitted) {
+      const { retryAt } = this.#schedule;
+      if (retryAt !== undefined) await sleep(Math.max(retryAt - performance.now(), 0));
+      await this.save().catch((error) => this.#handleFailure(error));
+    }
+  }
+
+  /** Records that the room stands still until the store has done some work. @param {Cause} cause @param {Promise<void> | undefined} work */
+  #stall(cause, work) {
+    return work && this.#router.stalls.during(this.#room, cause, work);
+  }
+
+  /** Begins to commit the room as it is now. No commit may be in flight. */
+  async start() {
+    await this.#takeCheckpoint();
+    this.#launch()?.catch((error) => this.#handleFailure(error));
+  }
+
+  /** Makes one attempt to commit the room's changes or its deletion. */
+  async save() {
+    await this.#stall(CAUSES.save, this.#flight)?.catch(ignore);
+    if (this.#stored.abandoned) throw new Error("the room's content may be inconsistent");
+    if (!this.#stored.uncommitted) return;
+    if (this.#room.deletion) return this.delete();
+    await this.#takeCheckpoint();
+    await this.#stall(CAUSES.save, this.#launch());
+  }
+
+  /** Resolves when the room's changes are committed, or when the room must end. */
+  async saveWithRetries() {
+    const done = await this.#trySave();
+    if (!done) await this.#stall(CAUSES.save, this.#retrySave());
+  }
+
+  async #retrySave() {
+    for (let done = false; !done;) {
+      await sleep(SAVE_INTERVAL_MS);
+      done = await this.#trySave();
+    }
+  }
+
+  /** Resolves with false if a later attempt may commit what this one could not. */
+  async #trySave() {
+    const mustEnd = () => this.#stored.abandoned || this.#room.phase === "gone";
+    try {
+      if (!mustEnd()) await this.save();
+      return true;
+    } catch (error) {
+      this.#handleFailure(error);
+      return mustEnd();
+    }
+  }
+
+  /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
+  async saveForRelease() {
+    const stored = this.#stored;
+    await this.saveWithRetries();
+    stored.closed = true;
+    await this.saveWithRetries(); // commits only if a timer has changed the alarm or deleted the room meanwhile
+    if (!stored.abandoned) return;
+    await this.#commitLastCheckpoint();
+    const opens = stored.writer.opensSinceCommit;
+    const delay = !stored.skipsBackoff && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
+    const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
+    for (let waited = 0; waited < delay && mustWait(); waited += SAVE_INTERVAL_MS) await sleep(SAVE_INTERVAL_MS);
+  }
+
+  /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
+  async saveLast() {
+    this.#stored.closed = true;
+    this.#stopTimer();
+    await this.#flight?.catch(ignore);
+    if (this.#stored.abandoned) await this.#commitLastCheckpoint();
+    else await this.save().catch((error) => this.#warn("cannot save the last changes of", error));
+    if (this.#router.stopping) await this.#stored.writer.cleaner.drain().catch(ignore); // the process may be about to exit
+  }
+
+  /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
+  async delete() {
+    await this.#flight?.catch(ignore);
+    const stored = this.#stored, change = stored.changes;
+    stored.senders.forgetOld();
+    const kind = stored.outbox.size ? this.#room.posts.senderKind : ""; // the targets of the unsent posts must still learn it
+    const state = { ...stored.postSections(), ...kind && { kind } };
+    await this.#stall(CAUSES.save, this.#writeTombstone(state))?.catch((error) => this.#fail(error));
+    this.#succeed({ state, change, writes: true });
+  }
+
+  /** @param {State} state */
+  async #writeTombstone(state) {
+    const stored = this.#stored, requests = stored.keyed.encodeRecent();
+    await this.#pinFor(state);
+    await stored.writer.delete({ ...state, requests });
+  }
+
+  /** Lets a deleted room send its posts, and tries once to remove them from its tombstone. Otherwise the reminder loads it again. */
+  async sendLastPosts() {
+    await this.#room.posts.drain();
+    if (!this.#stored.uncommitted || this.#room.phase === "gone") return;
+    await this.delete().catch((error) => this.#warn("cannot remove the sent posts of the deleted", error));
+  }
+
+  get #running() {
+    return this.#room.phase === "active" && !this.#stored.abandoned;
+  }
+
+  get #mayStart() {
+    return !this.#flight && this.#stored.uncommitted && this.#running;
+  }
+
+  #stopTimer() {
+    clearTimeout(this.#timer?.handle);
+    this.#timer = undefined;
+  }
+
+  async #startQueued() {
+    const queued = this.#queued, now = performance.now();
+    if (!queued) return;
+    this.#room.dequeue(queued.task);
+    try {
+      if (this.#mayStart && this.#schedule.due(now) <= now) await this.start();
+    } catch (error) {
+      this.#handleFailure(error);
+    } finally {
+      this.#queued = undefined;
+      this.advance();
+    }
+  }
+
+  async #takeCheckpoint() {
+    this.#schedule.started(performance.now());
+    await this.#stored.takeCheckpoint().catch((error) => this.#fail(error));
+  }
+
+  /** Begins to commit the newest checkpoint. It returns the commit in flight, unless the store needs no change. */
+  #launch() {
+    const commit = this.#stored.nextCommit(this.#schedule.retryAt !== undefined);
+    if (!commit.writes) {
+      this.#succeed(commit);
+      return undefined;
+    }
+    // An idle room pauses too, so that its clients learn why. A timer may fire a little early.
+    const untilPause = Math.min(Math.max(this.#schedule.pauseAt - performance.now(), 0) + TIMER_MARGIN_MS, MAX_TIMER_MS);
+    const pause = setTimeout(() => this.#room.enqueue(ignore), untilPause).unref();
+    this.#flight = this.#write(commit).then(() => this.#succeed(commit), (error) => this.#fail(error)).finally(() => {
+      clearTimeout(pause);
+      this.#flight = undefined;
+      this.advance();
+    });
+    return this.#flight;
+  }
+
+  /** @param {Commit} commit */
+  async #write({ state }) {
+    await this.#pinFor(state);
+    await this.#stored.writer.commit(state);
+  }
+
+  /** Waits for the pinned reminder if a state has a reason for the cluster to load the room. @param {State} state */
+  async #pinFor({ alarm, outbox }) {
+    const hasNewAlarm = alarm && !sameAlarm(alarm, this.#stored.committed.alarm);
+    if (hasNewAlarm || outbox?.posts.length) await this.#room.reminder.pin();
+  }
+
+  /** @param {Commit} commit */
+  #succeed(commit) {
+    this.#schedule.succeeded();
+    if (this.#rejectedSince !== undefined && this.#router.store) this.#router.store.retryWorkedAt = performance.now();
+    this.#rejectedSince = undefined;
+    this.#rejections = 0;
+    this.#invalidSaves = 0;
+    this.#stored.recordCommit(commit);
+    while ((this.#waiters.peek()?.change ?? Infinity) <= commit.change) this.#waiters.shift()?.finish(true);
+  }
+
+  /** Records a failed commit, and throws its error. @param {unknown} error */
+  #fail(error) {
+    this.#schedule.failed(performance.now());
+    if (this.#stored.writer.fenced) this.#stored.abandon();
+    this.advance();
+    throw error;
+  }
+
+  /** Logs the error of a commit that no caller waits for, and releases a room that can never commit again. @param {unknown} error */
+  #handleFailure(error) {
+    const { uplink, id: room, epoch, phase } = this.#room, { store } = this.#router;
+    if (phase === "gone") return; // `saveLast` follows
+    if (!store?.hasThrown(error)) this.#invalidSaves++;
+    if (this.#invalidSaves >= MAX_INVALID_SAVES) { // the room is about to pause, and no handler could then repair its content
+      this.#room.trace.reportFailure("save");
+      this.#stored.abandon();
+      this.#room.unsavable.gaveUp();
+    }
+    this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
+    if (this.#stored.abandoned) return this.#room.release();
+    this.#rejections = store?.hasThrown(error) && !store.health ? this.#rejections + 1 : 0;
+    if (!store?.hasThrown(error)) return;
+    this.#rejectedSince ??= performance.now();
+    // If other rooms get through after rejections, this one will too, and a move would only rewind it.
+    const isShared = store.retryWorkedAt > Math.max(this.#rejectedSince, performance.now() - SHARED_FAULT_MS);
+    // The checks miss this failure, so the node takes only this room, if another backend can try it.
+    if (this.#rejections >= MAX_REJECTIONS && !isShared) uplink.send({ type: ROOM_STORE, room, epoch });
+  }
+
+  /** Tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails. */
+  async #commitLastCheckpoint() {
+    await this.#flight?.catch(ignore); // the checkpoint includes that commit's changes
+    if (!this.#finished && !this.#stored.writer.fenced && this.#stored.checkpointUnsaved) {
+      await this.#launch()?.catch((error) => this.#warn("cannot save the state before a failed handler of", error));
+    }
+    this.#finished = true;
+    while (this.#waiters.length) this.#waiters.shift()?.finish(false);
+  }
+
+  /** @param {string} action @param {unknown} error */
+  #warn(action, error) {
+    const { store, rejectedCommits, log } = this.#router;
+    const isRetry = store?.hasThrown(error) && !this.#stored.abandoned && this.#room.phase !== "gone";
+    const line = `trunkline: ${action} room ${this.#room.label}: ${error}`;
+    if (isRetry) rejectedCommits.write((skipped) => log.warn(skipped ? `${line} (and ${skipped} similar warnings)` : line));
+    else log.warn(line);
+  }
+}

@@ -1,0 +1,35 @@
+/** @import { RoomState } from "../room/room.js" */
+
+/** The open calls of `room.committed`. Each ends with a commit, or with the room. */
+export class Confirmations {
+  #room;
+  /** It is undefined once the room has had its last commit. @type {Set<(isStored: boolean) => void> | undefined} */
+  #open = new Set();
+
+  /** @param {RoomState} room */
+  constructor(room) {
+    this.#room = room;
+  }
+
+  /** @returns {Promise<boolean>} */
+  add() {
+    const room = this.#room, { stored, commits } = room;
+    if (!stored) throw new Error("committed: the backend has no store; set the option store");
+    if (!commits || !this.#open) return Promise.resolve(false); // a rollout's copy of a room never commits
+
+    return new Promise((resolve) => {
+      this.#open?.add(resolve);
+      commits.hurry();
+      commits.after((saved) => {
+        this.#open?.delete(resolve);
+        resolve(saved && Boolean(stored.committed.content || room.deletion)); // the commit of a new room may have written nothing
+      });
+    });
+  }
+
+  /** Call it after the room's last commit. */
+  end() {
+    this.#open?.forEach((resolve) => resolve(false));
+    this.#open = undefined;
+  }
+}

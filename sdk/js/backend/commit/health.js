@@ -1,0 +1,79 @@
+// Turns the results of a store's checks into the backend's health. sdk/internal/commit/health.go has the same rules and times.
+
+/** @import { Log } from "../backend.js" */
+
+/** @typedef {"create" | "read" | "list" | "delete"} CallKind */
+
+/** The loads with which a backend asks for no new rooms, and also gives up its rooms. */
+export const DEGRADED = 2 ** 32 - 2, FAILED = 2 ** 32 - 1;
+
+/**
+ * How long a failing store keeps its rooms, from the start of the check and from its end. If it fails for all backends, they all report
+ * that meanwhile.
+ */
+const FAIL_AFTER_MS = 3000, FAIL_AFTER_HANG_MS = 2000;
+/** How long a store must work again before its backend takes rooms. If it has returned for all, none is still failed by then. */
+const RECOVER_AFTER_MS = 2000;
+/**
+ * How long a backend without rooms stays healthy while it waits for the first check that its node has requested. If the store hangs for
+ * all backends, the rooms of the others must not move here before that check has failed.
+ */
+const DOUBT_AFTER_MS = 500;
+
+/** A call has had no result for too long. */
+export class HangError extends Error {
+  constructor() {
+    super("the store does not respond; check its mount or server");
+  }
+}
+
+export class StoreHealth {
+  /** It never falls. */
+  failedChecks = 0;
+  #log;
+  #degraded = false;
+  /** It is undefined while the store works. @type {number | undefined} */
+  #failsAt;
+  /** What the last check could not do, or undefined if it has found another store. @type {CallKind | undefined} */
+  #failedCall;
+  #worksSince = 0;
+  #doubtAt = Infinity;
+
+  /** @param {Log} log */
+  constructor(log) {
+    this.#log = log;
+  }
+
+  /** DEGRADED or FAILED, or 0 while the store works. */
+  get load() {
+    if (!this.#degraded) return performance.now() > this.#doubtAt ? DEGRADED : 0;
+    return performance.now() >= (this.#failsAt ?? Infinity) ? FAILED : DEGRADED;
+  }
+
+  /** Begins or ends the wait of DOUBT_AFTER_MS. @param {boolean} doubts */
+  setDoubt(doubts) {
+    this.#doubtAt = doubts ? performance.now() + DOUBT_AFTER_MS : Infinity;
+  }
+
+  /** @param {unknown} error @param {number} tookMs @param {CallKind} [kind] */
+  checkFailed(error, tookMs, kind) {
+    if (!this.#degraded) this.#log.error(`trunkline: the store fails, so this backend gives way to healthy ones: ${error}`);
+    this.#degraded = true;
+    this.failedChecks++;
+    this.#failedCall = kind;
+    this.#failsAt ??= performance.now() + Math.max(FAIL_AFTER_MS - tookMs, FAIL_AFTER_HANG_MS);
+  }
+
+  checkPassed() {
+    if (this.#failsAt !== undefined) this.#worksSince = performance.now();
+    this.#failsAt = undefined;
+    if (!this.#degraded || performance.now() - this.#worksSince < RECOVER_AFTER_MS) return;
+    this.#degraded = false;
+    this.#log.info("trunkline: the store works again, so this backend takes new rooms");
+  }
+
+  /** Ends a failure if a room has done what the check could not. The next check may wait long behind such calls. @param {CallKind} kind */
+  callSucceeded(kind) {
+    if (kind === this.#failedCall) this.checkPassed();
+  }
+}

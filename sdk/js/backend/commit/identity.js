@@ -1,0 +1,113 @@
+// Tells whether a bucket is still the store with which the backend has started. sdk/internal/commit/identity.go has the same rules.
+
+import { readRoom } from "../store/inspect.js";
+import { SEAL } from "../store/record.js";
+import { CLOSED_PREFIX, ID_FOLDER, ID_NAME, folderName, formatID, readRecord, recordNumbers } from "../store/store.js";
+/** @import { Log } from "../backend.js" */
+/** @import { Bucket } from "../store/store.js" */
+
+/** @typedef {{ id: string, epoch: bigint }} KnownRoom a room that the store should have, in this epoch or a later one */
+/** @typedef {Bucket & { hasThrown(error: unknown): boolean }} CheckedBucket a bucket that recognizes its own errors */
+
+/** The limit of the rooms in which a backend looks for a sign of its store. */
+const MAX_SAMPLE_ROOMS = 32;
+const CHANGED = "the file store/id is missing or has changed, and the rooms are gone too; mount the store again, "
+  + "or restart the backend and run `trunkline apps adopt-store`";
+
+/** The file store/id is the quick way to recognize the store. If that is missing or has changed, the rooms decide. */
+export class StoreIdentity {
+  #id;
+  #log;
+  /** The rooms that the backend has opened last, newest first. @type {KnownRoom[]} */
+  #opened = [];
+  /** What another backend has written into this store's file. @type {string | undefined} */
+  #laterID;
+
+  /** @param {number} id @param {Log} log */
+  constructor(id, log) {
+    this.#id = id;
+    this.#log = log;
+  }
+
+  /** Records a room that the backend has opened in the confirmed store. @param {string} id @param {bigint} epoch */
+  remember(id, epoch) {
+    this.#opened = [{ id, epoch }, ...this.#opened.filter((room) => room.id !== id)].slice(0, MAX_SAMPLE_ROOMS);
+  }
+
+  /** Throws if the bucket is another store. @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened */
+  async confirm(bucket, room) {
+    const wanted = room === undefined ? [] : [{ id: room, epoch: 0n }];
+    const data = await bucket.read(ID_FOLDER, ID_NAME);
+    if (data) await this.#acceptID(bucket, String(data).trim(), wanted);
+    else await this.#restoreID(bucket, wanted);
+  }
+
+  /**
+   * Writes the missing ID again, unless the bucket is empty, like the directory below a lost mount.
+   * @param {CheckedBucket} bucket @param {KnownRoom[]} wanted
+   */
+  async #restoreID(bucket, wanted) {
+    const isSameStore = await hasAnyRoom(bucket, [...wanted, ...this.#opened]) || await wasUsed(bucket);
+    if (!isSameStore) throw new Error(CHANGED);
+    const created = await bucket.create(ID_FOLDER, ID_NAME, formatID(this.#id)); // another backend may be faster
+    if (created) this.#log.warn("trunkline: the file store/id was missing, so this backend has written it again; keep it out of the store's clean-up");
+  }
+
+  /**
+   * Accepts another ID if the store has a room as this backend has opened it. A wrong store may have rooms too, so the wanted room
+   * counts only for a backend that has opened none.
+   * @param {CheckedBucket} bucket @param {string} found @param {KnownRoom[]} wanted
+   */
+  async #acceptID(bucket, found, wanted) {
+    if (parseInt(found, 16) === this.#id || found === this.#laterID) return;
+    if (!await hasAnyRoom(bucket, this.#opened.length ? this.#opened : wanted)) {
+      throw new Error(found.startsWith(CLOSED_PREFIX) ? `the store is ${found.slice(0, 200)}` : CHANGED);
+    }
+    if (found === this.#laterID) return; // another room has found that out meanwhile
+    this.#laterID = found;
+    this.#log.warn("trunkline: the file store/id has changed, but the store has its rooms, so this backend goes on; "
+      + "restart it, so that it shares rooms with the backends that have started since");
+  }
+}
+
+/** Looks for any room, or for the ID's folder, which a directory keeps when the file is deleted. @param {CheckedBucket} bucket */
+async function wasUsed(bucket) {
+  const folders = await bucket.folders?.() ?? [];
+  if (folders.includes(ID_FOLDER)) return true;
+  const ids = folders.flatMap((folder) => /^room-(.+)$/.exec(folder)?.[1] ?? []);
+  return hasAnyRoom(bucket, ids.slice(0, MAX_SAMPLE_ROOMS).map((id) => ({ id, epoch: 0n })));
+}
+
+/** @param {CheckedBucket} bucket @param {KnownRoom[]} rooms */
+async function hasAnyRoom(bucket, rooms) {
+  for (const room of rooms) {
+    const epoch = await intactEpoch(bucket, room.id, false);
+    if (epoch && epoch >= room.epoch) return true;
+  }
+  return false;
+}
+
+/**
+ * Returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the room is
+ * missing or damaged. A single state does not count, because a commit leaves one in the empty directory below a mount that has just
+ * been lost.
+ * @param {CheckedBucket} bucket @param {string} id
+ * @param {boolean} countsDeleted only for a room without a row. With one, its deletion may have failed below a lost mount
+ */
+export async function intactEpoch(bucket, id, countsDeleted) {
+  try {
+    const folder = folderName(id), room = await readRoom(bucket, id);
+    if (countsDeleted && room?.deleted) return room.epoch;
+    if (!room?.content) return 0n;
+    let states = 0;
+    for (const number of recordNumbers(await bucket.list(folder))) {
+      const record = await readRecord(bucket, folder, number);
+      if (record?.epoch !== room.epoch) continue;
+      if (record.kind === SEAL || states) return room.epoch;
+      states++;
+    }
+  } catch (error) {
+    if (bucket.hasThrown(error)) throw error;
+  }
+  return 0n;
+}

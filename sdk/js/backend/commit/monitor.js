@@ -1,0 +1,288 @@
+// Derives a backend's health from its store. sdk/internal/commit/monitor.go has the same rules and times.
+
+import { randomUUID } from "node:crypto";
+import { HangError, StoreHealth } from "./health.js";
+import { StoreIdentity, intactEpoch } from "./identity.js";
+import { allowPeeks, createAndPeek } from "../store/peek.js";
+import { ID_FOLDER } from "../store/store.js";
+/** @import { Log } from "../backend.js" */
+/** @import { CallKind } from "./health.js" */
+/** @import { CheckedBucket } from "./identity.js" */
+/** @import { Bucket } from "../store/store.js" */
+
+export { DEGRADED, FAILED } from "./health.js";
+
+/**
+ * A call of a check that waits for its result. It makes progress when a room's call succeeds that is of the same kind, or has begun
+ * earlier, and so was ahead in the queue for a connection.
+ * @typedef {{ kind: CallKind, start: number, progressAt: number, silentMs: number }} CheckCall
+ */
+
+/** The pause between two checks, and the age at which a room's call counts as slow. */
+const CHECK_INTERVAL_MS = 1000;
+/** How long a check waits for a store that answers nobody. It counts in steps, so that a blocked event loop is no hang. */
+const HANG_AFTER_MS = 5500, HANG_STEP_MS = 250;
+/** The limits of a call after a check has failed, and while all checks pass. */
+const HUNG_CALL_MS = 10_000, MAX_CALL_MS = 60_000;
+
+/** The store serves the rooms, but not the check. */
+class BusyError extends Error {}
+
+/**
+ * The bucket of a backend's rooms. Only its own checks can fail the store, because a room's call may fail for a reason of that room.
+ * A room's call that succeeds does count, in the store's favor.
+ *
+ * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
+ * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+ * @implements {Bucket}
+ */
+export class StoreMonitor {
+  /** When a room has last committed after the bucket had rejected it. The rooms set it. */
+  retryWorkedAt = -Infinity;
+  #bucket;
+  #log;
+  #health;
+  /** It is undefined before `run`. @type {StoreIdentity | undefined} */
+  #identity;
+  /** Whether a room's call has failed or is slow, and no room has written since. */
+  #mustWrite = false;
+  /** Whether the node wants a check even without rooms, and whether the last check was left out. */
+  #requested = false;
+  #idle = false;
+  #endPause = () => {};
+  /** The calls of checks that have not returned. */
+  #hungChecks = 0;
+  /** The last call of a room, for each kind. @type {Map<CallKind, number>} */
+  #succeededAt = new Map();
+  /** @type {CheckCall | undefined} */
+  #waiting;
+  /** Checks share a file until one has deleted it, so that a failing store does not fill up. @type {string | undefined} */
+  #checkFile;
+  /** The bucket's errors, with the call that has thrown them. @type {WeakMap<object, CallKind | undefined>} */
+  #errors = new WeakMap();
+
+  /** @param {Bucket} bucket @param {Log} log */
+  constructor(bucket, log) {
+    this.#bucket = bucket;
+    this.#log = log;
+    this.#health = new StoreHealth(log);
+    this.location = bucket.location;
+    const forRooms = this.#watched((kind, call) => this.#watchRoomCall(kind, call));
+    this.create = forRooms.create;
+    this.read = forRooms.read;
+    this.list = forRooms.list;
+    this.delete = forRooms.delete;
+    this.folders = forRooms.folders;
+    allowPeeks(this, (...args) => this.#createAndPeek(...args));
+  }
+
+  /** DEGRADED or FAILED, or 0 while the store works. */
+  get health() {
+    return this.#health.load;
+  }
+
+  /** Checks the store until the signal aborts. @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms */
+  async run(id, signal, hasRooms = () => true) {
+    this.#identity = new StoreIdentity(id, this.#log);
+    for (let writes = false; ;) {
+      await this.#pause(writes);
+      if (signal.aborted) return;
+      writes = this.#mustWrite || this.#requested || this.health !== 0;
+      const wasIdle = this.#idle;
+      this.#idle = !writes && !hasRooms();
+      if (this.#idle) continue;
+      this.#health.setDoubt(wasIdle && this.#requested);
+      this.#mustWrite = false;
+      this.#requested = false;
+      const start = performance.now();
+      try {
+        await this.#check(writes);
+        this.#health.checkPassed();
+      } catch (error) {
+        const hasFailed = !signal.aborted && !(error instanceof BusyError);
+        if (hasFailed) this.#health.checkFailed(error, performance.now() - start, this.#errors.get(Object(error)));
+      }
+      this.#health.setDoubt(false);
+    }
+  }
+
+  /** Reports whether an error comes from the bucket, as opposed to a room's content. @param {unknown} error */
+  hasThrown(error) {
+    return this.#errors.has(Object(error));
+  }
+
+  /** Precedes the opening of a room, and throws if the bucket is no longer the store of the start. @param {string} room */
+  async confirmID(room) {
+    await this.#identity?.confirm(this, room).catch((error) => {
+      this.#checkWithWrite();
+      throw error;
+    });
+  }
+
+  /** Records a room that the backend has opened after `confirmID`. @param {string} room @param {bigint} epoch */
+  remember(room, epoch) {
+    this.#identity?.remember(room, epoch);
+  }
+
+  /**
+   * Precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
+   * @param {string} room
+   */
+  async confirmNewRoom(room) {
+    await this.confirmID(room).catch((error) => {
+      this.#errors.set(Object(error), undefined);
+      throw error;
+    });
+  }
+
+  /**
+   * Returns the answer to a node that asks which rooms the store has, or undefined if the store fails. An empty list gets no answer,
+   * and requests a check even without rooms.
+   * @param {Uint8Array} list the payload of a Hold frame
+   */
+  async findRooms(list) {
+    if (!list.length) {
+      this.#requested = true;
+      if (this.#idle) this.#endPause();
+      return undefined;
+    }
+    const answer = Buffer.from(list), offsets = Array.from({ length: answer.length / 16 }, (_, i) => 16 * i);
+    const fill = async (/** @type {number} */ at) => {
+      const id = answer.readBigUInt64BE(at).toString(36), hasRow = answer.readBigUInt64BE(at + 8) !== 0n;
+      answer.writeBigUInt64BE(await intactEpoch(this, id, !hasRow), at + 8);
+    };
+    return Promise.all(offsets.map(fill)).then(() => answer, () => undefined);
+  }
+
+  /**
+   * A peek counts as a read, because the rooms of such a store make no other reads.
+   * @param {string} folder @param {string} name @param {Buffer} data @param {string} other
+   */
+  async #createAndPeek(folder, name, data, other) {
+    const start = performance.now();
+    const creation = await this.#watchRoomCall("create", () => createAndPeek(this.#bucket, folder, name, data, other));
+    if (creation.peeked) this.#recordSuccess("read", start);
+    return creation;
+  }
+
+  /** @param {<T>(kind: CallKind, call: () => Promise<T>) => Promise<T>} watch runs each call @returns {CheckedBucket} */
+  #watched(watch) {
+    const bucket = this.#bucket, folders = bucket.folders?.bind(bucket);
+    return {
+      create: (folder, name, data) => watch("create", () => bucket.create(folder, name, data)),
+      read: (folder, name) => watch("read", () => bucket.read(folder, name)),
+      list: (folder) => watch("list", () => bucket.list(folder)),
+      delete: (folder, name) => watch("delete", () => bucket.delete(folder, name)),
+      folders: folders && (() => watch("list", folders)),
+      hasThrown: (error) => this.hasThrown(error),
+    };
+  }
+
+  /**
+   * Ends early for the first check after a room's call has failed or is slow, and for the first one on request. It grows while checks
+   * hang, because each call to a hung mount keeps a thread.
+   * @param {boolean} wrote whether the last check has tried to write @returns {Promise<void>}
+   */
+  #pause(wrote) {
+    const pauses = this.health ? 1 + Math.floor(this.#hungChecks / 8) : 1;
+    return new Promise((resolve) => {
+      setTimeout(resolve, pauses * CHECK_INTERVAL_MS).unref();
+      this.#endPause = wrote ? () => {} : resolve;
+      if (this.#mustWrite) this.#endPause();
+    });
+  }
+
+  #checkWithWrite() {
+    this.#mustWrite = true;
+    this.#endPause();
+  }
+
+  /** @param {boolean} writes */
+  async #check(writes) {
+    const bucket = this.#watched((kind, call) => this.#watchCheckCall(kind, call));
+    await this.#identity?.confirm(bucket);
+    if (!writes) return;
+    await bucket.list(ID_FOLDER);
+    this.#checkFile ??= `check-${randomUUID()}`;
+    await bucket.create(ID_FOLDER, this.#checkFile, Buffer.from(this.#checkFile));
+    await bucket.delete(ID_FOLDER, this.#checkFile);
+    this.#checkFile = undefined;
+  }
+
+  /**
+   * Waits for as long as the rooms' calls make progress. It throws a BusyError if they disprove a failure.
+   * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
+   */
+  async #watchCheckCall(kind, call) {
+    const start = performance.now(), waiting = { kind, start, progressAt: start, silentMs: 0 };
+    this.#waiting = waiting;
+    let timer;
+    /** @type {Promise<never>} */
+    const hung = new Promise((_, reject) => {
+      timer = setInterval(() => {
+        waiting.silentMs += HANG_STEP_MS;
+        if (waiting.silentMs >= HANG_AFTER_MS) reject(new HangError());
+        else if (performance.now() - start >= MAX_CALL_MS) reject(new BusyError()); // its connection may be dead, while the others work
+      }, HANG_STEP_MS).unref();
+    });
+    this.#hungChecks++;
+    const result = Promise.resolve().then(call).finally(() => this.#hungChecks--);
+    try {
+      return await Promise.race([result, hung]);
+    } catch (cause) {
+      const error = !(cause instanceof HangError) && this.#isExcused(waiting) ? new BusyError() : toError(cause);
+      this.#errors.set(error, kind);
+      throw error;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  /** An error does not count if a room has just done the same, or if the call was in a queue, which may time out. @param {CheckCall} call */
+  #isExcused({ kind, start, progressAt }) {
+    return performance.now() - (this.#succeededAt.get(kind) ?? -Infinity) < CHECK_INTERVAL_MS || progressAt - start >= CHECK_INTERVAL_MS;
+  }
+
+  /**
+   * Gives up a call that hangs. A Writer expects that such a call may still take effect.
+   * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
+   */
+  async #watchRoomCall(kind, call) {
+    const start = performance.now(), { failedChecks } = this.#health;
+    let timer;
+    /** @type {Promise<never>} */
+    const hung = new Promise((_, reject) => {
+      timer = setInterval(() => {
+        this.#checkWithWrite();
+        const limit = this.#health.failedChecks > failedChecks ? HUNG_CALL_MS : MAX_CALL_MS;
+        if (performance.now() - start >= limit) reject(new HangError());
+      }, CHECK_INTERVAL_MS).unref();
+    });
+    try {
+      const result = await Promise.race([call(), hung]);
+      this.#recordSuccess(kind, start);
+      return result;
+    } catch (cause) {
+      const error = toError(cause);
+      this.#checkWithWrite();
+      this.#errors.set(error, kind);
+      throw error;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  /** @param {CallKind} kind @param {number} start */
+  #recordSuccess(kind, start) {
+    const waiting = this.#waiting, now = performance.now();
+    if (kind === "create") this.#mustWrite = false;
+    this.#health.callSucceeded(kind);
+    this.#succeededAt.set(kind, now);
+    if (!waiting || waiting.kind !== kind && start > waiting.start) return;
+    waiting.progressAt = now;
+    waiting.silentMs = 0;
+  }
+}
+
+/** A bucket may throw a string, which cannot be the key of a WeakMap. @param {unknown} thrown @returns {object} */
+const toError = (thrown) => typeof thrown === "object" && thrown ? thrown : new Error(String(thrown));

@@ -1,0 +1,43 @@
+import { allowPeeks, createAndPeek } from "../store/peek.js";
+import { assumeChecked } from "../store/store.js";
+/** @import { Bucket } from "../store/store.js" */
+
+/**
+ * The bucket with which a room is opened. It saves two calls in a row, each of which is a round trip to a distant store.
+ * @implements {Bucket}
+ */
+export class OpeningBucket {
+  /**
+   * Makes the next `list` return the last listing, or at first an empty one. The first listing of `openStore` may be of any age, because
+   * an opener can pause after it.
+   */
+  repeatsListing = false;
+  #bucket;
+  /** @type {string[]} */
+  #listing = [];
+
+  /** @param {Bucket} bucket one that has passed `checkStore` @param {() => Promise<void>} [confirm] */
+  constructor(bucket, confirm) {
+    this.#bucket = bucket;
+    /** Checks the store's ID beside each listing. */
+    this.confirm = confirm;
+    this.create = bucket.create.bind(bucket);
+    this.read = bucket.read.bind(bucket);
+    this.delete = bucket.delete.bind(bucket);
+    allowPeeks(this, (...args) => createAndPeek(bucket, ...args));
+    assumeChecked(this);
+  }
+
+  /** @param {string} folder */
+  async list(folder) {
+    if (this.repeatsListing) {
+      this.repeatsListing = false;
+      return this.#listing;
+    }
+    const [confirmed, listed] = await Promise.allSettled([this.confirm?.(), this.#bucket.list(folder)]);
+    if (confirmed.status === "rejected") throw confirmed.reason;
+    if (listed.status === "rejected") throw listed.reason;
+    this.#listing = listed.value;
+    return listed.value;
+  }
+}

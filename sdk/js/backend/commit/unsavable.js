@@ -1,0 +1,107 @@
+import { MAX_RECORD } from "../store/record.js";
+import { CAUSES } from "../room/stalls.js";
+/** @import { RoomState, Task } from "../room/room.js" */
+/** @import { Router } from "../router.js" */
+
+/** @typedef {{ name: string, skip: () => void }} Input a message, join or request, and how to keep it from the reloaded room */
+/** @typedef {Map<string, number>} Candidates each client's last message that may have made `save` fail */
+
+/** How long a reloaded room searches. Its clients resend their messages at once. */
+const SEARCH_MS = 10_000;
+/** How long a backend remembers its failure to save a room, which may try other backends before it returns. */
+const MEMORY_MS = 60_000;
+
+/**
+ * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
+ * calls `save` before and after each. One is the cause if `save` has worked just before it, and never again until the room gives up.
+ * sdk/unsavable.go is its twin.
+ */
+export class UnsavableSearch {
+  #room;
+  #router;
+  /** From the earlier failures. It is undefined unless the room searches. @type {Candidates | undefined} */
+  #candidates;
+  /** For the reloaded room. It is undefined unless the last `save` has failed. @type {Candidates | undefined} */
+  #next;
+  #timing = false;
+  /** The input before which `save` has worked, while it has not worked since. @type {Input | undefined} */
+  #cause;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** Whether the room must pass its joins and requests to `watch`. */
+  get on() {
+    return this.#candidates !== undefined && !this.#cause && performance.now() - this.#room.acceptedAt < SEARCH_MS;
+  }
+
+  /** Whether the last call of `save` has thrown, or has returned something that no store takes. */
+  get hasFailed() {
+    return this.#next !== undefined;
+  }
+
+  /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
+  watches(client, seq) {
+    return this.on && seq <= (this.#candidates?.get(client) ?? 0);
+  }
+
+  /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
+  start() {
+    const { unsavableRooms, log } = this.#router, { id } = this.#room.api;
+    this.#candidates = unsavableRooms.get(id);
+    if (this.#candidates) log.warn(`trunkline: room ${this.#room.label} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
+  }
+
+  /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Input} input */
+  async watch(task, input) {
+    const room = this.#room;
+    void this.#timeInbox();
+    room.stored?.changed(); // an earlier checkpoint would not show that `save` works now
+    const before = await room.stored?.tryCheckpoint();
+    if (before) this.#cause = input;
+    await room.awaitLease();
+    await task();
+    if (!this.#cause) return;
+    const after = await room.stored?.tryCheckpoint();
+    if (after) this.#cause = undefined;
+  }
+
+  /** Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. */
+  async #timeInbox() {
+    if (this.#timing) return;
+    this.#timing = true;
+    await this.#router.stalls.during(this.#room, CAUSES.search, this.#room.idle());
+    this.#timing = false;
+  }
+
+  /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
+  checkContent(content) {
+    if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
+    this.#cause = undefined;
+    this.#next = undefined;
+    return content;
+  }
+
+  /** Notes the messages that precede the first failure in a row, and returns them. No later one can be its cause. */
+  saveFailed() {
+    const handled = this.#room.stored?.lastHandled ?? [];
+    this.#next ??= new Map(Array.from(handled, ([client, seq]) => [client, Math.max(seq, this.#candidates?.get(client) ?? 0)]));
+    return this.#next;
+  }
+
+  /** Call it when the room has been abandoned because it cannot be saved. */
+  gaveUp() {
+    const { api } = this.#room, cause = this.#cause;
+    this.#cause = undefined;
+    if (cause) this.#router.log.error(`trunkline: skipping ${cause.name} in room ${this.#room.label}, because the room cannot be saved after it`);
+    cause?.skip();
+    const { unsavableRooms } = this.#router, { id } = api, candidates = this.saveFailed();
+    unsavableRooms.set(id, candidates);
+    setTimeout(() => {
+      if (unsavableRooms.get(id) === candidates) unsavableRooms.delete(id);
+    }, MEMORY_MS).unref();
+  }
+}

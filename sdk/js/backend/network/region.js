@@ -1,0 +1,37 @@
+// sdk/region.go has the same rules.
+
+import { isNearer } from "./homing.js";
+
+/** The region of a backend: the configured one, or else that of the nearest node that the backend has used. */
+export class BackendRegion {
+  #configured;
+  /** It is empty if the node has not told it. */
+  #name;
+  /** The tunnel whose node has given the region. @type {{ remote: string, roundTrip: { least: number } } | undefined} */
+  #source;
+
+  /** @param {Buffer} configured */
+  constructor(configured) {
+    this.#configured = configured.length > 0;
+    this.#name = configured;
+  }
+
+  /** The round trip to the node that has given the region, or 0. */
+  get distance() {
+    return this.#source?.roundTrip.least ?? 0;
+  }
+
+  /** Returns the region for a registration, or undefined to take the node's. @param {string} [remote] @param {number} [roundTrip] if it is known */
+  nameAt(remote, roundTrip) {
+    if (this.#configured) return this.#name;
+    if (!this.#source) return undefined;
+    const takes = roundTrip === undefined ? !this.#name.length && remote === this.#source.remote : !isNearer(this.distance, roundTrip);
+    return takes ? undefined : this.#name;
+  }
+
+  /** Records a tunnel whose registration has asked for the node's region. @param {import("../tunnel/tunnel.js").Tunnel} tunnel @param {string} remote */
+  take({ nodeRegion, heartbeatTime }, remote) {
+    this.#name = nodeRegion;
+    this.#source = { remote, roundTrip: heartbeatTime };
+  }
+}

@@ -1,0 +1,126 @@
+import { RETRY_TIME_MS } from "../room/retries.js";
+/** @import { Post } from "./posts.js" */
+/** @import { RoomState } from "../room/room.js" */
+/** @import { Router } from "../router.js" */
+/** @import { StoredRoom } from "../commit/stored.js" */
+
+/**
+ * A post that the room has given up, for the handler `postFailed`.
+ * @typedef {object} PostFailure
+ * @property {string} target as passed to `room.post`
+ * @property {Buffer} data
+ * @property {"refused" | "failed" | "unreachable"} reason "refused" if the target has thrown a CloseError or does not exist, and "failed" if its
+ *   handler has thrown or crashed. After "unreachable", the post may have been handled
+ * @property {string} detail explains the reason to a developer
+ */
+/**
+ * @typedef {object} FailedPost
+ * @property {Post} post
+ * @property {PostFailure["reason"]} reason
+ * @property {string} detail
+ * @property {boolean} [mayRetry] whether the target's handler has failed in a try that has not asked for retries
+ * @property {string} [targetID]
+ * @property {boolean} [isGivenUp] whether an operator has given it up
+ */
+/** @typedef {(areRemoved: boolean) => void} Done */
+
+/** How many bytes of a lost post the log shows, so that an operator can make up for it. */
+const MAX_LOGGED = 256;
+
+/** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
+export class PostFailures {
+  #room;
+  #router;
+  /** The failures that have found the room released. @type {FailedPost[]} */
+  #late = [];
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** @param {string} [targetID] */
+  retryKey(targetID) {
+    return `${this.#room.id} postFailed ${targetID}`;
+  }
+
+  /**
+   * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
+   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
+   */
+  report(failures, stored, done) {
+    const room = this.#room;
+    if (room.posts.outlivesRoom) {
+      if (failures[0]?.mayRetry) return done(false); // the room was deleted since that try, so nobody is left to tell
+      for (const failure of failures) this.#log(failure, stored);
+      return done(true);
+    }
+    if (room.phase === "releasing") return void this.#late.push(...failures);
+    if (failures.length) return room.enqueue(() => this.#reportFirst(failures, stored, done));
+    room.commits?.hurry();
+    room.commits?.after((saved) => saved && done(true));
+  }
+
+  /**
+   * Each failure is a task, so that ticks come between them.
+   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {Promise<void>}
+   */
+  async #reportFirst(failures, stored, done) {
+    const room = this.#room, hasHandler = room.kind.has("postFailed");
+    if (hasHandler) {
+      const checkpoint = await stored.tryCheckpoint(); // a failure of the handler must not lose earlier changes
+      if (!checkpoint && room.runsHandlers) return room.commits?.after((saved) => saved && this.report(failures, stored, done));
+      if (room.trace.on && room.runsHandlers) await room.trace.begin("postFailed");
+      await room.awaitLease();
+    }
+    if (room.phase === "releasing") return this.report(failures, stored, done);
+    if (!room.runsHandlers) return; // the next backend tries the posts again
+    if (hasHandler) await this.#run(failures[0], stored);
+    else this.#log(failures[0], stored);
+    if (!stored.abandoned) this.report(failures.slice(1), stored, done);
+  }
+
+  /** Reports failures to a released room, whose last commit follows. The next backend finds the rest again. @param {() => boolean} mayStay */
+  async reportLate(mayStay) {
+    const { kind, stored, trace } = this.#room, hasHandler = kind.has("postFailed");
+    for (const failure of this.#late.splice(0)) {
+      if (hasHandler && trace.on && mayStay()) await trace.begin("postFailed");
+      if (!stored || !mayStay()) return;
+      if (hasHandler) await this.#run(failure, stored);
+      else this.#log(failure, stored);
+    }
+  }
+
+  /** @param {FailedPost} failure @param {StoredRoom} stored */
+  async #run({ post, reason, detail, targetID, isGivenUp }, stored) {
+    const room = this.#room, { failures, handlers } = room, { retries } = this.#router;
+    stored.outbox.remove(post);
+    stored.changed();
+    try {
+      try {
+        await failures.call("postFailed", () => handlers.postFailed?.(room.api, { target: post.target, data: Buffer.from(post.data), reason, detail }));
+      } catch (error) {
+        const goesOn = await failures.report("postFailed", error);
+        if (!goesOn) throw error;
+      }
+      room.trace.end();
+      if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects make the handler fail too
+      retries.forget(this.retryKey(targetID));
+    } catch (error) { // the reloaded room still has the post, and learns of its failure again
+      failures.giveUp("postFailed", error);
+      if (failures.excused) return;
+      const { since } = retries.fail(this.retryKey(targetID));
+      if (isGivenUp || Date.now() - since >= RETRY_TIME_MS) stored.dropPost(post);
+    }
+  }
+
+  /** @param {FailedPost} failure @param {StoredRoom} stored */
+  #log({ post, reason, detail }, stored) {
+    const { posts } = this.#room, advice = posts.outlivesRoom ? "the room is deleted" : "add the handler postFailed to react";
+    const what = `a post of room ${this.#room.label} to ${JSON.stringify(post.target)}`, data = JSON.stringify(String(post.data.subarray(0, MAX_LOGGED)));
+    this.#router.log.error(`trunkline: giving up ${what} (${reason}): ${JSON.stringify(detail)}; ${advice}; its ${post.data.length} bytes begin with ${data}`);
+    stored.outbox.remove(post);
+    stored.changed();
+  }
+}

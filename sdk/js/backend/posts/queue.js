@@ -1,0 +1,99 @@
+import { batchHeadSize, batchedSize } from "./posts.js";
+import { MAX_RETRY_MS, RETRY_TIME_MS } from "../room/retries.js";
+/** @import { Post } from "./posts.js" */
+
+const MIN_PAUSE_MS = 250;
+export const MAX_PAUSE_MS = 30_000;
+const MAX_BATCH = 32 << 10;
+/** An idle room stays loaded for a try that is due within this time. It exceeds the time by which a node wakes a room early. */
+const NEAR_MS = 3000;
+/** How long posts that have grown old behind another are tried, once that is given up. */
+const TURN_MS = 600_000;
+
+/** The age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results. */
+export const SLOW_TRY_MS = 1000;
+
+/** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. sdk/post_queue.go is its twin. */
+export class PostQueue {
+  /** In the order of their numbers. @type {Post[]} */
+  posts = [];
+  /** When the next try is due. It is undefined unless the last try has failed. @type {number | undefined} */
+  retryAt;
+  /** Why the last try has failed. It is "" unless it has. */
+  problem = "";
+  /** The milliseconds between the last try and the next. It is 0 unless the last has failed. */
+  pause = 0;
+  /** The counter of the last post that was in a try without a response. */
+  #lastUnanswered = 0;
+  /** Until then, no post is given up for its age. */
+  #turnEnds = 0;
+
+  /** @param {string} id the target's */
+  constructor(id) {
+    this.id = id;
+  }
+
+  /** Returns the posts of the next try. @param {string} name the sender's */
+  nextBatch(name) {
+    let size = batchHeadSize(name), count = 0;
+    for (const post of this.posts) {
+      size += batchedSize(post);
+      if (count > 0 && size > MAX_BATCH) break;
+      count++;
+    }
+    return this.posts.slice(0, count);
+  }
+
+  /** @param {Post[]} batch */
+  noteUnanswered(batch) {
+    this.#lastUnanswered = Math.max(this.#lastUnanswered, batch[batch.length - 1].counter);
+  }
+
+  /** Reports whether an earlier try may have reached the target's handler. @param {Post} post @param {bigint} epoch the room's present one */
+  mayBeHandled(post, epoch) {
+    return post.epoch !== epoch || post.counter <= this.#lastUnanswered;
+  }
+
+  succeeded() {
+    this.pause = 0;
+    this.retryAt = undefined;
+    this.problem = "";
+  }
+
+  /** Delays the first try of a new queue. @param {number} until @param {string} problem */
+  wait(until, problem) {
+    this.failed(problem);
+    this.retryAt = until;
+  }
+
+  /** @param {string} problem */
+  failed(problem) {
+    this.problem = problem;
+    this.pause = Math.min(2 * this.pause || MIN_PAUSE_MS, MAX_PAUSE_MS);
+    this.retryAt = Date.now() + this.pause;
+  }
+
+  /**
+   * Returns the first posts that are given up after a failed try. They stay in the queue until the room has been told.
+   * @param {number} tried the number of posts in that try @param {number} givenUpTo the counter up to which an operator has given them up
+   */
+  giveUp(tried, givenUpTo) {
+    const now = Date.now(), hadTheirTurn = now >= this.#turnEnds;
+    const isOld = (/** @type {Post} */ post, /** @type {number} */ i) => hadTheirTurn && i < tried && now - post.time > RETRY_TIME_MS;
+    const firstKept = this.posts.findIndex((post, i) => post.counter > givenUpTo && !isOld(post, i));
+    if (firstKept !== 0) this.#turnEnds = now + TURN_MS;
+    return firstKept < 0 ? this.posts : this.posts.slice(0, firstKept);
+  }
+
+  /** Whether the next try is far enough away for an idle room to rest. */
+  get allowsRest() {
+    return this.retryAt !== undefined && this.retryAt - Date.now() >= NEAR_MS;
+  }
+
+  /** When a resting room must be loaded for this target. A rest forgets the pause, so the age of the oldest post stands in for it. */
+  get wakeTime() {
+    const now = Date.now();
+    if (this.retryAt === undefined || !this.posts.length) return now;
+    return Math.max(this.retryAt, now + Math.min(Math.floor((now - this.posts[0].time) / 2), MAX_RETRY_MS));
+  }
+}

@@ -1,0 +1,436 @@
+import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { FEATURE_POSTS, MORE_RETRIES, POST } from "../tunnel/bodies.js";
+import { checkMessage, checkText } from "../checks.js";
+import { mustLeave } from "../room/deletion.js";
+import { isId } from "../store/inspect.js";
+import { UNKNOWN_KIND_REASON } from "../room/kinds.js";
+import { PostFailures } from "./failures.js";
+import { MAX_PAUSE_MS, PostQueue, SLOW_TRY_MS } from "./queue.js";
+import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRequest, isFinal } from "./posts.js";
+/** @import { Room } from "../api.js" */
+/** @import { Data } from "../checks.js" */
+/** @import { Frame } from "../codec.js" */
+/** @import { FailedPost } from "./failures.js" */
+/** @import { Answer, Post, Result } from "./posts.js" */
+/** @import { RoomState } from "../room/room.js" */
+/** @import { Router } from "../router.js" */
+/** @import { StoredRoom } from "../commit/stored.js" */
+
+/** @typedef {{ queue: PostQueue, batch: Post[], retries: boolean, began: number, timeout: NodeJS.Timeout }} Try one batch in flight */
+
+const MAX_TRIES = 64;
+/** It exceeds the time after which the node gives up. */
+const TIMEOUT_MS = 35_000;
+/** The age up to which a post waits for a backend that declares its target's kind, unless its sender retries. */
+const UNKNOWN_KIND_WAIT_MS = 600_000;
+/** How long a room that leaves waits for its tries, and how often it looks. */
+const DRAIN_MS = 5000, CHECK_MS = 10;
+const OLD_NODE = "the node does not support posts; upgrade it";
+/** The reason for each outcome but the first. @type {FailedPost["reason"][]} */
+const REASONS = ["refused", "failed", "unreachable"];
+
+/** Each room's sender, for the test kit. @type {WeakMap<Room, PostSender>} */
+export const postSenders = new WeakMap();
+
+/** The ID of the last try. Backends can share it, because it only needs to be unique on a tunnel. */
+let lastTry = 0;
+
+/** @param {Result} result @param {Try} attempt */
+const awaitsKind = ({ status, body }, { batch, retries }) =>
+  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && (retries || Date.now() - batch[0].time < UNKNOWN_KIND_WAIT_MS);
+
+/** @param {Try} attempt */
+const isSlow = ({ began }) => performance.now() - began >= SLOW_TRY_MS;
+
+/** Returns the ID of a room, as a node computes it. @param {Buffer} app @param {string} name */
+const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
+
+/** Returns the bytes of a post, or throws if it is invalid. @param {string} target @param {Data} data */
+function checkPost(target, data) {
+  checkText("the target of a post", target, 1, MAX_TARGET);
+  const bytes = checkMessage(data, Infinity, "the data of a post");
+  if (bytes.length > MAX_POST) throw new RangeError(`a post of ${bytes.length} bytes exceeds the limit of 32 KiB: send it in parts`);
+  return bytes;
+}
+
+/** @param {Result} result */
+function explain({ status, code, body }) {
+  if (status === 204) return "the target's backend is too old for posts; upgrade its SDK";
+  const text = status === 200 ? "the answer is damaged" : String(body).trim();
+  return `${status ? `status ${status}` : `code ${code}`}${text && `: ${text}`}`;
+}
+
+/**
+ * Sends a room's committed posts until their targets have answered. Each queue is ready, or else it waits for exactly one thing: a try,
+ * a pause, or the commit of a failure. sdk/post_sender.go is its twin.
+ */
+export class PostSender {
+  #room;
+  #router;
+  #failures;
+  /** By the target's ID. @type {Map<string, PostQueue>} */
+  #queues = new Map();
+  /** In the order in which they get their turn. @type {Set<PostQueue>} */
+  #ready = new Set();
+  /** By their ID. @type {Map<number, Try>} */
+  #tries = new Map();
+  /** The timers of the queues that pause. @type {Map<PostQueue, NodeJS.Timeout>} */
+  #pauses = new Map();
+  /** The counter up to which an operator has given up the posts, by the target's ID. @type {Map<string, number>} */
+  #givenUp = new Map();
+  /** The posts up to this counter have entered their queues. */
+  #lastQueued = 0;
+  #awaitsLease = false;
+  #pinQueued = false;
+  #awaitsAnswers = false;
+  /** @type {"running" | "draining" | "stopped"} */
+  #state = "running";
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+    this.#failures = new PostFailures(room, router);
+    postSenders.set(room.api, this);
+  }
+
+  /** Whether the store has unsent posts. */
+  get hasCommitted() {
+    return Boolean(this.#room.stored?.committed.outbox?.posts.length);
+  }
+
+  /** Whether the posts are those of a deleted room. */
+  get outlivesRoom() {
+    return Boolean(this.#room.deletion) || this.draining;
+  }
+
+  get draining() {
+    return this.#state === "draining";
+  }
+
+  /** Whether a room that leaves waits for its tries. */
+  get lingers() {
+    return this.draining || this.#awaitsAnswers;
+  }
+
+  /** Whether an idle room must stay loaded. */
+  get keepsRoom() {
+    const { stored, expiry } = this.#room;
+    const awaitsCommit = stored && !expiry.unproven && stored.outbox.lastCounter > (stored.committed.outbox?.lastCounter ?? 0);
+    return awaitsCommit || [...this.#queues.values()].some((queue) => !queue.allowsRest);
+  }
+
+  /** The kind that the targets learn. A deleted room has only the stored one. */
+  get senderKind() {
+    return this.#room.kind.name || (this.#room.stored?.committed.kind ?? "");
+  }
+
+  /** When a room that rests now must be loaded again, for posts that have not failed and for those that have. Infinity stands for never. */
+  get rest() {
+    const now = Date.now(), queues = [...this.#queues.values()];
+    if (!this.hasCommitted) return { due: Infinity, retry: Infinity };
+    if (!this.#router.app) return { due: Infinity, retry: now + MAX_PAUSE_MS };
+    if (!queues.length || queues.some((queue) => !queue.problem || !queue.posts.length)) return { due: now, retry: Infinity };
+    return { due: Infinity, retry: Math.min(...queues.map((queue) => queue.wakeTime)) };
+  }
+
+  /** Whether a target's first result may be about to arrive. */
+  get hasYoungTry() {
+    return [...this.#tries.values()].some((attempt) => !attempt.queue.problem && !isSlow(attempt));
+  }
+
+  /** Returns what an operator learns of each target whose posts are stuck. */
+  describeStuck() {
+    const slow = new Set([...this.#tries.values()].filter(isSlow).map(({ queue }) => queue));
+    const stuck = [...this.#queues.values()].filter((queue) => queue.posts.length && (queue.problem || slow.has(queue)));
+    return stuck.map(({ posts, problem }) => ({
+      target: posts[0].target, count: posts.length, first: posts[0].counter, last: posts[posts.length - 1].counter, since: posts[0].time,
+      cause: problem || "the target has not answered yet",
+    }));
+  }
+
+  /** Ends a target's pause, and makes its next failed try give up the posts up to a counter. @param {string} target @param {number} upTo */
+  giveUp(target, upTo) {
+    const { app } = this.#router, id = app && roomOf(app, target);
+    if (!id || !(upTo > (this.#givenUp.get(id) ?? 0))) return;
+    this.#givenUp.set(id, upTo);
+
+    const queue = this.#queues.get(id);
+    if (queue) queue.pause = 0;
+    if (queue && this.#pauses.has(queue)) this.#endPause(queue);
+  }
+
+  /** Reports whether the store has a post that an operator has given up. @param {string} target @param {number} upTo */
+  stillHas(target, upTo) {
+    const { app } = this.#router, posts = this.#room.stored?.committed.outbox?.posts ?? [];
+    return posts.some((post) => post.counter <= upTo && app && roomOf(app, post.target) === roomOf(app, target));
+  }
+
+  /** Throws unless the room can make all of these posts. @param {{ target: string, data: Data }[]} posts */
+  check(posts) {
+    const sizes = posts.map(({ target, data }) => checkPost(target, data).length);
+    if (posts.length) this.#requireStore().outbox.checkSpace(posts.length, sizes.reduce((sum, size) => sum + size));
+  }
+
+  /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
+  post(target, data) {
+    const bytes = checkPost(target, data), stored = this.#requireStore();
+    stored.outbox.checkSpace(1, bytes.length);
+    stored.outbox.add(target, Buffer.from(bytes), this.#room.epoch);
+    stored.changed();
+    this.#pinAfterHandler(stored);
+  }
+
+  /** Returns the stored room, or throws if the room cannot post. */
+  #requireStore() {
+    const { stored, uplink } = this.#room;
+    if (!stored) throw new Error("post: the backend has no store; set the option store");
+    // A handler that has just lost its room may still post. Its event would otherwise count as failed.
+    if (stored.closed) throw new Error("post: the room has left this backend; call post in a handler or in room.do");
+    if (!(uplink.tunnel.features & FEATURE_POSTS)) throw new Error(`post: ${OLD_NODE}`);
+    return stored;
+  }
+
+  /** Lets the pin travel while the commit that will need it is not yet due. @param {StoredRoom} stored */
+  #pinAfterHandler(stored) {
+    const room = this.#room;
+    if (room.reminder.asked || this.#pinQueued) return;
+    this.#pinQueued = true;
+    room.enqueue(() => {
+      this.#pinQueued = false;
+      if (room.runsHandlers && !room.expiry.unproven && !stored.abandoned) room.reminder.require();
+    });
+  }
+
+  /** Commits the room at once if it has posts, and reports whether it has. */
+  hurry() {
+    const { stored, commits, phase } = this.#room, hasPosts = phase !== "gone" && (this.hasCommitted || Boolean(stored?.outbox.size));
+    if (hasPosts) commits?.hurry();
+    return hasPosts;
+  }
+
+  /** Sends what has been committed since the last call. Call it when the room is accepted, and after each commit. */
+  advance() {
+    const { app } = this.#router, outbox = this.#room.stored?.committed.outbox;
+    if (!outbox?.posts.length) return;
+    this.#room.reminder.require(); // the cluster may be new, and lack the reminder
+    if (!app) return this.#warn(outbox.posts[0], OLD_NODE); // only a node says which names mean the same room
+    for (const post of outbox.posts) if (post.counter > this.#lastQueued) this.#queueOf(roomOf(app, post.target)).posts.push(post);
+    this.#lastQueued = outbox.lastCounter;
+    this.#sendReady();
+  }
+
+  /** @param {string} id */
+  #queueOf(id) {
+    const known = this.#queues.get(id);
+    if (known) return known;
+    const queue = new PostQueue(id);
+    this.#queues.set(id, queue);
+
+    // The pause after an exception in `postFailed` outlasts the reload that the exception has caused.
+    const dueAt = this.#router.retries.dueAt(this.#failures.retryKey(id)), left = dueAt - Date.now();
+    if (left > 0 && !this.#givenUp.has(id)) {
+      queue.wait(dueAt, "the room's own handler for failed posts has failed; see its backend's log");
+      this.#pause(queue, left);
+    } else {
+      this.#ready.add(queue);
+    }
+    return queue;
+  }
+
+  /** Call it when the room has a new tunnel, on which no earlier try gets a result. */
+  resume() {
+    this.#abortAll("the tunnel has changed");
+    this.advance();
+  }
+
+  /** Handles the node's report of a try. @param {Required<Frame>} frame */
+  receive({ seq, payload }) {
+    const result = decodeResult(payload), attempt = this.#takeTry(seq);
+    if (!attempt) return;
+    const answer = result.status === 200 ? decodeAnswer(result.body) : undefined;
+    if (answer && answer.finished <= attempt.batch.length) this.#answered(attempt, answer);
+    else if (result.status === HANDLER_FAILED) this.#handlerFailed(attempt, result);
+    else if (awaitsKind(result, attempt)) this.#retry(attempt, explain(result), true);
+    else if (!result.status && isFinal(result.code)) this.#refused(attempt, result);
+    else this.#retry(attempt, explain(result), result.status !== 0);
+    this.#sendReady();
+  }
+
+  /**
+   * Lets a released room try its posts and learn the results before its last commit, unless anybody waits for it. Otherwise a room that
+   * releases itself soon after each load would be woken for the same posts forever. Only a task of the room may call it.
+   */
+  async finishTries() {
+    const room = this.#room, router = this.#router;
+    const mayStay = () => !room.deletion && !room.stored?.abandoned && router.lease.held && !mustLeave(room, router) && !room.alarm.due;
+    if (!this.hasCommitted && !room.stored?.outbox.size || room.deletion) return;
+    await room.commits?.saveWithRetries(); // the room's changes must not wait for the targets
+
+    const deadline = performance.now() + DRAIN_MS;
+    this.#awaitsAnswers = mayStay();
+    this.#sendReady();
+    while (this.#tries.size && mayStay() && performance.now() < deadline) await sleep(CHECK_MS);
+    this.#awaitsAnswers = false;
+    if (performance.now() >= deadline) this.#abortAll(`no answer within ${DRAIN_MS / 1000} s`);
+    await this.#failures.reportLate(mayStay);
+  }
+
+  /**
+   * Lets a deleted room finish the tries that are under way or ready, unless anybody waits for the room's successor. The reminder
+   * covers the rest. Only a task of the room may call it.
+   */
+  async drain() {
+    const deadline = performance.now() + DRAIN_MS;
+    if (this.#state !== "running") return;
+    this.#state = "draining";
+    this.advance();
+    while ((this.#tries.size || this.#ready.size) && !mustLeave(this.#room, this.#router) && performance.now() < deadline) await sleep(CHECK_MS);
+    if (performance.now() >= deadline) this.#abortAll(`no answer within ${DRAIN_MS / 1000} s`); // or the room would be woken at once, forever
+    this.stop();
+  }
+
+  stop() {
+    this.#state = "stopped";
+    for (const id of this.#tries.keys()) this.#takeTry(id);
+    for (const timer of this.#pauses.values()) clearTimeout(timer);
+  }
+
+  #sendReady() {
+    const { phase, stored, uplink } = this.#room, { lease, stopping } = this.#router;
+    const isRunning = this.#state !== "stopped" && (phase === "active" || this.lingers);
+    if (!this.#ready.size || !isRunning || stored?.abandoned || uplink.ended || stopping) return;
+    if (!lease.held) return void this.#sendUnderLease();
+    for (const queue of this.#ready) {
+      if (this.#tries.size >= MAX_TRIES) return;
+      this.#ready.delete(queue);
+      this.#send(queue);
+    }
+  }
+
+  async #sendUnderLease() {
+    if (this.#awaitsLease) return;
+    this.#awaitsLease = true;
+    await this.#router.lease.renewed(this.#room.lifetime.signal);
+    this.#awaitsLease = false;
+    this.#sendReady();
+  }
+
+  /** @param {PostQueue} queue */
+  #send(queue) {
+    const { id: sender, epoch, uplink, api, kind } = this.#room, name = this.#room.name || api.id, batch = queue.nextBatch(name);
+    if (!(uplink.tunnel.features & FEATURE_POSTS)) return this.#retry({ queue, batch }, OLD_NODE, true);
+
+    const retries = Boolean(this.#router.limits.retryPosts) || this.outlivesRoom || !kind.has("postFailed");
+    const info = uplink.tunnel.moreFeatures & MORE_RETRIES ? { kind: this.senderKind, retries } : undefined;
+    lastTry++;
+    const id = lastTry, timeout = setTimeout(() => {
+      this.#abort(id, `no answer within ${TIMEOUT_MS / 1000} s`);
+      this.#sendReady();
+    }, TIMEOUT_MS).unref();
+    this.#tries.set(id, { queue, batch, retries, began: performance.now(), timeout });
+    uplink.send({ type: POST, seq: id, room: sender, epoch, payload: encodePostRequest(batch[0].target, { sender, name, posts: batch }, info) });
+  }
+
+  /** @param {number} id */
+  #takeTry(id) {
+    const attempt = this.#tries.get(id);
+    this.#tries.delete(id);
+    clearTimeout(attempt?.timeout);
+    return attempt;
+  }
+
+  /** @param {number} id @param {string} cause */
+  #abort(id, cause) {
+    const attempt = this.#takeTry(id);
+    if (attempt) this.#retry(attempt, cause, false);
+  }
+
+  /** @param {string} cause */
+  #abortAll(cause) {
+    for (const id of [...this.#tries.keys()]) this.#abort(id, cause);
+  }
+
+  /** @param {Try} attempt @param {Answer} answer */
+  #answered({ queue, batch, retries }, { finished, outcome, detail }) {
+    const { stored } = this.#room, handled = queue.posts.splice(0, outcome === HANDLED ? finished : finished - 1);
+    for (const post of handled) stored?.outbox.remove(post);
+    if (handled.length && (!stored?.closed || this.outlivesRoom)) stored?.changed();
+    if (finished) queue.succeeded();
+    if (outcome !== HANDLED) this.#reportFailures(queue, [{ post: queue.posts[0], reason: REASONS[outcome - 1], detail, mayRetry: outcome === FAILED && !retries }]);
+    else if (finished < batch.length) this.#retry({ queue, batch: [batch[finished]] }, detail || "the target asks for a later try", true);
+    else this.#continue(queue);
+  }
+
+  /** Handles a batch that the target's load or a node has refused for good. @param {Try} attempt @param {Result} result */
+  #refused({ queue, batch }, result) {
+    queue.succeeded();
+    const detail = String(result.body) || explain(result);
+    this.#reportFailures(queue, batch.map((post) => ({ post, reason: queue.mayBeHandled(post, this.#room.epoch) ? "unreachable" : "refused", detail })));
+  }
+
+  /** No post of the batch has had an effect, and only the first was tried. @param {Try} attempt @param {Result} result */
+  #handlerFailed({ queue, batch }, { body }) {
+    this.#retry({ queue, batch: batch.slice(0, 1) }, String(body).trim() || "the handler post has failed", true, "failed");
+  }
+
+  /**
+   * Pauses a queue after a failed try. It gives up those of the tried posts that are too old, and all that an operator has given up.
+   * @param {Pick<Try, "queue" | "batch">} attempt @param {string} cause @param {boolean} hadResponse @param {FailedPost["reason"]} reason
+   */
+  #retry({ queue, batch }, cause, hadResponse, reason = "unreachable") {
+    if (!hadResponse) queue.noteUnanswered(batch);
+    queue.failed(cause);
+
+    const dropped = queue.giveUp(batch.length, this.#givenUp.get(queue.id) ?? 0);
+    if (dropped.length) return this.#reportFailures(queue, dropped.map((post) => ({ post, reason, detail: cause })));
+
+    this.#warn(batch[0], cause);
+    this.#continue(queue);
+  }
+
+  /** The target remembers only its last outcome, so the next batch waits for the commit. @param {PostQueue} queue @param {FailedPost[]} failures its first posts */
+  #reportFailures(queue, failures) {
+    const { stored } = this.#room, givenUpTo = this.#givenUp.get(queue.id) ?? 0;
+    if (!stored) return;
+
+    const described = failures.map((failure) => ({ ...failure, targetID: queue.id, isGivenUp: failure.post.counter <= givenUpTo }));
+    this.#failures.report(described, stored, (areRemoved) => {
+      if (areRemoved) queue.posts.splice(0, failures.length);
+      this.#continue(queue);
+    });
+  }
+
+  /** Lets a queue go on, after a pause if its last try has failed. @param {PostQueue} queue */
+  #continue(queue) {
+    if (!queue.posts.length) this.#queues.delete(queue.id);
+    else if (queue.pause) this.#pause(queue, queue.pause);
+    else this.#makeReady(queue);
+  }
+
+  /** A deleted room makes no retries. @param {PostQueue} queue @param {number} ms */
+  #pause(queue, ms) {
+    this.#pauses.set(queue, setTimeout(() => this.draining || this.#endPause(queue), ms).unref());
+  }
+
+  /** @param {PostQueue} queue */
+  #endPause(queue) {
+    clearTimeout(this.#pauses.get(queue));
+    this.#pauses.delete(queue);
+    this.#makeReady(queue);
+  }
+
+  /** @param {PostQueue} queue */
+  #makeReady(queue) {
+    this.#ready.add(queue);
+    this.#sendReady();
+  }
+
+  /** @param {Post} post @param {string} cause */
+  #warn({ target }, cause) {
+    const { postWarnings, log } = this.#router;
+    const line = `trunkline: room ${this.#room.label} cannot post to ${JSON.stringify(target)}, retrying: ${JSON.stringify(cause)}`;
+    postWarnings.write((skipped) => log.warn(skipped ? `${line} (and ${skipped} similar warnings)` : line), `${target} ${cause}`);
+  }
+}

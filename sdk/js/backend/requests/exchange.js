@@ -1,0 +1,153 @@
+import { FEATURE_WINDOWS } from "../tunnel/bodies.js";
+import { ACK, CLOSE, DATA, FRAGMENT } from "../codec.js";
+import { encodeResponseHead } from "./heads.js";
+import { ResponseWindow } from "../tunnel/window.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { RequestHead } from "./heads.js" */
+/** @import { Reply } from "./reply.js" */
+/** @import { Uplink } from "../tunnel/uplink.js" */
+
+/** The codes that end a request. After UNHANDLED the node repeats any request, and after UNDELIVERED only one that is safe to repeat. */
+export const UNHANDLED = 998, UNDELIVERED = 4409;
+/** A batch of posts is exempt from the option `maxMessage`. This exceeds the largest. */
+const MAX_BATCH_BODY = 2 * FRAGMENT;
+const COMPLETE = 1000, BROKEN = 1011, TRY_LATER = 1013;
+
+/**
+ * @typedef {object} ExchangeEvents
+ * @property {number} maxBody
+ * @property {(exchange: Exchange) => void} arrived runs when the request's body is complete
+ * @property {(exchange: Exchange) => void} ended runs once, when either side has closed the channel
+ * @property {(error: unknown) => void} failed reports an error of the response's body
+ */
+
+/** The channel of one HTTP request. It receives the body, and sends the response as fast as the client reads it. */
+export class Exchange {
+  ended = false;
+  /** The request's body, from its arrival until `takeBody`. @type {Buffer | undefined} */
+  #body;
+  /** A Request follows its signal only while something refers to it. @type {Request | undefined} */
+  request;
+  /** @type {Reply | undefined} */
+  reply;
+
+  #events;
+  #abort = new AbortController();
+  #arrived = false;
+  #lastSent = 0;
+  #window;
+  #wake = () => {};
+
+  /** @param {Uplink} uplink @param {number} id @param {RequestHead} head @param {ExchangeEvents} events */
+  constructor(uplink, id, head, events) {
+    this.uplink = uplink;
+    this.head = head;
+    this.id = id;
+    this.#events = events;
+    this.#window = new ResponseWindow(uplink, head.extended && Boolean(uplink.tunnel.features & FEATURE_WINDOWS));
+    uplink.tunnel.channels.set(id, this);
+  }
+
+  /** Aborts if the exchange ends before its response is complete. */
+  get signal() {
+    return this.#abort.signal;
+  }
+
+  /** Handles a frame of the channel. The channel outlives its room, until the node has closed it too. @param {Required<Frame>} frame */
+  handle(frame) {
+    if (frame.type === DATA) return this.#receive(frame);
+    if (frame.type === ACK) return this.#acknowledge(frame.seq);
+    if (frame.type !== CLOSE) return;
+    this.uplink.tunnel.channels.delete(this.id);
+    this.#window.close();
+    this.close(UNDELIVERED);
+  }
+
+  /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
+  get body() {
+    return this.#body;
+  }
+
+  /** Returns the request's body, and gives the node back its credit. */
+  takeBody() {
+    const body = this.#body;
+    this.#body = undefined;
+    if (body) this.uplink.consume(body.length);
+    return body ?? Buffer.alloc(0);
+  }
+
+  /** Keeps the response that `send` will send. @param {Reply} reply */
+  prepare(reply) {
+    this.reply = reply;
+    if (this.ended) reply.cancel();
+    return this;
+  }
+
+  /** Sends the response. Its head, and a whole body, are queued before the call returns. */
+  send() {
+    const { reply } = this;
+    if (this.ended || !reply) return;
+    // An EventSource would give up after a status, but returns when the node has dropped its connection.
+    if (reply.temporary && this.head.isEventSource) return this.close(TRY_LATER);
+    const head = encodeResponseHead(reply.status, reply.headers, reply.whole);
+    if (reply.whole) {
+      this.#write(Buffer.concat([head, reply.body]));
+      return this.close(COMPLETE);
+    }
+    this.#write(head);
+    this.#stream(reply).then(() => this.close(COMPLETE), (error) => {
+      if (!this.ended) this.#events.failed(error);
+      this.close(BROKEN);
+    });
+  }
+
+  /** Closes the backend's end after the queued messages. Only the first call has an effect. @param {number} code */
+  close(code) {
+    if (this.ended) return;
+    this.ended = true;
+    const { uplink } = this, frame = { type: CLOSE, channel: this.id, seq: this.#lastSent + 1, code };
+    if (uplink.ended || !this.#lastSent) uplink.tunnel.send(frame);
+    else uplink.sendClose(frame, UNDELIVERED);
+    this.takeBody();
+    this.#wake();
+    this.#events.ended(this);
+    if (code === COMPLETE) return;
+    this.#abort.abort();
+    this.reply?.cancel();
+  }
+
+  /** @param {Required<Frame>} frame */
+  #receive(frame) {
+    const body = this.uplink.assemble(frame, this.head.post ? MAX_BATCH_BODY : this.#events.maxBody);
+    if (!body) return;
+    if (this.ended || this.#arrived) return this.uplink.consume(body.length);
+    this.#arrived = true;
+    this.#body = body;
+    this.#events.arrived(this);
+  }
+
+  /** @param {number} seq */
+  #acknowledge(seq) {
+    this.#window.acknowledged(seq);
+    this.#wake();
+  }
+
+  /** @param {Reply} reply */
+  async #stream(reply) {
+    for (let /** @type {Uint8Array | undefined} */ chunk = reply.body; chunk; chunk = await reply.read()) {
+      for (let at = 0; at < chunk.length; at += FRAGMENT) {
+        while (this.#window.full && !this.ended) await new Promise((resolve) => this.#wake = () => resolve(null));
+        if (this.uplink.congested) await this.uplink.drained(); // takes turns with the room's handlers and other responses
+        if (this.ended) return;
+        this.#write(chunk.subarray(at, at + FRAGMENT));
+      }
+    }
+  }
+
+  /** @param {Uint8Array} payload */
+  #write(payload) {
+    this.#window.sent(payload.length);
+    this.#lastSent++;
+    this.uplink.sendMessage({ type: DATA, flags: 0, channel: this.id, seq: this.#lastSent, payload });
+  }
+}

@@ -1,0 +1,100 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { checkMessage } from "../checks.js";
+import { wasDecoded } from "./codings.js";
+import { encodeHeaders } from "./heads.js";
+
+/** The limits for a body that leaves in one message with its head. */
+const MAX_WHOLE = 64 << 10, MAX_WHOLE_CHUNKS = 256;
+const HOP_BY_HOP = ["connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"];
+
+const ignore = () => {};
+
+/** A response on its way to a node: the head, the part of the body that was ready at once, and a stream with the rest. */
+export class Reply {
+  /** Whether the body is the event stream of a GET, which is not expected to end. */
+  endless = false;
+  /** Whether the SDK itself refuses the request, for a cause that passes. */
+  temporary = false;
+  /** It is undefined if `body` is the whole body. @type {ReadableStreamDefaultReader | undefined} */
+  #reader;
+  /** The read that is under way. @type {Promise<Uint8Array | undefined> | undefined} */
+  #next;
+
+  /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */
+  constructor(status, headers = Buffer.alloc(0), body = Buffer.alloc(0)) {
+    this.status = status;
+    this.headers = headers;
+    this.body = body;
+  }
+
+  /** Returns a response of the SDK itself. @param {number} status @param {string} text @param {[string, string][]} headers */
+  static text(status, text, ...headers) {
+    return new Reply(status, encodeHeaders([["content-type", "text/plain; charset=utf-8"], ...headers]), Buffer.from(`${text}\n`));
+  }
+
+  /** Returns the SDK's own status 503. @param {string} text @param {[string, string][]} headers */
+  static tryLater(text, ...headers) {
+    const reply = Reply.text(503, text, ...headers);
+    reply.temporary = true;
+    return reply;
+  }
+
+  /**
+   * Takes a handler's result, or throws if that is no usable response. It waits for the body for one turn of the event loop at most.
+   * @param {Response} response may come from another implementation of the class @param {string} method
+   * @param {(location: string) => string} [locate] translates the header Location
+   */
+  static async from(response, method, locate = String) {
+    if (!response?.headers?.get || !(response.status >= 200 && response.status <= 999)) {
+      throw new TypeError("the handler request must return a Response, such as Response.json(value) or new Response(null, { status: 204 })");
+    }
+    if (response.bodyUsed || response.body?.locked) throw new TypeError("the response's body was already read: create a Response for each request");
+    const reply = new Reply(response.status), omitted = [...HOP_BY_HOP];
+    reply.endless = method === "GET" && /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(response.headers.get("content-type") ?? "");
+    reply.#reader = response.body?.getReader();
+    if (method === "HEAD") reply.cancel();
+    else if (reply.#reader) await reply.#readAhead();
+    if (wasDecoded(response)) omitted.push("content-encoding", "content-length");
+    else if (reply.whole && method !== "HEAD") omitted.push("content-length"); // the node counts
+    try {
+      const kept = [...response.headers].filter(([name]) => !omitted.includes(name));
+      reply.headers = encodeHeaders(kept.map(([name, value]) => [name, name === "location" ? locate(value) : value]));
+    } catch (error) {
+      reply.cancel();
+      throw error;
+    }
+    return reply;
+  }
+
+  get whole() {
+    return !this.#reader;
+  }
+
+  /** Returns the next chunk after `body`, or undefined at the end. @returns {Promise<Uint8Array | undefined>} */
+  async read() {
+    const next = this.#next;
+    this.#next = undefined;
+    if (next) return next;
+    const { done, value } = await this.#reader?.read() ?? { done: true };
+    return done ? undefined : checkMessage(value, Infinity, "a chunk of the response's body");
+  }
+
+  /** Tells the source of the body that nobody reads the rest. */
+  cancel() {
+    this.#reader?.cancel().catch(ignore);
+    this.#reader = undefined;
+  }
+
+  async #readAhead() {
+    const chunks = [], late = nextTurn(null);
+    for (let size = 0; size <= MAX_WHOLE && chunks.length < MAX_WHOLE_CHUNKS;) {
+      const next = this.read(), chunk = await Promise.race([next, late]).catch(() => null); // the next `read` reports an error
+      if (chunk === null) this.#next = next;
+      if (chunk === undefined) this.#reader = undefined;
+      if (!chunk) break;
+      chunks.push(chunk);
+      size += chunk.length;
+    }
+    this.body = Buffer.concat(chunks);
+  }
+}

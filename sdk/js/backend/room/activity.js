@@ -1,0 +1,85 @@
+// Measures a room's ticks, and counts the exceptions that the room survives. The node asks for both when an operator looks at the room.
+// sdk/activity.go is the twin of this file, and wire/activity.go describes the answer.
+
+import { TRACE } from "../tunnel/bodies.js";
+import { HANDLERS } from "./trace.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Tunnel } from "../tunnel/tunnel.js" */
+
+/** The kinds of the Trace frames with the question and the answer. */
+export const ASK_ACTIVITY = 12;
+const ACTIVITY = 13;
+/** The least length of a TickMeter's window. */
+const WINDOW_MS = 2000;
+
+/** @param {number} ms */
+const micros = (ms) => Math.max(Math.round(ms * 1000), 0);
+
+/** Counts the ticks of one call of `room.every`, in the current window and the one before it. */
+export class TickMeter {
+  /** The start of the last tick that has ended, or the call of `room.every`. */
+  #last;
+  /** Each window has the ticks that began after `since`. */
+  #previous;
+  #current;
+
+  /** @param {number} interval @param {number} now */
+  constructor(interval, now) {
+    this.interval = interval;
+    this.#last = now;
+    this.#previous = { since: now, ticks: 0, busy: 0 };
+    this.#current = { since: now, ticks: 0, busy: 0 };
+  }
+
+  /** @param {number} start @param {number} end */
+  ticked(start, end) {
+    this.#last = start;
+    this.#current.ticks++;
+    this.#current.busy += end - start;
+    if (start - this.#current.since < WINDOW_MS) return;
+    this.#previous = this.#current;
+    this.#current = { since: start, ticks: 0, busy: 0 };
+  }
+
+  /** Returns the first four fields of the answer. @param {number} now */
+  measure(now) {
+    const overdue = Math.max(now - this.#last - this.interval, 0); // the wait for a tick that is not due yet must not lower the rate
+    const span = this.#last - this.#previous.since + overdue;
+    return [micros(this.interval), this.#previous.ticks + this.#current.ticks, micros(span), micros(this.#previous.busy + this.#current.busy)];
+  }
+}
+
+/** Counts the exceptions after which a room has gone on. */
+export class SurvivedErrors {
+  #count = 0;
+  #lastHandler = 0;
+  #lastTime = 0;
+
+  /** @param {typeof HANDLERS[number]} handler */
+  add(handler) {
+    this.#count++;
+    this.#lastHandler = HANDLERS.indexOf(handler) + 1;
+    this.#lastTime = performance.now();
+  }
+
+  /** Returns the last three fields of the answer. @param {number} now */
+  measure(now) {
+    return [this.#count, this.#lastHandler, this.#count && micros(now - this.#lastTime)];
+  }
+}
+
+/** Answers the node's question. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
+export function reportActivity(tunnel, question, room) {
+  const fields = room ? measure(room) : [];
+  const body = Buffer.alloc(8 * fields.length);
+  for (const [i, field] of fields.entries()) body.writeBigUInt64BE(BigInt(field), 8 * i);
+  tunnel.send({ type: TRACE, size: ACTIVITY, room: question.room, epoch: question.epoch, user: body });
+}
+
+/** @param {RoomState} room */
+function measure({ tickers, failures }) {
+  const now = performance.now();
+  const [fastest] = [...tickers].map(({ meter }) => meter).sort((a, b) => a.interval - b.interval);
+  return [...fastest?.measure(now) ?? [0, 0, 0, 0], ...failures.survived.measure(now)];
+}

@@ -1,0 +1,185 @@
+import { MAX_ALARM_TIME } from "../store/record.js";
+import { FIRST_RETRY_MS, RETRY_TIME_MS } from "./retries.js";
+import { sameAlarm } from "../commit/stored.js";
+/** @import { Alarm } from "../store/record.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "../router.js" */
+/** @import { StoredRoom } from "../commit/stored.js" */
+
+/** An earlier time, before March 1973, is a duration or a number of seconds by mistake. */
+const MIN_TIME = 1e11;
+/** Timers follow a clock that ignores suspensions and steps of the wall clock, so no timer is longer than this. */
+const MAX_SLEEP_MS = 1000;
+/** After this many failed runs, one that crashes its backend drops the alarm. */
+const MAX_CRASH_RETRIES = 6;
+/** The store has one byte for the count. */
+const MAX_COUNT = 255;
+/** A room stays loaded if its alarm is due within this time. It exceeds the time by which a node wakes a room early. */
+const NEAR_MS = 3000;
+
+/** Returns the argument of `room.setAlarm` in whole milliseconds. @param {unknown} time */
+function checkTime(time) {
+  const ms = time instanceof Date ? time.getTime() : time, advice = "pass Unix milliseconds such as Date.now() + 30_000, a Date, or null to cancel";
+  if (typeof ms !== "number") throw new TypeError(`set alarm: the time has the type ${typeof ms}; ${advice}`);
+  if (ms >= MIN_TIME && ms <= MAX_ALARM_TIME) return Math.ceil(ms);
+  throw new RangeError(`set alarm: the time ${ms} is ${ms > 0 && ms < MIN_TIME ? "a duration or in seconds" : "out of range"}; ${advice}`);
+}
+
+/** A room's alarm in memory, and the timer that runs its handler. StoredRoom commits it with the room's content. */
+export class RoomAlarm {
+  /** What the next commit stores. A change replaces the object. @type {Alarm | undefined} */
+  current;
+  #room;
+  #router;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+  #queued = false;
+  /** The number of the change that the handler has last made. */
+  #ranAt = 0;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** Whether the alarm is due too soon for the room to rest. */
+  get near() {
+    return this.#left < NEAR_MS;
+  }
+
+  /** Whether the alarm would run now in a room that is active. */
+  get due() {
+    return this.#left <= 0 && Boolean(this.#room.handlers.alarm);
+  }
+
+  get #left() {
+    return this.dueAt(this.current) - Date.now();
+  }
+
+  get #retryKey() {
+    return `${this.#room.id} alarm`;
+  }
+
+  /** Returns when this process may run an alarm, or Infinity for none. @param {Alarm | undefined} alarm */
+  dueAt(alarm) {
+    if (!alarm?.retries) return alarm?.time ?? Infinity;
+    return Math.max(alarm.time, this.#router.retries.dueAt(this.#retryKey));
+  }
+
+  /**
+   * Whether the alarm is due, and the store knows that, so that a crash counts as a failed run. The next run also waits for the commit of
+   * the last one.
+   */
+  get #ready() {
+    const { stored, runsHandlers } = this.#room, isStored = (stored?.committed.alarm?.time ?? Infinity) <= Date.now();
+    return runsHandlers && this.#left <= 0 && isStored && this.#ranAt <= (stored?.saved ?? 0);
+  }
+
+  /** @param {number | Date | null} when */
+  set(when) {
+    const { stored, uplink } = this.#room, time = when === null ? undefined : checkTime(when);
+    if (time === this.current?.time && !this.current?.retries) return;
+    if (this.#room.phase === "loading" && this.current?.retries && time && time <= Date.now()) return; // or each reload would end the pause
+    if (!stored) throw new Error("set alarm: the backend has no store; set the option store");
+    if (time && !this.#room.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
+    if (time && !uplink.tunnel.alarms) throw new Error("set alarm: the node does not support alarms; upgrade it");
+    // An exception would end the process if it came from a timer that has lost a race with the release.
+    if (stored.closed) return this.#router.log.warn(`trunkline: room ${this.#room.label} has left, so setAlarm has no effect; call it in a handler or in room.do`);
+    this.current = time ? { time, retries: 0 } : undefined;
+    stored.changed();
+    if (time && !this.#room.reminder.asked) this.#room.commits?.hurry(); // only that commit makes the cluster load the room after a crash
+    this.schedule();
+  }
+
+  /** Restarts the timer. It ends by itself when the room leaves. */
+  schedule() {
+    clearTimeout(this.#timer);
+    if (!this.current || !this.#room.canSend || this.#queued || !this.#room.handlers.alarm) return;
+    this.#timer = setTimeout(() => { // even for an alarm that is due, so that a series of them lets the event loop turn
+      if (this.#left > 0) return this.schedule();
+      this.#queued = true;
+      this.#room.enqueue(() => {
+        this.#queued = false;
+        return this.fire();
+      });
+    }, Math.min(Math.max(this.#left, 0), MAX_SLEEP_MS)).unref();
+  }
+
+  /** Takes over the stored alarm. Its runs that have crashed backends count as failed. Only a task of the room may call it. */
+  async start() {
+    const { stored, trace } = this.#room, alarm = this.current;
+    const crashes = alarm && sameAlarm(alarm, stored?.committed.alarm) ? trace.crashesOf(alarm.time) : 0;
+    if (alarm && stored && crashes) {
+      this.#router.log.warn(`trunkline: the alarm of room ${this.#room.label} has crashed or blocked its backend, which counts as a failed run`);
+      this.current = this.#afterCrashes(alarm, crashes);
+      stored.changed();
+      await this.#room.commits?.saveWithRetries();
+    }
+    await this.fire();
+  }
+
+  /** Runs the handler if the alarm is due. Only a task of the room may call it. */
+  async fire() {
+    const room = this.#room, { stored } = room;
+    if (!this.#room.handlers.alarm) { // the alarm stays for a backend that has the handler
+      if (this.current) this.#router.log.error(`trunkline: room ${room.label} has an alarm, but the backend has no handler alarm; add it`);
+      return;
+    }
+    if (!stored || this.#left > 0) return this.schedule();
+    room.commits?.hurry(); // each commit restarts the timer
+    if (!this.#ready) return;
+    const checkpoint = await stored.tryCheckpoint(); // a failure of the handler must not lose earlier changes
+    if (!checkpoint) return;
+    await room.trace.begin("alarm", { index: stored.committed.alarm?.time });
+    await room.awaitLease();
+    if (this.#left > 0) return this.schedule();
+    if (this.current && this.#ready) await this.#run(this.current, stored);
+  }
+
+  /** Calls the handler. One checkpoint has its changes and the end of the alarm. @param {Alarm} alarm @param {StoredRoom} stored */
+  async #run(alarm, stored) {
+    const room = this.#room;
+    this.current = undefined;
+    stored.changed();
+    try {
+      try {
+        await room.failures.call("alarm", () => this.#room.handlers.alarm?.(room.api, { retries: alarm.retries }));
+      } catch (error) {
+        const goesOn = await room.failures.report("alarm", error);
+        if (!goesOn) throw error;
+      }
+      room.trace.end();
+      stored.requireWrite(); // the handler may have set the same time again
+      this.#ranAt = stored.changes;
+      room.commits?.hurry();
+      if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects make a failed run too
+    } catch (error) {
+      room.failures.giveUp("alarm", error);
+      if (!room.failures.excused) stored.amend({ alarm: this.#afterException(alarm) });
+    }
+  }
+
+  /** Returns the next try, if any. Each crash brings a new process, so the store keeps this pause. @param {Alarm} alarm @param {number} crashes */
+  #afterCrashes(alarm, crashes) {
+    const retries = alarm.retries + crashes;
+    if (retries > MAX_CRASH_RETRIES) return this.#drop(retries);
+    return { time: Date.now() + FIRST_RETRY_MS * 2 ** (retries - 1), retries };
+  }
+
+  /** Returns the next try, if any. Its time is that of the first failure, so any other process finds it due. @param {Alarm} alarm */
+  #afterException(alarm) {
+    const { retries } = this.#router, runs = alarm.retries + 1, time = alarm.retries ? alarm.time : Date.now();
+    if (!alarm.retries) retries.forget(this.#retryKey);
+    retries.fail(this.#retryKey);
+
+    // The count protects an alarm that has spent its day without a backend.
+    if (Date.now() - time >= RETRY_TIME_MS && runs > MAX_CRASH_RETRIES) return this.#drop(runs);
+    return { time, retries: Math.min(runs, MAX_COUNT) };
+  }
+
+  /** @param {number} runs @returns {undefined} */
+  #drop(runs) {
+    this.#router.log.error(`trunkline: dropping the alarm of room ${this.#room.label}, because its handler has failed ${runs} times`);
+  }
+}

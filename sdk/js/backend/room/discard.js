@@ -1,0 +1,26 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { Outbox } from "../posts/outbox.js";
+import { FencedError } from "../store/store.js";
+/** @import { Log } from "../backend.js" */
+/** @import { RoomState } from "./room.js" */
+
+/** They limit how long a room that is gone waits for its store. */
+const ATTEMPTS = 3, PAUSE_MS = 1000;
+
+/**
+ * Deletes a room whose creation has failed. Even a commit that has thrown may have stored it.
+ * @param {RoomState} room @param {Log} log
+ */
+export async function discard({ stored, commits, label }, log) {
+  if (!stored || !commits) return;
+  stored.closed = true;
+  stored.outbox = new Outbox(); // the posts of a room that has never existed
+  for (let attempt = 1; stored.writer.opened; attempt++) {
+    try {
+      return await commits.delete();
+    } catch (error) {
+      if (attempt === ATTEMPTS || error instanceof FencedError) return log.warn(`trunkline: cannot delete room ${label}, whose creation has failed: ${error}`);
+      await sleep(PAUSE_MS);
+    }
+  }
+}

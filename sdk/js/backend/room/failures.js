@@ -1,0 +1,194 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { SurvivedErrors } from "./activity.js";
+import { CloseError, warnOnce } from "../checks.js";
+import { LimitedWarning } from "../util/limited-warning.js";
+import { RecentKeys } from "../util/recent.js";
+import { catchRejections } from "./rejections.js";
+/** @import { Session } from "../api.js" */
+/** @import { RoomState, Task } from "./room.js" */
+/** @import { Router } from "../router.js" */
+
+/**
+ * Describes an exception for the handler `error`.
+ * @template [SessionData=any]
+ * @typedef {object} Failure
+ * @property {"create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every"
+ *   | "post" | "postFailed"} handler
+ * @property {Session<SessionData>} [session] the session for which the handler ran
+ */
+
+/** It limits how often a room whose ticks throw is reloaded. */
+const MIN_ROOM_AGE_MS = 1000;
+/** A later rejection is only logged, because it may come from another room's use of a connection that the handler has opened for all. */
+const CERTAIN_MS = 5000;
+/** A handler's rejections reload its room again only after a pause of this length, because the reload itself may repeat the handler. */
+const REJECTION_PAUSE_MS = 60_000;
+/** Any client may be able to cause exceptions after which its room goes on. The room logs this many different ones per interval. */
+const MAX_LOGGED = 50, LOG_INTERVAL_MS = 10_000;
+
+/** Each backend's rooms and handlers with a recent rejection. They outlast the reload. @type {WeakMap<Router, RecentKeys>} */
+const recentRejections = new WeakMap();
+
+/** @param {string} handler */
+const nameOf = (handler) => handler === "do" || handler === "every" ? `room.${handler}` : handler;
+
+/** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
+export class Failures {
+  survived = new SurvivedErrors();
+  /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
+  excused = false;
+  /** Whether a fault or a stop has ended a fetch since the last handler began. Each excuse needs a new one, so no work repeats for ever. */
+  #interrupted = false;
+  #room;
+  #router;
+  /** It is undefined until the room has a line to limit. @type {LimitedWarning | undefined} */
+  #logged;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /**
+   * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
+   * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
+   */
+  call(handler, call, session) {
+    const start = performance.now();
+    this.#interrupted = false;
+    this.excused = false;
+    return catchRejections((error) => {
+      if (performance.now() - start < CERTAIN_MS) this.#rejected(handler, error, session);
+      else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameOf(handler)} of room ${this.#room.label} has started`, error);
+    }, call);
+  }
+
+  /** Excuses an exception of the running handler. Without a store, a reload loses the state, so the handler `error` still decides. */
+  noteInterruption() {
+    this.#interrupted = Boolean(this.#room.stored) || !this.#room.handlers.error;
+  }
+
+  /** @param {Failure["handler"] | "error" | "release"} handler @param {unknown} error @param {Session} [session] */
+  #rejected(handler, error, session) {
+    const room = this.#room;
+    if (error instanceof CloseError && session) return session.close(error.code, error.message);
+    this.#logLimited(`unhandled rejection in ${nameOf(handler)} of room ${room.label}`, error);
+    if (handler === "error" || handler === "release") return;
+    if (handler === "join") session?.close(1011);
+    room.enqueue(() => {
+      if (room.runsHandlers) return this.#recoverFromRejection(handler, error, session);
+    });
+  }
+
+  /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
+  async #recoverFromRejection(handler, error, session) {
+    const room = this.#room, key = `${room.id} ${handler}`;
+    if (this.#room.handlers.error) room.stored?.changed();
+    const goesOn = await this.#ask(handler, error, session);
+    if (goesOn) return this.survived.add(handler);
+    if (handler === "request" && !room.stored) return this.survived.add(handler); // as after its exception
+    const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
+    recentRejections.set(this.#router, recent);
+    recent.add(key);
+    if (repeats) return this.survived.add(handler);
+    this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameOf(handler)}`);
+    this.#release(handler);
+  }
+
+  /**
+   * Runs a handler of an active room, and reports whether it succeeded.
+   * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
+   */
+  async run(handler, call, session) {
+    this.#room.stored?.changed();
+    try {
+      await this.call(handler, call, session);
+      return true;
+    } catch (error) {
+      await this.recover(handler, error, session);
+      return false;
+    }
+  }
+
+  /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
+  async callWithoutRecovery(handler, call) {
+    try {
+      await this.call(handler, call);
+    } catch (error) {
+      if (!(error instanceof CloseError)) await this.report(handler, error);
+      throw error;
+    }
+  }
+
+  /**
+   * Reports whether the room goes on after an exception. Otherwise the room is released.
+   * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
+   */
+  async recover(handler, error, session) {
+    if (this.#room.handlers.error) {
+      const goesOn = await this.report(handler, error, session);
+      if (goesOn) return true;
+    }
+    this.giveUp(handler, error);
+    // These would throw again in the reloaded room without any client's doing. The release waits behind this task.
+    if (handler === "every" || handler === "rejoined") await sleep(Math.max(this.#room.acceptedAt + MIN_ROOM_AGE_MS - performance.now(), 0));
+    return false;
+  }
+
+  /**
+   * Passes an exception to the handler `error`, and reports whether that wants the room to go on.
+   * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
+   */
+  async report(handler, error, session) {
+    const goesOn = await this.#ask(handler, error, session), hasEffect = handler !== "create" && handler !== "load" && handler !== "save";
+    if (!goesOn || !hasEffect) return goesOn;
+    this.survived.add(handler);
+    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${nameOf(handler)}`, error);
+    return true;
+  }
+
+  /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
+  async #ask(handler, error, session) {
+    const room = this.#room, { handlers } = room, { lease } = this.#router;
+    if (this.#interrupted) return false;
+    if (!handlers.error || await room.awaitLease() === "gone" || !lease.held) return false;
+    try {
+      const answer = await this.call("error", () => handlers.error?.(room.api, error, { handler, session }));
+      if (answer === "continue") return true;
+      if (answer !== undefined && answer !== "reload") warnOnce('trunkline: the handler error must return "continue", "reload" or nothing');
+    } catch (second) {
+      this.log("error", second);
+    }
+    return false;
+  }
+
+  /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
+  giveUp(handler, error) {
+    this.excused = this.#interrupted;
+    const { label } = this.#room;
+    if (this.excused) this.#router.log.warn(`trunkline: reloading room ${label}, whose ${nameOf(handler)} was interrupted:`, error);
+    else this.log(handler, error);
+    this.#release(handler);
+  }
+
+  /** @param {Failure["handler"]} handler */
+  #release(handler) {
+    this.#room.trace.end();
+    if (!this.#interrupted) this.#room.trace.reportFailure(handler);
+    this.#room.stored?.abandon();
+    this.#room.release();
+  }
+
+  /** @param {string} handler @param {unknown} error */
+  log(handler, error) {
+    this.#router.log.error(`trunkline: exception in ${nameOf(handler)} of room ${this.#room.label}:`, error);
+  }
+
+  /** @param {string} event @param {unknown} error */
+  #logLimited(event, error) {
+    const key = `${event} ${error instanceof Error ? error.message : ""}`;
+    this.#logged ??= new LimitedWarning(LOG_INTERVAL_MS, MAX_LOGGED);
+    this.#logged.write(() => this.#router.log.error(`trunkline: ${event}:`, error), key);
+  }
+}

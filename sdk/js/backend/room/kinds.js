@@ -1,0 +1,185 @@
+// Selects the handlers of each room. sdk/kinds.go is its twin.
+
+import { CloseError, HANDLER_NAMES, checkKeys } from "../checks.js";
+import { waitAtMost } from "../network/nodes.js";
+import { MAX_KIND, isKindName } from "../store/record.js";
+/** @import { Handlers } from "../backend.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "../router.js" */
+
+/** @typedef {{ user: string, data: Buffer }} Creation */
+
+const ROOM_NOT_FOUND = 4000, TRY_ELSEWHERE = 1011;
+/** The code that refuses a creation for good. Only the node sees it. */
+const UNKNOWN_KIND = 995;
+/** How long a room that has moved here without its name waits for a caller who knows that. */
+const NAME_WAIT_MS = 2000;
+
+/** Splits a room's name or a create's data at its first colon. A kind that is too long is cut, and stays too long. @param {Buffer} bytes */
+function cutKind(bytes) {
+  const colon = bytes.indexOf(":"), end = colon < 0 ? bytes.length : colon;
+  return { name: bytes.toString("latin1", 0, Math.min(end, MAX_KIND + 1)), rest: bytes.subarray(end + 1) };
+}
+
+/** Quotes what a stranger has offered as a kind, for a close reason. @param {string} name */
+const quote = (name) => `"${name.slice(0, MAX_KIND).replace(/[^\w-]/g, "?")}"`;
+
+/** The sender of a post retries after a refusal whose reason begins like this, because a rollout may bring the kind. */
+export const UNKNOWN_KIND_REASON = "unknown kind of room";
+
+/** Refuses a room for good. @param {string} reason @param {Creation | undefined} creation */
+const refusal = (reason, creation) => Object.assign(new CloseError(ROOM_NOT_FOUND, reason), creation && { code: UNKNOWN_KIND });
+
+/** A backend's sets of handlers. It never changes. */
+export class Kinds {
+  /** @type {Map<string, Handlers>} */
+  declared;
+  /** The handlers of each room that selects no declared kind. It is undefined if such rooms are refused. @type {Handlers | undefined} */
+  others;
+
+  /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
+  constructor(handlers) {
+    checkKeys("handler", handlers, [...HANDLER_NAMES, "kinds"]);
+    const { kinds = {} } = Object.hasOwn(handlers, "kinds") ? handlers : {}; // a class may have a method of this name
+    if (Object.prototype.toString.call(kinds) !== "[object Object]") throw new TypeError("invalid kinds: pass an object, such as { lobby, match }");
+    this.declared = new Map(Object.entries(kinds));
+    for (const [name, set] of this.declared) checkKind(name, set);
+    const hasOthers = !this.declared.size || HANDLER_NAMES.some((name) => Reflect.get(handlers, name));
+    this.others = hasOthers ? handlers : undefined;
+  }
+
+  /** Returns the declared kind that a room's name selects, or "". @param {string} roomName */
+  selectedBy(roomName) {
+    const { name } = cutKind(Buffer.from(roomName));
+    return this.declared.has(name) ? name : "";
+  }
+
+  /** Whether every room can be saved. */
+  get savesRooms() {
+    return this.#sets.every((set) => set.save);
+  }
+
+  /** Whether any room takes requests, or the posts that travel in them. */
+  get takesRequests() {
+    return this.#sets.some((set) => this.has(set, "request") || this.has(set, "post"));
+  }
+
+  /**
+   * Reports whether a set has a handler. A class that is older than posts may have methods with their handlers' names, so outside
+   * the kinds only an own property counts for those.
+   * @param {Handlers} set @param {string} name
+   */
+  has(set, name) {
+    const mayBeOlder = set === this.others && (name === "post" || name === "postFailed") && !Object.hasOwn(set, name);
+    return Boolean(Reflect.get(set, name)) && !mayBeOlder;
+  }
+
+  /** Throws unless every room can be saved. */
+  requireSave() {
+    for (const [name, set] of this.declared) {
+      if (!set.save) throw new TypeError(`the option store is set, but the kind ${name} has no handler save: add the handler`);
+    }
+    if (this.savesRooms) return;
+    if (!this.declared.size) throw new TypeError("the option store is set without the handler save: add the handler");
+    throw new TypeError("the option store is set, but the handlers beside kinds have no save: add it, or move them into the kinds, which inherit nothing");
+  }
+
+  get #sets() {
+    return [...this.declared.values(), ...this.others ? [this.others] : []];
+  }
+}
+
+/** @param {string} name @param {Handlers} set */
+function checkKind(name, set) {
+  if (!isKindName(name)) throw new TypeError(`invalid kind ${JSON.stringify(name)}: use 1 to ${MAX_KIND} letters, digits, "_" and "-"`);
+  if (typeof set !== "object" || !set) throw new TypeError(`the kind ${name} has no handlers: pass an object, such as { load, join, message }`);
+  if (Object.hasOwn(set, "kinds")) throw new TypeError(`the kind ${name} has kinds of its own: declare all kinds side by side`);
+  checkKeys(`handler of the kind ${name}:`, set, HANDLER_NAMES);
+}
+
+/** The kind of one room. It is selected once, after the store's open and before the first handler. */
+export class RoomKind {
+  /** It is "" for a room without a kind. */
+  name = "";
+  /** It is empty until the kind is selected. @type {Handlers} */
+  handlers = {};
+  #room;
+  #router;
+  /** Whether a client or a request has come, and has thus brought the room's name if it knows one. */
+  #hasCaller = false;
+  #onCaller = () => {};
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** @param {"post" | "postFailed"} handler */
+  has(handler) {
+    return this.#router.kinds.has(this.handlers, handler);
+  }
+
+  /** Whether the room runs with the handlers beside the declared kinds. */
+  get isBesideKinds() {
+    return !this.name && this.#router.kinds.declared.size > 0;
+  }
+
+  noteCaller() {
+    this.#hasCaller = true;
+    this.#onCaller();
+  }
+
+  /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */
+  get lacksName() {
+    const { declared } = this.#router.kinds;
+    return declared.size > 0 && !this.#hasCaller && !this.#room.wasStored && !declared.has(this.#room.api.id);
+  }
+
+  async awaitCaller() {
+    await waitAtMost(NAME_WAIT_MS, new Promise((resolve) => this.#onCaller = () => resolve(null)));
+  }
+
+  /** Selects the kind, and returns the call of its first handler. It throws a CloseError if the room must be refused. @param {Creation} [creation] */
+  select(creation) {
+    if (!creation && !this.#room.name) this.#findName();
+
+    const { api, stored } = this.#room, { name, rest } = cutKind(creation?.data ?? Buffer.from(this.#room.name || api.id));
+    const isDeclared = this.#router.kinds.declared.has(name);
+    if (creation && isDeclared && !stored) {
+      throw refusal(`only a store keeps the kind of a created room; add one, or join "${name}:something" by name`, creation);
+    }
+    this.#adopt(name, creation);
+    const { handlers } = this;
+    if (!creation) return () => handlers.load ? handlers.load(api) : handlers.create?.(api, "", Buffer.alloc(0));
+    return () => handlers.create ? handlers.create(api, creation.user, isDeclared ? rest : creation.data) : handlers.load?.(api);
+  }
+
+  /** Gives a loading room the name that a caller has brought, unless other handlers have written what the store has. */
+  #findName() {
+    const { api, naming, stored, wasStored } = this.#room, { offered } = naming, { kinds } = this.#router;
+    const storedKind = stored?.committed.kind, own = storedKind || kinds.selectedBy(api.id);
+    if (offered && (!naming.isStored || kinds.selectedBy(offered) === own)) return naming.take(offered);
+
+    const lacksHandlers = !own && !kinds.others;
+    if (offered && lacksHandlers) throw naming.refuse(offered, ROOM_NOT_FOUND); // the node repeats the reason of this code only
+
+    // Other handlers must not inherit the unsent posts of a created room.
+    const isDeleted = stored?.writer.opened && !wasStored;
+    if (isDeleted && (lacksHandlers || own !== kinds.selectedBy(api.id))) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
+  }
+
+  /** @param {string} offered it counts only if the store has no kind for the room @param {Creation | undefined} creation */
+  #adopt(offered, creation) {
+    const { kinds, log } = this.#router, stored = this.#room.stored?.committed.kind, name = stored || offered;
+    const declared = kinds.declared.get(name), handlers = declared ?? kinds.others;
+    if (stored && !declared) { // another backend may have it
+      log.error(`trunkline: cannot load room ${this.#room.label}, which is stored with the kind ${stored}; add that to kinds`);
+      throw new CloseError(TRY_ELSEWHERE, `the backend lacks the room's kind ${quote(stored)}`);
+    }
+    if (!handlers) throw refusal(`${UNKNOWN_KIND_REASON} ${quote(name)}; begin with a kind that the backend declares`, creation);
+    this.name = declared ? name : "";
+    this.handlers = handlers;
+    this.#room.api.kind = this.name; // a copy, because an application may assign its own
+  }
+}

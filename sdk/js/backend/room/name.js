@@ -1,0 +1,89 @@
+// Decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's name only if
+// that name selects the handlers that the room already has. sdk/room_name.go is this file's twin.
+
+import { CloseError } from "../checks.js";
+import { UNKNOWN_KIND_REASON } from "./kinds.js";
+import { labelOf } from "./label.js";
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "../router.js" */
+
+const POLICY = 1008, TRY_LATER = 1013;
+
+/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. Its reason makes a post wait. */
+class UnclaimedError extends CloseError {
+  constructor(code = POLICY) {
+    super(code, `${UNKNOWN_KIND_REASON}, because it was stored without this name; see the backend's log, and run 'trunkline store claim'`);
+  }
+}
+
+/**
+ * Returns what a caller or the store has named, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as a name.
+ * @param {string} id @param {string} [text]
+ */
+export const nameOf = (id, text = "") => text === id ? "" : text;
+
+/** Gives a room the name of one of its callers. */
+export class RoomNaming {
+  /** The first name that a caller has brought, or "". */
+  offered = "";
+  #room;
+  #router;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** Whether the store has content or unsent posts, which keep their name or the lack of one. */
+  get isStored() {
+    return this.#room.wasStored || this.#room.posts.hasCommitted;
+  }
+
+  /** Reports whether a caller's name selects other handlers than those of the running room. @param {string} name */
+  conflicts(name) {
+    const room = this.#room;
+    return Boolean(name) && !room.name && this.#router.kinds.selectedBy(name) !== room.kind.name;
+  }
+
+  /** Takes a name that does not conflict, unless the room has one. @param {string} name */
+  take(name) {
+    if (name && !this.#room.name) this.#room.setName(name);
+  }
+
+  /**
+   * Returns the refusal of a caller whose name conflicts. The room may have begun to leave meanwhile, and the caller then waits for its
+   * next load. Only a task of the room may call it.
+   * @param {string} name
+   */
+  async resolveConflict(name) {
+    const room = this.#room, { stored, commits, expiry } = room;
+    if (!room.runsHandlers) return new UnclaimedError();
+
+    if (!stored || expiry.isNew && !this.isStored) {
+      this.#giveWay();
+    } else {
+      stored.requireWrite(); // the write fails if an operator has claimed the room since it was loaded
+      await commits?.saveWithRetries();
+    }
+    return room.runsHandlers ? this.refuse(name) : new UnclaimedError();
+  }
+
+  /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name @param {number} [code] */
+  refuse(name, code) {
+    const { app, log, postWarnings } = this.#router, { id } = this.#room.api;
+    const problem = `refusing a caller of room ${labelOf(id, name)}, whose name selects a kind, because the room was stored without that name`;
+    const command = `trunkline store claim NAME --app ${app?.toString("hex") ?? "ID"}`;
+    postWarnings.write(() => log.warn(`trunkline: ${problem}; run '${command}' with --keep or --discard`), problem);
+    return new UnclaimedError(code);
+  }
+
+  /** Releases a room of which the store has nothing, so that it loads again under its name. Its clients return a little later. */
+  #giveWay() {
+    const room = this.#room, refusal = new CloseError(TRY_LATER, "the room is loaded again under its name");
+    for (const session of [...room.sessions.byKey.values()]) {
+      if (!session.roomName) room.sessions.closeSession(session, refusal);
+    }
+    room.release();
+  }
+}

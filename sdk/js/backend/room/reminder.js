@@ -1,0 +1,159 @@
+import { ALARM, MORE_RETRIES } from "../tunnel/bodies.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { Log } from "../backend.js" */
+/** @import { RoomState } from "./room.js" */
+
+/** The kinds of Alarm frames. */
+export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
+/** The pauses before the backend repeats a pin that has no answer, and one that the node has refused. */
+const REPEAT_MS = 2000, REFUSED_MS = 30_000;
+/** The shortest time between two reports. */
+const REPORT_MS = 250;
+
+/**
+ * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store
+ * has either, the cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers all of a loaded room.
+ */
+export class Reminder {
+  /** Whether a node has sent the room a wake, which proves that the cluster has a reminder. */
+  woken = false;
+  /** @type {"unused" | "asked" | "pinned" | "refused"} */
+  #state = "unused";
+  #room;
+  #log;
+  /** The time of the committed alarm, or 0. */
+  #time = 0;
+  /** @type {NodeJS.Timeout | undefined} */
+  #pinTimer;
+  /** @type {NodeJS.Timeout | undefined} */
+  #reportTimer;
+  #onAnswer = () => {};
+
+  /** @param {RoomState} room @param {Log} log */
+  constructor(room, log) {
+    this.#room = room;
+    this.#log = log;
+  }
+
+  /** Whether the room has needed a reminder since it was loaded. */
+  get asked() {
+    return this.#state !== "unused";
+  }
+
+  /** Whether the cluster may have a reminder. */
+  get exists() {
+    return this.woken || this.asked;
+  }
+
+  /** Whether the store has an alarm or posts for which the cluster may never load the room again. */
+  get missing() {
+    return (this.#time > 0 || this.#room.posts.hasCommitted) && this.#state !== "pinned";
+  }
+
+  /** Resolves when the room may commit a new alarm or post, and rejects if the room is evicted first. Only the commit in flight may call it. */
+  async pin() {
+    this.require();
+    while (this.#state === "asked") {
+      if (this.#room.phase === "gone") throw new Error("the room has left before the node confirmed its reminder");
+      await new Promise((resolve) => this.#onAnswer = () => resolve(null));
+    }
+  }
+
+  /** Records the alarm that the store has, after a load or a commit. */
+  stored(time = 0) {
+    if (time === this.#time) return;
+    this.#time = time;
+    this.require();
+    this.#report();
+  }
+
+  /** Handles the node's answer to a pin. @param {Required<Frame>} frame */
+  receive({ size: kind, payload }) {
+    if (this.#state === "unused" || this.#state === "pinned") return;
+    if (kind === REFUSED) this.#refused(String(payload));
+    if (kind !== PIN) return;
+    this.#state = "pinned";
+    clearTimeout(this.#pinTimer);
+    this.#onAnswer();
+  }
+
+  /** Repeats on a new tunnel what the node may have lost with the old one. */
+  resume() {
+    if (this.#state === "asked" || this.#state === "refused") this.#ask();
+    if (this.#time) this.#report();
+  }
+
+  /** Tells the node that the release which follows ends a deleted room. */
+  reportDeletion() {
+    const { uplink } = this.#room;
+    if (uplink.tunnel.alarms) uplink.send(this.#frame(DELETED, 0));
+  }
+
+  /** Sets the reminder to the committed alarm and posts. The release must follow directly, and the result of every commit must be known. */
+  rest() {
+    const { uplink, posts, alarm, stored } = this.#room, { tunnel } = uplink;
+    this.stop();
+    if (!this.exists || !tunnel.alarms) return;
+
+    // The cluster may be late for a retry, and is early after a deploy.
+    const alarmAt = alarm.dueAt(stored?.committed.alarm), hasAlarmFailed = alarmAt > this.#time;
+    const retry = Math.min(posts.rest.retry, hasAlarmFailed ? alarmAt : Infinity);
+    let due = Math.min(posts.rest.due, hasAlarmFailed ? Infinity : alarmAt);
+    if (retry < Infinity && tunnel.moreFeatures & MORE_RETRIES) uplink.send(this.#frame(RETRY, retry));
+    else due = Math.min(due, retry);
+    uplink.send(this.#frame(REST, due === Infinity ? 0 : due));
+  }
+
+  stop() {
+    clearTimeout(this.#pinTimer);
+    clearTimeout(this.#reportTimer);
+    this.#onAnswer();
+  }
+
+  /** Asks for the pin, unless the room has done so. */
+  require() {
+    if (this.#state !== "unused") return;
+    this.#state = "asked";
+    this.#ask();
+  }
+
+  #ask() {
+    if (this.#room.phase === "gone") return;
+    if (!this.#room.uplink.tunnel.alarms) return this.#refused("the node does not support alarms; upgrade it");
+    this.#send(PIN, 0);
+    this.#askAfter(this.#state === "asked" ? REPEAT_MS : REFUSED_MS);
+  }
+
+  /** @param {number} ms */
+  #askAfter(ms) {
+    clearTimeout(this.#pinTimer);
+    this.#pinTimer = setTimeout(() => this.#ask(), ms).unref();
+  }
+
+  /** @param {string} reason */
+  #refused(reason) {
+    const { stored } = this.#room, effect = stored?.outbox.lastCounter ? "fires, and its posts leave," : "fires";
+    if (this.#state === "asked") this.#log.warn(`trunkline: the alarm of room ${this.#room.label} ${effect} only while the room is loaded: ${reason}`);
+    this.#state = "refused";
+    this.#askAfter(REFUSED_MS);
+    this.#onAnswer();
+  }
+
+  #report() {
+    this.#reportTimer ??= setTimeout(() => {
+      this.#reportTimer = undefined;
+      this.#send(REPORT, this.#time);
+    }, REPORT_MS).unref();
+  }
+
+  /** Sends a frame ahead of the room's queue, which may wait for a slow client. @param {number} kind @param {number} time */
+  #send(kind, time) {
+    const { ended, tunnel } = this.#room.uplink;
+    if (!ended && tunnel.alarms) tunnel.send(this.#frame(kind, time));
+  }
+
+  /** @param {number} kind @param {number} time */
+  #frame(kind, time) {
+    return { type: ALARM, room: this.#room.id, epoch: this.#room.epoch, index: time, size: kind };
+  }
+}

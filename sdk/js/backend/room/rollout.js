@@ -1,0 +1,97 @@
+// Answers the checks of `trunkline rollout`. wire/check.go describes the frames, and sdk/checks.go is the twin of this file.
+
+import { randomInt } from "node:crypto";
+import { TRACE } from "../tunnel/bodies.js";
+import { listRooms, readRoom } from "../store/inspect.js";
+import { Rehearsal } from "./rehearsal.js";
+import { HANDLERS } from "./trace.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "../router.js" */
+/** @import { Tunnel } from "../tunnel/tunnel.js" */
+
+/** @typedef {{ code: number, user?: Buffer }} Answer the outcome and the body */
+
+/** The kinds of the Trace frames with the question and the answer. */
+export const ASK_CHECK = 32;
+const CHECKED = 33;
+const PING = 1, SAMPLE = 2, ROOM = 3;
+const NOTHING = 0, RUNNING = 1, STORED = 2, LEAVING = 3, UNREADABLE = 4;
+const OUTCOMES_OF_COPIES = { stored: STORED, refused: 5, hindered: 6 };
+
+const MAX_SAMPLE = 64, SAMPLES_PER_KIND = 8;
+/** The search for a sample ends after this many rooms, or after this time. */
+const MAX_SAMPLE_READS = 500, MAX_SAMPLE_MS = 5000;
+
+/** @param {Router} router @param {Tunnel} tunnel @param {Required<Frame>} question */
+export function answerCheck(router, tunnel, { code: check, room: id, index }) {
+  const send = (/** @type {Answer} */ answer) => tunnel.send({ type: TRACE, size: CHECKED, room: id, index, ...answer });
+  const unreadable = (/** @type {unknown} */ error) => {
+    router.log.warn("trunkline: cannot read the store for a rollout's check:", error);
+    return { code: UNREADABLE };
+  };
+
+  const room = router.rooms.get(id);
+  if (check === PING) send({ code: NOTHING });
+  else if (check === SAMPLE) void sampleStore(router).catch(unreadable).then(send);
+  else if (check === ROOM && room) room.enqueue(async () => send(await saveRunning(room, router)));
+  else if (check === ROOM) void rehearse(router, tunnel, id).catch(unreadable).then(send);
+}
+
+/** @param {typeof HANDLERS[number] | undefined} failed @param {string} name */
+function encodeRoom(failed, name) {
+  const handler = Buffer.alloc(2);
+  handler.writeUInt16BE(failed ? HANDLERS.indexOf(failed) + 1 : 0);
+  return Buffer.concat([handler, Buffer.from(name)]);
+}
+
+/** Saves and commits a room, in one of its tasks. @param {RoomState} room @param {Router} router @returns {Promise<Answer>} */
+async function saveRunning(room, router) {
+  if (!room.runsHandlers) return { code: LEAVING };
+  try {
+    room.stored?.requireWrite();
+    await room.save();
+    return { code: RUNNING, user: encodeRoom(undefined, room.name) };
+  } catch (error) {
+    router.log.error(`trunkline: cannot save room ${room.label} for a rollout's check:`, error);
+    if (room.stored?.abandoned) room.release(); // the room could never commit again
+    return { code: RUNNING, user: encodeRoom("save", room.name) };
+  }
+}
+
+/** Chooses stored rooms at random, and some of each kind. It only reads. @param {Router} router @returns {Promise<Answer>} */
+async function sampleStore({ bucket }) {
+  if (!bucket) return { code: NOTHING };
+  const ids = await listRooms(bucket), deadline = performance.now() + MAX_SAMPLE_MS;
+  /** @type {Map<string | undefined, number>} */
+  const perKind = new Map();
+  const sample = [];
+
+  for (let reads = 0; ids.length && reads < MAX_SAMPLE_READS && sample.length < MAX_SAMPLE && performance.now() < deadline; reads++) {
+    const [id] = ids.splice(randomInt(ids.length), 1);
+    const room = await readRoom(bucket, id).catch(() => undefined), count = perKind.get(room?.kind) ?? 0;
+    if (!room?.content || count === SAMPLES_PER_KIND) continue;
+    perKind.set(room.kind, count + 1);
+    sample.push(encodeID(id));
+  }
+  return { code: STORED, user: Buffer.concat(sample) };
+}
+
+/** @param {string} id in base 36 */
+function encodeID(id) {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE([...id].reduce((number, digit) => 36n * number + BigInt(parseInt(digit, 36)), 0n));
+  return bytes;
+}
+
+/** Runs a copy of a stored room. @param {Router} router @param {Tunnel} tunnel @param {bigint} id @returns {Promise<Answer>} */
+async function rehearse(router, tunnel, id) {
+  const stored = router.bucket && await readRoom(router.bucket, id.toString(36));
+  if (!stored?.content) return { code: NOTHING };
+  if (router.hasHandlersOf(id)) return { code: LEAVING };
+
+  const running = new Rehearsal(router, tunnel, id, stored).run();
+  router.delayLoad(id, running); // an application may keep its rooms by their IDs
+  const failure = await running;
+  return { code: OUTCOMES_OF_COPIES[failure?.outcome ?? "stored"], user: encodeRoom(failure?.handler, stored.name ?? "") };
+}

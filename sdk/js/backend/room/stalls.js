@@ -1,0 +1,186 @@
+import { FEATURE_STALLS, STALL } from "../tunnel/bodies.js";
+import { LimitedWarning } from "../util/limited-warning.js";
+/** @import { Log } from "../backend.js" */
+/** @import { Lease } from "../tunnel/lease.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Tunnel } from "../tunnel/tunnel.js" */
+
+// sdk/stalls.go has the same rules and times.
+
+/** How long a room must stand still to be reported. The nodes take up to 750 ms more to tell its clients. */
+const STALL_MS = 1000, CHECK_MS = 100;
+/** The least time between two lines of the log for one cause, and how many rooms a line names. */
+const LOG_INTERVAL_MS = 5000, MAX_LOGGED_ROOMS = 10;
+
+/** The numbers of the reasons that clients get. */
+const REASONS = { "moving": 3, "loading": 6, "slow-store": 8, "no-lease": 9, "congested": 10 };
+
+/**
+ * Something other than its own handlers that can stop a room. `text` is for the log and for operators, and has at most 123 bytes.
+ * @typedef {{ reason: keyof typeof REASONS, text: string }} Cause
+ */
+
+/** @satisfies {Record<string, Cause>} */
+export const CAUSES = {
+  overdueCommit: { reason: "slow-store", text: "no commit to the store has succeeded within pauseAfter, so the room pauses until one does" },
+  lead: { reason: "slow-store", text: "a client has sent too much that the store has yet to commit" },
+  save: { reason: "slow-store", text: "the store is slow to save the room" },
+  open: { reason: "loading", text: "the store is slow to load the room" },
+  previous: { reason: "loading", text: "the room's previous copy on this backend has yet to end" },
+  search: { reason: "loading", text: "the room could not be saved, and now runs save around each message to find the cause" },
+  release: { reason: "moving", text: "the room is leaving its backend, and waits for its requests, for its node or after a failure" },
+  lease: { reason: "no-lease", text: "the backend has no lease, because its node is unreachable, slow or without a quorum" },
+  congestion: { reason: "congested", text: "the tunnel is congested, because the room sends more than its node can pass on" },
+};
+
+/**
+ * The time in which a room has at least one wait. `causes` has the oldest first, and `told` is undefined until the stall is reported.
+ * @typedef {{ since: number, causes: Cause[], told?: Cause, toldOn?: Tunnel }} Stall
+ */
+
+/**
+ * Knows which rooms stand still because of the SDK, and tells the log and the node of those that do so for long. Every wait in a room's
+ * tasks, except in a handler's own code, belongs in `during`.
+ */
+export class Stalls {
+  /** @type {Map<RoomState, Stall>} */
+  #rooms = new Map();
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+  #log;
+
+  /** @param {Log} log */
+  constructor(log) {
+    this.#log = new StallLog(log);
+  }
+
+  /** @param {RoomState} room */
+  has(room) {
+    return this.#rooms.has(room);
+  }
+
+  /**
+   * Records that a room stands still until a promise settles.
+   * @template T
+   * @param {RoomState} room @param {Cause} cause @param {Promise<T>} promise
+   */
+  async during(room, cause, promise) {
+    const stall = this.#begin(room, cause);
+    try {
+      return await promise;
+    } finally {
+      stall.causes.splice(stall.causes.indexOf(cause), 1);
+      if (!stall.causes.length && this.#rooms.get(room) === stall) this.#remove(room, stall);
+    }
+  }
+
+  /** Waits until the room is no longer paused for want of a lease. A grant that arrives too late ends no stall. @param {RoomState} room @param {Lease} lease */
+  untilLease(room, lease) {
+    const wait = async () => {
+      while (room.paused) await lease.renewed(room.lifetime.signal);
+    };
+    return this.during(room, CAUSES.lease, wait());
+  }
+
+  /** Records that a leaving room serves its sessions no more, until it is gone. An empty room keeps nobody waiting. @param {RoomState} room */
+  beginRelease(room) {
+    if (room.sessions.byKey.size) this.#begin(room, CAUSES.release);
+  }
+
+  /** @param {RoomState} room @param {Cause} cause */
+  #begin(room, cause) {
+    const stall = this.#rooms.get(room) ?? { since: performance.now(), causes: [] };
+    stall.causes.push(cause);
+    this.#rooms.set(room, stall);
+    this.#timer ??= setInterval(() => this.#check(), CHECK_MS).unref();
+    return stall;
+  }
+
+  /** @param {RoomState} room @param {Stall} stall */
+  #remove(room, stall) {
+    this.#rooms.delete(room);
+    if (stall.toldOn) tell(stall.toldOn, room);
+  }
+
+  /** Reports the stalls that are long enough. It repeats while there is a stall or an unwritten line. */
+  #check() {
+    const now = performance.now();
+    let stalled = 0;
+    for (const [room, stall] of this.#rooms) {
+      if (room.phase === "gone") {
+        this.#remove(room, stall);
+      } else if (now - stall.since >= STALL_MS) {
+        stalled++;
+        this.#report(room, stall);
+      }
+    }
+    this.#log.write(stalled);
+    if (this.#rooms.size || this.#log.hasPending) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  /** Passes on a new cause, and repeats the current one on a new tunnel. @param {RoomState} room @param {Stall} stall */
+  #report(room, stall) {
+    const cause = causeOf(stall), { tunnel } = room.uplink;
+    if (cause !== stall.told) this.#log.add(cause, room.label);
+    if (cause !== stall.told || tunnel !== stall.toldOn) tell(tunnel, room, cause);
+    stall.told = cause;
+    stall.toldOn = tunnel;
+  }
+}
+
+/** Returns the oldest cause for the newest reason. The wait for one commit thus does not hide why the room needs it. @param {Stall} stall */
+function causeOf({ causes }) {
+  const newest = causes[causes.length - 1];
+  return causes.find((cause) => cause.reason === newest.reason) ?? newest;
+}
+
+/** Sends a Stall frame, unless the node is too old. @param {Tunnel} tunnel @param {RoomState} room @param {Cause} [cause] omitted if the room goes on */
+function tell(tunnel, { id, epoch }, cause) {
+  if (!(tunnel.features & FEATURE_STALLS)) return;
+  tunnel.send({ type: STALL, room: id, epoch, size: cause ? REASONS[cause.reason] : 0, payload: Buffer.from(cause?.text ?? "") });
+}
+
+/** Gathers the stalls of one cause into one line. */
+class StallLog {
+  /** @type {Map<Cause, { count: number, rooms: string[] }>} */
+  #pending = new Map();
+  #limit = new LimitedWarning(LOG_INTERVAL_MS);
+  /** Whether it has warned, and has not said since then that all rooms go on. */
+  #warned = false;
+  #log;
+
+  /** @param {Log} log */
+  constructor(log) {
+    this.#log = log;
+  }
+
+  get hasPending() {
+    return this.#pending.size > 0;
+  }
+
+  /** @param {Cause} cause @param {string} room */
+  add(cause, room) {
+    const line = this.#pending.get(cause) ?? { count: 0, rooms: [] };
+    line.count++;
+    if (line.rooms.length < MAX_LOGGED_ROOMS) line.rooms.push(room);
+    this.#pending.set(cause, line);
+  }
+
+  /** Writes the lines that are due. @param {number} stalled the number of rooms that now stand still */
+  write(stalled) {
+    for (const [cause, line] of this.#pending) this.#limit.write(() => this.#warn(cause, line), cause.text);
+    if (!this.#warned || stalled) return;
+    this.#warned = false;
+    this.#log.info("trunkline: no room is waiting any more");
+  }
+
+  /** @param {Cause} cause @param {{ count: number, rooms: string[] }} line */
+  #warn(cause, { count, rooms }) {
+    this.#pending.delete(cause);
+    this.#warned = true;
+    const subject = count === 1 ? `room ${rooms[0]} is` : `${count} rooms, such as ${rooms.join(", ")}, are`;
+    this.#log.warn(`trunkline: ${subject} waiting (${cause.reason}): ${cause.text}`);
+  }
+}

@@ -1,0 +1,81 @@
+import { TickMeter } from "./activity.js";
+/** @import { Room } from "../api.js" */
+/** @import { RoomState } from "./room.js" */
+
+/** The longest delay of a timer. */
+const MAX_INTERVAL_MS = 2 ** 31 - 1;
+
+/** The rooms whose ticks a test steps. Each has a function that takes over a new ticker. @type {WeakMap<Room, (ticker: Ticker) => void>} */
+export const steppedRooms = new WeakMap();
+
+/** One call of `room.every`. It has at most one tick in the room's inbox. */
+export class Ticker {
+  #room;
+  #interval;
+  #action;
+  #start = performance.now();
+  #last = this.#start;
+  /** The number of the next tick. Tick n is due n intervals after the start, so the rate does not drift. */
+  #next = 0;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+
+  /** @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action */
+  constructor(room, interval, action) {
+    if (typeof interval !== "number" || !(interval >= 1 && interval <= MAX_INTERVAL_MS)) {
+      throw new RangeError(`invalid interval ${interval}: call room.every(ms, fn) with 1 to ${MAX_INTERVAL_MS} milliseconds`);
+    }
+    if (typeof action !== "function") throw new TypeError("missing function: call room.every(ms, fn)");
+    this.#room = room;
+    this.#interval = interval;
+    this.#action = action;
+    this.meter = new TickMeter(interval, this.#start);
+    if (room.canSend) room.tickers.add(this);
+    const takeOver = steppedRooms.get(room.api);
+    if (takeOver) takeOver(this);
+    else this.#schedule();
+  }
+
+  get interval() {
+    return this.#interval;
+  }
+
+  get isRunning() {
+    return this.#room.runsHandlers && this.#room.tickers.has(this);
+  }
+
+  /** Runs one tick of exactly the interval, for a test. @returns {Promise<void>} */
+  step() {
+    const room = this.#room;
+    return new Promise((resolve) => room.enqueue(async () => {
+      if (room.trace.on) await room.trace.begin("do");
+      room.uplink.dropsStale = false;
+      if (this.isRunning) await room.failures.run("every", () => this.#action(this.#interval));
+      resolve();
+    }));
+  }
+
+  stop() {
+    this.#room.tickers.delete(this);
+    clearTimeout(this.#timer);
+  }
+
+  #schedule() {
+    if (!this.#room.tickers.has(this)) return;
+    const age = performance.now() - this.#start;
+    this.#next = Math.max(this.#next, Math.floor(age / this.#interval)) + 1; // a timer may fire a little early
+    this.#timer = setTimeout(() => this.#room.enqueue(() => this.#tick()), Math.ceil(this.#next * this.#interval - age)).unref();
+  }
+
+  async #tick() {
+    const room = this.#room;
+    if (room.trace.on) await room.trace.begin("do");
+    if (!this.isRunning) return;
+    const now = performance.now(), elapsed = now - this.#last;
+    this.#last = now;
+    room.commits?.ticked(now - this.#start - this.#next * this.#interval);
+    await room.failures.run("every", () => this.#action(elapsed));
+    this.meter.ticked(now, performance.now());
+    this.#schedule();
+  }
+}

@@ -1,0 +1,202 @@
+// Tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node turns that on for a
+// while after repeated crashes. `go doc ./wire` describes the frames, and sdk/trace.go is the twin of this file.
+
+import { FEATURE_TRACE, TRACE } from "../tunnel/bodies.js";
+import { sessionKey, splitSessionKey } from "../sessions/key.js";
+import { watchdog } from "./watchdog.js";
+/** @import { Log } from "../backend.js" */
+/** @import { Frame } from "../codec.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Tunnel } from "../tunnel/tunnel.js" */
+
+const START = 1, END = 3, ON = 4, ON_ASKING = 5, ALARM_FAILED = 8, SKIP = 9, FAILED = 10, POSTPONED = 11;
+/** The code of ON for a room that has blocked another backend. */
+const HAS_BLOCKED = 1;
+/** The handlers in the order of their numbers, from 1. */
+export const HANDLERS = /** @type {const} */ ([
+  "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined",
+  "post", "postFailed",
+]);
+
+/** A room stops announcing its calls once that has cost it one part in SHARE of the trace's length. */
+const SHARE = 60;
+/** The least that an announcement counts, which limits the calls of a trace. */
+const MIN_COST_MS = 0.5;
+/** Ticks, later messages and other frequent calls go unannounced while they have waited for over BURST_MS and one part in PACE of the time. */
+const BURST_MS = 100, PACE = 20;
+/** The handlers that are not paced, because the next backend repeats their calls. */
+const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
+/**
+ * A returning client's first reliable messages are announced at any cost: one for each FIRST_MESSAGE_MS of the trace. A message that has
+ * crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
+ */
+const FIRST_MESSAGE_MS = 1875;
+
+/** @typedef {{ sender?: string, index?: number }} Call One call of a handler. `sender` is a session's key, without a user for a post. */
+
+/** @type {WeakMap<Tunnel, Announcer>} */
+const announcers = new WeakMap();
+
+/**
+ * Logs a frame that concerns no loaded room's trace, and reports whether it was one.
+ * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
+ */
+export function logPostponement({ size: kind, room, code, index }, log, label) {
+  if (kind !== POSTPONED) return false;
+  log.warn(`trunkline: the handler ${HANDLERS[code - 1]} of room ${label ?? room.toString(36)} was running in a crash, ` +
+    `so the node keeps that call back until this backend has stayed up for ${(index / 1000).toFixed(1)} s more`);
+  return true;
+}
+
+/** The trace of one room. */
+export class RoomTrace {
+  /** Whether the room must call `begin` before each handler. An alarm needs the call in any case. */
+  on = false;
+  #room;
+  #until = 0;
+  /** The milliseconds that further announcements may cost. */
+  #allowance = 0;
+  /** The time before which only repeated calls are announced. */
+  #pacedUntil = -Infinity;
+  #firstMessages = 0;
+  /** How many reliable messages each sender has sent during the trace. @type {Map<string, number> | undefined} */
+  #messages;
+  #hasBlocked = false;
+  /** The messages that have crashed backends, each as its number, a space and its session's key. @type {Set<string> | undefined} */
+  #skipped;
+  #failedAlarm = { time: 0, crashes: 0 };
+  /** The tunnel that knows of a call which has not ended. @type {Tunnel | undefined} */
+  #told;
+  #failed = false;
+
+  /** @param {RoomState} room */
+  constructor(room) {
+    this.#room = room;
+  }
+
+  /** @param {Required<Frame>} frame */
+  receive({ size: kind, index, code, client, user }) {
+    if (kind === ON || kind === ON_ASKING) {
+      this.on = true;
+      this.#until = performance.now() + index;
+      this.#allowance = index / SHARE;
+      this.#hasBlocked = code === HAS_BLOCKED;
+      this.#firstMessages = index / FIRST_MESSAGE_MS;
+      this.#messages = new Map();
+    } else if (kind === ALARM_FAILED) {
+      this.#failedAlarm = { time: index, crashes: code };
+    } else if (kind === SKIP) {
+      this.#skipped ??= new Set();
+      this.#skipped.add(`${index} ${sessionKey({ client, user })}`);
+    }
+  }
+
+  /**
+   * Announces a handler that is about to start, unless that would cost too much. It returns a promise only if it announces. A caller
+   * that awaits the result must then check that the room is still its own.
+   * @param {typeof HANDLERS[number]} handler
+   * @param {Call} [call]
+   * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
+   * @returns {Promise<void> | undefined}
+   */
+  begin(handler, call = {}, mayBeResent = false) {
+    this.end();
+    const { tunnel } = this.#room.uplink;
+    const start = performance.now(), isPaced = !REPEATED.has(handler);
+    if (start >= this.#until) this.#stop();
+    const isEssential = handler === "alarm" || mayBeResent && this.#countMessage(call);
+    const isAffordable = this.#allowance > 0 && !(isPaced && start < this.#pacedUntil);
+    if (!(tunnel.features & FEATURE_TRACE) || !isEssential && !isAffordable) return undefined;
+    return this.#announce(handler, call, { start, isPaced, isEssential });
+  }
+
+  /**
+   * Sends an announcement, and counts its cost.
+   * @param {typeof HANDLERS[number]} handler @param {Call} call
+   * @param {{ start: number, isPaced: boolean, isEssential: boolean }} options
+   */
+  async #announce(handler, { sender, index }, { start, isPaced, isEssential }) {
+    const room = this.#room, { tunnel } = room.uplink;
+    this.#told = tunnel;
+    const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);
+    announcers.set(tunnel, announcer);
+    const frame = { type: TRACE, size: START, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, index };
+    const waited = await announcer.announce(sender ? { ...frame, ...splitSessionKey(sender) } : frame);
+    if (isPaced && !isEssential) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
+    if (!isEssential) this.#allowance -= Math.max(waited, MIN_COST_MS);
+    if (hadLease && room.paused) await room.awaitLease();
+    if (this.#hasBlocked) watchdog.watchNextCall();
+  }
+
+  #stop() {
+    this.on = false;
+    this.#allowance = 0;
+    this.#messages = undefined;
+  }
+
+  /** Reports whether a message is one of its sender's first reliable ones. @param {Call} message */
+  #countMessage({ sender = "", index }) {
+    if (!index || !this.#messages) return false;
+    const count = (this.#messages.get(sender) ?? 0) + 1;
+    this.#messages.set(sender, count);
+    return count <= this.#firstMessages;
+  }
+
+  /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
+  end() {
+    if (!this.#told) return;
+    this.#told.send({ type: TRACE, size: END, room: this.#room.id, epoch: this.#room.epoch });
+    this.#told = undefined;
+  }
+
+  /**
+   * Tells the node which handler's failure is about to end the room. Later failures follow from the first one.
+   * @param {typeof HANDLERS[number]} handler
+   */
+  reportFailure(handler) {
+    const { id: room, epoch, uplink: { tunnel } } = this.#room;
+    if (this.#failed || !(tunnel.features & FEATURE_TRACE)) return;
+    this.#failed = true;
+    tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: HANDLERS.indexOf(handler) + 1 });
+  }
+
+  /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sender @param {number} [seq] */
+  skips(sender, seq) {
+    return Boolean(this.#skipped?.has(`${seq} ${sender}`));
+  }
+
+  /** Returns how many backends the alarm with the given time has crashed. @param {number} time */
+  crashesOf(time) {
+    return time === this.#failedAlarm.time ? this.#failedAlarm.crashes : 0;
+  }
+}
+
+/** Writes the announcements of one tunnel. They take turns, so that none names a handler before the previous one has started. */
+class Announcer {
+  #tunnel;
+  /** Resolves when the last handler that was announced has started. @type {Promise<unknown>} */
+  #lastStart = Promise.resolve();
+  /** The total milliseconds for which announcements have waited for the socket. With TLS, that takes one write in each turn of the event loop. */
+  #waited = 0;
+
+  /** @param {Tunnel} tunnel */
+  constructor(tunnel) {
+    this.#tunnel = tunnel;
+  }
+
+  /** Resolves when a frame has left the process, with the milliseconds for which it has waited for the socket. @param {Frame} frame */
+  async announce(frame) {
+    const before = this.#waited, written = this.#lastStart.then(() => this.#write(frame));
+    this.#lastStart = written.then(() => new Promise((resolve) => process.nextTick(resolve))); // that follows all pending microtasks
+    await written;
+    return this.#waited - before;
+  }
+
+  /** @param {Frame} frame */
+  async #write(frame) {
+    const start = performance.now(), pending = this.#tunnel.sendNow(frame);
+    if (!pending) return;
+    await pending;
+    this.#waited += performance.now() - start;
+  }
+}

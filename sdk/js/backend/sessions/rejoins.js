@@ -1,0 +1,84 @@
+import { hash } from "../requests/keyed.js";
+/** @import { RoomState } from "../room/room.js" */
+/** @import { Router } from "../router.js" */
+/** @import { SessionState } from "./session.js" */
+/** @import { State } from "../store/store.js" */
+
+/** Identifies a client by its user, who may return with another client. @param {SessionState} session */
+function playerOf({ key }) {
+  const user = Buffer.from(key.slice(32)), client = user.length ? Buffer.alloc(16) : Buffer.from(key, "hex");
+  return hash(user, client).toString("hex", 0, 8);
+}
+
+/**
+ * Calls the handler `rejoined` when the players of a loaded room have returned. For that, each commit lists the connected players.
+ * It does nothing without the handler. sdk/rejoins.go is its twin.
+ */
+export class Rejoins {
+  #room;
+  #router;
+  /** It is undefined if the room's earlier players are unknown. @type {Set<string> | undefined} */
+  #missing;
+  #done = false;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** Takes the players from the room's last commit. A room without a commit has none. @param {State} state */
+  expect({ content, connected }) {
+    if (this.#room.handlers.rejoined && (connected || !content)) this.#missing = new Set(connected);
+  }
+
+  /** Call it when the room is accepted. @param {boolean} loaded */
+  start(loaded) {
+    this.#done = !loaded || !this.#room.handlers.rejoined;
+    if (this.#done) return;
+    this.#timer = setTimeout(() => this.#queueFinish(), this.#router.limits.rejoinWait).unref();
+    if (this.#missing?.size === 0) this.#queueFinish();
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+  }
+
+  /** Call it after a session's `join`. @param {SessionState} session */
+  joined(session) {
+    if (!this.#missing?.size) return;
+    this.#missing.delete(playerOf(session));
+    if (!this.#missing.size) this.#queueFinish();
+  }
+
+  /** Call it when a session has connected or disconnected. */
+  changed() {
+    if (this.#room.handlers.rejoined) this.#room.stored?.changed();
+  }
+
+  /** Returns the list for a checkpoint, with the players who are still expected. */
+  connected() {
+    if (!this.#room.handlers.rejoined || !this.#missing && !this.#done) return undefined;
+    const players = new Set(this.#missing);
+    for (const session of this.#room.sessions.present.values()) {
+      session.player ??= playerOf(session);
+      if (session.connected) players.add(session.player);
+    }
+    return [...players].sort();
+  }
+
+  /** The joins that are already waiting come first. */
+  #queueFinish() {
+    const room = this.#room;
+    this.stop();
+    room.enqueue(async () => {
+      if (room.trace.on && !this.#done) await room.trace.begin("do");
+      if (this.#done || !room.runsHandlers) return;
+      this.#done = true;
+      this.#missing = undefined;
+      await room.failures.run("rejoined", () => this.#room.handlers.rejoined?.(room.api));
+    });
+  }
+}

@@ -1,0 +1,453 @@
+import { BROADCAST, EXCEPT, RESUMED, UNRELIABLE } from "../codec.js";
+import { HANDLED, SEQUENCE, SILENT } from "../tunnel/bodies.js";
+import { CloseError } from "../checks.js";
+import { sessionKey, splitSessionKey } from "./key.js";
+import { Channel, SessionState } from "./session.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { Session } from "../api.js" */
+/** @import { Join } from "../tunnel/bodies.js" */
+/** @import { RoomState } from "../room/room.js" */
+/** @import { Router } from "../router.js" */
+
+/** @typedef {{ session: SessionState, close?: CloseError }} FailedMessage `close` waits, so that the sender first gets its acknowledgement */
+
+/** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining. */
+const BACKLOG = 1024;
+const MAX_UNRELIABLE_BYTES = 64 << 10;
+const MAX_ENDED_SESSIONS = 4096;
+/** How long a node gets to reopen a session on the backend's new tunnel before the session counts as disconnected. */
+const RESUME_MS = 1000;
+
+/** Adds an entry for an ended session, and drops the oldest entry of a full map. @template T @param {Map<string, T>} map @param {string} key @param {T} value */
+function remember(map, key, value) {
+  map.delete(key);
+  map.set(key, value);
+  if (map.size > MAX_ENDED_SESSIONS) map.delete(map.keys().next().value ?? "");
+}
+
+/** @param {any} value */
+const isThenable = (value) => typeof value?.then === "function";
+
+/** The sessions of one room. It turns their frames into tasks of the room. */
+export class RoomSessions {
+  /** The newest session of each client, by `sessionKey`. @type {Map<string, SessionState>} */
+  byKey = new Map();
+  /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
+  present = new Map();
+
+  #room;
+  #router;
+  #unreliableBytes = 0;
+  #lastBroadcast = 0;
+  /** @type {SessionState | undefined} */
+  #joining;
+  /** It is set while the handler `error` runs for a message. @type {FailedMessage | undefined} */
+  #failure;
+  /** Sessions that have not resumed since the tunnel broke. @type {Set<SessionState>} */
+  #suspended = new Set();
+  /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
+  #pendingCloses = new Map();
+  /** The messages of the sessions in `#pendingCloses`, for `rejoinWait`. @type {Map<string, SessionState["sent"]>} */
+  #lastMessages = new Map();
+  /** Past sessions, oldest first. A returning client may resend handled messages. @type {Map<string, { connection: string, lastHandled: number }>} */
+  #ended = new Map();
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
+  open(frame, { roomName, userName, info, head }) {
+    const user = String(frame.user), key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
+    let session = this.byKey.get(key);
+    if (!session || session.closed) {
+      session = new SessionState(this.#room, key, user, info);
+      this.byKey.set(key, session);
+      session.roomName = roomName;
+      session.api.joinedByID = !roomName;
+      session.api.request = head?.toRequest();
+      session.resumed = resumed;
+      if (resumed) session.sent.renumber();
+      else session.upgrade = head?.acceptUpgrade();
+    }
+    Object.assign(session.api, { name: userName, info });
+    if (!head?.anonymous) this.#room.expiry.expectSession();
+
+    const channel = new Channel(this.#room.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);
+    session.addChannel(channel);
+    this.#suspended.delete(session);
+    this.#pendingCloses.delete(key);
+    if (pendingClose) {
+      const sent = this.#lastMessages.get(key);
+      if (sent) {
+        session.sent = sent;
+        channel.start();
+      }
+      return this.closeSession(session, pendingClose);
+    }
+    channel.start();
+    if (!session.joined) {
+      channel.joinTask = () => this.#joinWatched(channel, resumed);
+      return this.#room.enqueue(channel.joinTask);
+    }
+    channel.accept();
+    this.queueReconnect(channel);
+  }
+
+  /** Tells the handlers that a client is back, or has had a gap. @param {Channel} channel */
+  queueReconnect(channel) {
+    const { session } = channel;
+    this.#room.enqueue(async () => {
+      if (session.gap && this.#isCurrent(channel)) await this.#setConnected(session, false); // `reconnect` always follows `disconnect`
+      if (this.#isCurrent(channel)) await this.#setConnected(session, true);
+    });
+  }
+
+  /** Reports whether a channel's queued events should still reach the handlers. @param {Channel} channel */
+  #isCurrent({ uplink, session }) {
+    return this.#room.runsHandlers && !uplink.ended && !session.closed && !session.refused;
+  }
+
+  /** A join that makes `save` fail ends like one that throws. @param {Channel} channel @param {boolean} resumed */
+  #joinWatched(channel, resumed) {
+    const { unsavable, expiry } = this.#room, { session } = channel, mayKeepRoom = expiry.isNew && session.api.user;
+    const join = () => mayKeepRoom ? this.#join(channel, resumed).then(() => expiry.acceptIfChanged()) : this.#join(channel, resumed);
+    channel.joinTask = undefined;
+    if (!unsavable.on) return join();
+    const skip = () => this.closeSession(session, new CloseError(1011));
+    return unsavable.watch(join, { name: `the join of user ${JSON.stringify(session.api.user)}`, skip });
+  }
+
+  /** @param {Channel} channel @param {boolean} resumed */
+  async #join(channel, resumed) {
+    const { session } = channel, previous = this.#ended.get(session.key), { naming } = this.#room;
+    const refusal = naming.conflicts(session.roomName) ? await naming.resolveConflict(session.roomName) : undefined;
+    if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", { sender: session.key });
+    if (!this.#isCurrent(channel) || session.joined) return;
+    session.lastHandled = previous?.lastHandled ?? 0;
+    // A client that stayed connected after its previous session ended has missed the broadcasts in between.
+    // A node that resumes sessions detects the new session by its numbers.
+    const stayedConnected = previous?.connection === session.connection;
+    const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
+    if ((stayedConnected || mayBeForgotten) && !channel.uplink.tunnel.resumes) channel.reportGap();
+    this.#room.stored?.changed();
+    if (session.upgrade) session.send(session.upgrade, false);
+    session.upgrade = undefined;
+    if (refusal) return this.closeSession(session, refusal);
+
+    naming.take(session.roomName);
+    this.#joining = session;
+    this.present.set(session.api, session);
+    session.connected = true;
+    try {
+      await this.#room.failures.call("join", () => this.#room.handlers.join?.(this.#room.api, session.api), session.api);
+    } catch (error) {
+      this.present.delete(session.api);
+      session.connected = false;
+      if (error instanceof CloseError) return this.closeSession(session, error);
+      this.closeSession(session, new CloseError(1011));
+      return await this.#room.failures.recover("join", error, session.api);
+    } finally {
+      this.#joining = undefined;
+      this.#room.rejoins.joined(session);
+    }
+    if (!session.closed) this.#room.expiry.acceptSession();
+    if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
+    session.joined = true;
+    for (const each of session.channels) each.accept();
+    if (session.gap) this.queueReconnect(channel); // the client has changed its connection during `join`
+  }
+
+  /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
+  receive(channel, frame) {
+    const { seq, flags } = frame, message = channel.uplink.assemble(frame, this.#router.limits.maxMessage);
+    if (!message) return;
+    const size = message.length;
+    if (!(flags & UNRELIABLE)) {
+      if (channel.closeSent) return channel.uplink.consume(size);
+      const accepted = channel.checkSequence(seq);
+      if (!accepted) return channel.uplink.consume(size);
+      return this.#room.enqueue(() => this.#handleWatched(channel, message, seq).then(() => channel.uplink.consume(size)));
+    }
+    if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
+    this.#unreliableBytes += size;
+    this.#room.enqueue(() => {
+      this.#unreliableBytes -= size;
+      return this.#handleMessage(channel, message);
+    });
+  }
+
+  /** A message that makes `save` fail is skipped like one that throws. @param {Channel} channel @param {Buffer} message @param {number} seq */
+  #handleWatched(channel, message, seq) {
+    const { unsavable, stored } = this.#room, { session } = channel;
+    if (!unsavable.watches(session.key, seq)) return this.#handleMessage(channel, message, seq);
+    const name = `message ${seq} of user ${JSON.stringify(session.api.user)}`;
+    return unsavable.watch(() => this.#handleMessage(channel, message, seq), { name, skip: () => stored?.recordFailure(session, seq) });
+  }
+
+  /** Calls `message`, except for a duplicate. @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable */
+  async #handleMessage(channel, message, seq) {
+    const { session } = channel, { trace, stored } = this.#room;
+    if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
+    const skipped = trace.skips(session.key, seq);
+    const announcing = trace.on && !skipped && trace.begin("message", { sender: session.key, index: seq }, session.resumed);
+    if (announcing) await announcing; // each await makes promises, which slow a room with many messages
+    if (!this.#isCurrent(channel) || !session.joined) return;
+    const shouldRun = stored ? stored.recordMessage(session, seq) : !seq || seq > session.lastHandled;
+    const isNew = shouldRun && !skipped;
+    if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
+    const running = isNew ? this.#callMessage(session, message, seq) : undefined;
+    const closeError = running && await running;
+    if (running && this.#room.failures.excused) return; // the reloaded room gets the message again
+    if (seq) this.#acknowledge(session, seq, message.length); // even after an exception, because a resend would throw again
+    if (closeError) this.#refuse(session, closeError);
+  }
+
+  /**
+   * Returns the close that the handler has thrown, or that `error` has asked for. It makes no promise for a handler that has finished,
+   * because AsyncLocalStorage slows each promise before Node 24.
+   * @param {SessionState} session @param {Buffer} message @param {number} [seq]
+   * @returns {Promise<CloseError | undefined> | undefined}
+   */
+  #callMessage(session, message, seq) {
+    const { api, failures } = this.#room;
+    try {
+      const result = failures.call("message", () => this.#room.handlers.message?.(api, session.api, message), session.api);
+      if (!isThenable(result)) return undefined;
+      return Promise.resolve(result).then(() => undefined, (error) => this.#recoverMessage(session, error, seq));
+    } catch (error) {
+      return this.#recoverMessage(session, error, seq);
+    }
+  }
+
+  /** @param {SessionState} session @param {unknown} error @param {number} [seq] */
+  async #recoverMessage(session, error, seq) {
+    const { stored, failures } = this.#room;
+    if (error instanceof CloseError) return error;
+    /** @type {FailedMessage} */
+    const failure = { session };
+    this.#failure = failure;
+    const goesOn = await failures.recover("message", error, session.api);
+    this.#failure = undefined;
+    if (seq && !goesOn && !failures.excused) {
+      session.reportLost(seq);
+      stored?.recordFailure(session, seq);
+    }
+    return failure.close;
+  }
+
+  /** Counts a message as handled. A stored room acknowledges it after its commit. @param {SessionState} session @param {number} seq @param {number} size */
+  #acknowledge(session, seq, size) {
+    const { commits } = this.#room, last = Math.max(session.lastHandled, seq);
+    session.lastHandled = last;
+    if (!commits) return session.scheduleAck();
+    commits.received(session.key, size);
+    if (seq === session.awaited) commits.expectAck(session.key);
+    commits.after((saved) => {
+      if (!saved) return;
+      session.lastSaved = last;
+      session.scheduleAck();
+    });
+  }
+
+  /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */
+  ackNow(session, seq) {
+    session.awaited = seq;
+    if (seq <= session.lastHandled) this.#room.commits?.expectAck(session.key);
+  }
+
+  /** Records a session's round trip or its client's silence, unless the client has changed to another connection. @param {Channel} channel @param {number} micros */
+  roundTrip(channel, micros) {
+    const { session } = channel, silent = micros === SILENT;
+    if (channel !== session.channel) return;
+    if (!silent) session.rtt = micros / 1000;
+    if (silent === channel.silent) return;
+    channel.silent = silent;
+    this.#room.enqueue(() => {
+      if (this.#isCurrent(channel) && channel === session.channel) return this.#setConnected(session, !silent);
+    });
+  }
+
+  /** Closes a session after the acknowledgement of its handled messages. @param {SessionState} session @param {CloseError} error */
+  #refuse(session, error) {
+    const { commits } = this.#room;
+    if (!commits || session.lastSaved >= session.lastHandled) return this.closeSession(session, error);
+    session.refused = true;
+    commits.hurry();
+    commits.after(() => this.closeSession(session, error));
+  }
+
+  /**
+   * Ends a session after its queued messages, unless it has resumed on another channel by then.
+   * @param {Channel} channel @param {boolean} mayResume whether the client has lost its connection
+   */
+  channelClosed(channel, mayResume) {
+    const { session, joinTask } = channel;
+    const finish = () => {
+      channel.close();
+      if (session.channel !== channel) return;
+      if (!mayResume || !session.joined || session.closed) return this.#endSession(session);
+      session.channel = undefined;
+      this.#endUnlessResumed(session);
+      return this.#setConnected(session, false);
+    };
+    const missedClose = mayResume && this.#pendingCloses.get(session.key)?.code !== 1006; // the node's reply repeats the code
+    if (channel.closeSent && !missedClose) this.#pendingCloses.delete(session.key);
+    channel.unregister();
+    session.removeChannel(channel);
+    // Skipping unused sessions bounds the room's memory while a handler hangs.
+    if (!joinTask || session.hasMessages || this.present.has(session.api) || this.#room.backlog < BACKLOG) return this.#room.enqueue(finish);
+    this.#room.dequeue(joinTask);
+    finish();
+  }
+
+  /** @param {SessionState} session */
+  #endUnlessResumed(session) {
+    const end = () => {
+      if (session.resumeTimer === timer) return this.#endSession(session);
+    };
+    const timer = setTimeout(() => this.#room.enqueue(end), this.#router.limits.rejoinWait).unref();
+    session.resumeTimer = timer;
+  }
+
+  /** @param {SessionState} session @param {CloseError} error */
+  closeSession(session, error) {
+    if (session.closed || this.#room.phase === "gone") return;
+    if (this.#failure?.session === session) {
+      this.#failure.close ??= error;
+      return;
+    }
+    session.closed = true;
+    if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
+    for (const channel of session.channels) {
+      channel.resendUnconfirmed();
+      channel.close(error.code, error.message);
+    }
+    this.#room.enqueue(() => this.#endSession(session));
+  }
+
+  /** @param {SessionState} session @param {CloseError} error */
+  #rememberClose({ key, sent }, error) {
+    remember(this.#pendingCloses, key, error);
+    this.#lastMessages.set(key, sent);
+    setTimeout(() => {
+      if (this.#lastMessages.get(key) === sent) this.#lastMessages.delete(key);
+    }, this.#router.limits.rejoinWait).unref();
+  }
+
+  /** @param {SessionState} session */
+  #endSession(session) {
+    const { key, connection, lastHandled } = session;
+    if (this.byKey.get(key) === session) this.byKey.delete(key);
+    this.#suspended.delete(session);
+    if (session.joined) remember(this.#ended, key, { connection, lastHandled });
+    session.closed = true;
+    session.joined = false;
+    this.#room.expiry.check();
+    return this.#leave(session);
+  }
+
+  /** @param {SessionState} session */
+  async #leave(session) {
+    const wasPresent = this.present.delete(session.api);
+    if (!wasPresent) return;
+    session.connected = false;
+    this.#room.rejoins.changed();
+    this.#room.commits?.left(session.key);
+    await this.#call("leave", session);
+  }
+
+  /** @param {SessionState} session @param {boolean} connected */
+  async #setConnected(session, connected) {
+    if (!session.joined || session.connected === connected) return;
+    session.connected = connected;
+    this.#room.rejoins.changed();
+    if (!connected) return this.#call("disconnect", session);
+    const { gap } = session;
+    session.gap = false;
+    await this.#call("reconnect", session, { gap });
+  }
+
+  /** @param {"leave" | "disconnect" | "reconnect"} handler @param {SessionState} session @param {unknown[]} details */
+  async #call(handler, session, ...details) {
+    const room = this.#room, { handlers } = room;
+    if (!handlers[handler]) return;
+    if (room.trace.on) await (handler === "reconnect" ? room.trace.begin("join", { sender: session.key }) : room.trace.begin("leave"));
+    if (await room.awaitLease() !== "active") return;
+    const call = /** @type {(...args: unknown[]) => unknown} */ (handlers[handler]);
+    await room.failures.run(handler, () => call.call(handlers, room.api, session.api, ...details), session.api);
+  }
+
+  /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
+  broadcast(payload, except, unreliable) {
+    if (!this.#room.canSend) return false;
+    const excluded = except && this.present.get(except), channel = excluded?.channels.at(-1)?.id ?? 0;
+    if (unreliable && this.#joining?.api !== except) this.#joining?.send(payload, true);
+    if (!unreliable) {
+      for (const [api, session] of this.present) {
+        if (api === except || session.closed) continue;
+        if (session.joined) session.sent.add(payload, this.#room.keepLimit); // the node broadcasts only to accepted sessions
+        else session.send(payload, false);
+      }
+    }
+    if (this.#room.uplink.ended) return !unreliable;
+    if (!unreliable) this.#lastBroadcast++;
+    const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : this.#lastBroadcast;
+    // A frame can exclude one channel, so the session's other channels leave the room's broadcasts for that frame.
+    const older = !unreliable && excluded?.joined && this.#room.uplink.tunnel.resumes ? excluded.channels.slice(0, -1) : [];
+    for (const each of older) this.#room.uplink.send({ type: SEQUENCE, channel: each.id, seq: 0, index: 0 });
+    const sent = this.#room.uplink.sendMessage({ type: BROADCAST, flags, channel, seq, room: this.#room.id, epoch: this.#room.epoch, payload });
+    for (const each of older) each.accept();
+    return sent;
+  }
+
+  /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
+  recordHandled(frame) {
+    this.#room.expiry.expectSession();
+    remember(this.#ended, sessionKey(frame), { connection: "", lastHandled: frame.index });
+  }
+
+  /** Tells the node each client's last handled message, for the room's next backend. */
+  reportHandled() {
+    const { uplink, id: room, epoch } = this.#room;
+    /** @type {Map<string, { lastHandled: number }>} */
+    const clients = new Map(this.#ended); // oldest first, because the node keeps the end of a long list
+    for (const [key, session] of this.byKey) if (session.joined) remember(clients, key, session);
+    for (const [key, { lastHandled: index }] of clients) if (index) uplink.send({ type: HANDLED, room, epoch, index, ...splitSessionKey(key) });
+  }
+
+  /** Call it when the room's tunnel has closed. */
+  suspend() {
+    for (const session of this.byKey.values()) {
+      if (!session.resumeTimer) this.#suspended.add(session);
+      session.channel = undefined;
+      session.channels = [];
+    }
+  }
+
+  /** Call it when the room has a new tunnel. */
+  resume() {
+    const { uplink } = this.#room;
+    if (!this.#suspended.size) return;
+    setTimeout(() => {
+      if (!uplink.ended) this.#forEachMissing((session) => this.#setConnected(session, false));
+    }, RESUME_MS).unref();
+  }
+
+  /** Ends the sessions that have not resumed on the current tunnel. */
+  expire() {
+    this.#forEachMissing((session) => this.#endSession(session));
+  }
+
+  /** Queues a task for each session that has not resumed on the current tunnel. @param {(session: SessionState) => unknown} task */
+  #forEachMissing(task) {
+    const { uplink } = this.#room;
+    for (const session of this.#suspended) {
+      this.#room.enqueue(() => {
+        if (!uplink.ended && !session.channel) return task(session);
+      });
+    }
+  }
+}

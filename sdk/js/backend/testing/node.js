@@ -1,0 +1,60 @@
+// The node that all tests of a process share. Each test has its own app on it.
+
+import { spawn } from "node:child_process";
+import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { realSleep } from "./timers.js";
+import { waitAtMost } from "../network/nodes.js";
+/** @import { Socket } from "node:net" */
+
+/** Ports on 127.0.0.1. @typedef {{ client: number, tunnel: number, tcp: number, admin: number }} Ports */
+
+export const HOST = "127.0.0.1";
+const START_MS = 30_000;
+const POLL_MS = 5;
+
+/** @type {Promise<Ports> | undefined} */
+let running;
+
+/** Starts the node unless it runs. It ends with this process, and does not keep it alive. */
+export function sharedNode() {
+  running ??= startNode();
+  return running;
+}
+
+/** @returns {Promise<Ports>} */
+async function startNode() {
+  const script = join(dirname(fileURLToPath(import.meta.url)), "keeper.js");
+  const env = { ...process.env, NODE_OPTIONS: "" }; // the keeper must not wait for a debugger
+  const keeper = spawn(process.execPath, [script], { env, stdio: ["pipe", "pipe", "ignore"], windowsHide: true });
+  /** @type {Promise<{ error?: string } & Partial<Record<keyof Ports, string[]>>>} */
+  const reported = new Promise((resolve) => {
+    createInterface(keeper.stdout).once("line", (line) => resolve(JSON.parse(line)));
+    keeper.on("error", (error) => resolve({ error: error.message }));
+    keeper.on("close", (status) => {
+      running = undefined;
+      resolve({ error: `${script} has ended with status ${status}` });
+    });
+  });
+  const result = await waitAtMost(START_MS, reported) ?? { error: `it is not ready after ${START_MS} ms` };
+  keeper.unref();
+  for (const pipe of [keeper.stdin, keeper.stdout]) /** @type {Socket} */ (pipe).unref();
+  if (result.error) {
+    keeper.stdin.destroy();
+    throw new Error(`start a Trunkline node: ${result.error}`);
+  }
+  const port = (/** @type {keyof Ports} */ name) => Number(result[name]?.[0].split(":")[1]);
+  return { client: port("client"), tunnel: port("tunnel"), tcp: port("tcp"), admin: port("admin") };
+}
+
+/** Resolves when the node has noticed the end of all tunnels of an app. @param {Ports} ports @param {string} app */
+export async function awaitNoTunnel(ports, app) {
+  for (;;) {
+    const response = await fetch(`http://${HOST}:${ports.admin}/v1/backends?app=${app}`);
+    if (!response.ok) throw new Error(`list the node's backends: status ${response.status}`);
+    const { backends } = /** @type {{ backends?: { connected: boolean }[] }} */ (await response.json());
+    if (!backends?.some((backend) => backend.connected)) return;
+    await realSleep(POLL_MS);
+  }
+}

@@ -1,0 +1,40 @@
+import { realSleep } from "./timers.js";
+import { postSenders } from "../posts/sender.js";
+import { SEAL, decodeRecord } from "../store/record.js";
+/** @import { Room } from "../api.js" */
+/** @import { Journal } from "./journal.js" */
+
+const POLL_MS = 2;
+
+/** Knows whether a test's app has unsent posts, in a loaded room or in the store. It outlives the backends. */
+export class PostWatch {
+  /** The rooms of the running backend that the user's code has seen. @type {Set<Room>} */
+  rooms = new Set();
+  /** The folders whose newest state or tombstone has unsent posts. @type {Set<string>} */
+  #folders = new Set();
+
+  /** Call it for each file that a backend has created. @param {string} folder @param {string} name @param {Buffer} data */
+  created(folder, name, data) {
+    const record = /^\d+$/.test(name) ? decodeRecord(data, folder) : undefined;
+    if (!record || record.kind === SEAL && record.base) return;
+    if (record.state.outbox?.posts.length) this.#folders.add(folder);
+    else this.#folders.delete(folder);
+  }
+
+  /** Commits the rooms that have posts, until no post is left. @param {Journal} journal */
+  async settle(journal) {
+    let waits = true;
+    const poll = async () => {
+      while (waits) {
+        const busy = [...this.rooms].filter((room) => postSenders.get(room)?.hurry());
+        if (!busy.length && !this.#folders.size) return;
+        await realSleep(POLL_MS);
+      }
+    };
+    try {
+      await journal.result("the rooms' posts to arrive", poll());
+    } finally {
+      waits = false;
+    }
+  }
+}

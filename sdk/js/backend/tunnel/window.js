@@ -1,0 +1,99 @@
+// Sizes what may be in flight to a distant receiver. internal/protocol/inflight has the same rules.
+
+import { Queue } from "../util/queue.js";
+
+/** The size to which a window may grow. */
+const MAX_WINDOW = 3 << 20;
+/** A nearer receiver needs no larger window, and one whose answers are all later is slow rather than distant. */
+const MIN_ROUND_TRIP_MS = 30, MAX_ROUND_TRIP_MS = 400;
+
+/** The bytes that a receiver has taken lately. */
+export class Deliveries {
+  /** @type {Queue<{ at: number, size: number }>} */
+  #recent = new Queue();
+  #total = 0;
+
+  /** Records a delivery, and returns the total of the last `ms`. @param {number} size @param {number} ms */
+  add(size, ms) {
+    const now = performance.now();
+    this.#recent.push({ at: now, size });
+    this.#total += size;
+    while (now - (this.#recent.peek()?.at ?? now) > ms) this.#total -= this.#recent.shift()?.size ?? 0;
+    return this.#total;
+  }
+
+  /** Records a delivery, and returns the window that follows: twice the last round trip's. @param {number} size @param {number} roundTrip */
+  windowAfter(size, roundTrip) {
+    if (roundTrip < MIN_ROUND_TRIP_MS) return 0;
+    return Math.min(2 * this.add(size, Math.min(roundTrip, MAX_ROUND_TRIP_MS)), MAX_WINDOW);
+  }
+}
+
+/** The size of a response's unacknowledged messages at which the backend waits, unless the window has grown. */
+const RESPONSE_WINDOW = 512 << 10;
+/** The limit for what all responses of a tunnel have in flight beyond RESPONSE_WINDOW. */
+const MAX_BORROWED = 8 << 20;
+/** What a message costs in a window that can grow, in addition to its size. */
+const MESSAGE_COST = 64;
+/** A window that has not grown is exceeded by its last message, which is no loan. */
+const FREE = RESPONSE_WINDOW + (32 << 10) + MESSAGE_COST;
+
+/** Counts the unacknowledged messages of one response, which are numbered from 1. */
+export class ResponseWindow {
+  #uplink;
+  #grows;
+  #size = 0;
+  #used = 0;
+  #lastAcknowledged = 0;
+  #roundTrip = Infinity;
+  /** @type {Queue<{ cost: number, at: number }>} */
+  #unacknowledged = new Queue();
+  /** @type {Deliveries | undefined} */
+  #deliveries;
+
+  /** @param {{ overdraft: number, tunnel: { borrowed: number } }} uplink is told what the window borrows @param {boolean} grows */
+  constructor(uplink, grows) {
+    this.#uplink = uplink;
+    this.#grows = grows;
+  }
+
+  get full() {
+    return this.#used >= RESPONSE_WINDOW && (this.#used >= this.#size || this.#uplink.tunnel.borrowed >= MAX_BORROWED);
+  }
+
+  /** @param {number} size */
+  sent(size) {
+    const cost = this.#grows ? size + MESSAGE_COST : size;
+    this.#unacknowledged.push({ cost, at: performance.now() });
+    this.#use(cost);
+  }
+
+  /** @param {number} seq */
+  acknowledged(seq) {
+    let cost = 0, sentAt = 0;
+    for (; this.#lastAcknowledged < seq; this.#lastAcknowledged++) {
+      const message = this.#unacknowledged.shift();
+      if (!message) break;
+      cost += message.cost;
+      sentAt = message.at;
+    }
+    this.#use(-cost);
+    if (!cost || !this.#grows) return;
+    this.#roundTrip = Math.min(this.#roundTrip, performance.now() - sentAt);
+    this.#deliveries ??= new Deliveries();
+    this.#size = this.#deliveries.windowAfter(cost, this.#roundTrip);
+  }
+
+  /** Leaves what the window has borrowed to other windows. */
+  close() {
+    this.#use(-this.#used);
+  }
+
+  /** @param {number} change */
+  #use(change) {
+    const loan = this.#grows ? Math.max(this.#used + change, FREE) - Math.max(this.#used, FREE) : 0;
+    this.#used += change;
+    this.#uplink.overdraft += loan;
+    this.#uplink.tunnel.borrowed += loan;
+  }
+}

@@ -1,0 +1,56 @@
+import type { Log } from "../backend.js";
+import type { CallKind } from "./health.js";
+import type { Bucket } from "../store/store.js";
+/** @import { Log } from "../backend.js" */
+/** @import { CallKind } from "./health.js" */
+/** @import { CheckedBucket } from "./identity.js" */
+/** @import { Bucket } from "../store/store.js" */
+export { DEGRADED, FAILED } from "./health.js";
+export type CheckCall = {
+    kind: CallKind;
+    start: number;
+    progressAt: number;
+    silentMs: number;
+};
+/**
+ * The bucket of a backend's rooms. Only its own checks can fail the store, because a room's call may fail for a reason of that room.
+ * A room's call that succeeds does count, in the store's favor.
+ *
+ * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
+ * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+ * @implements {Bucket}
+ */
+export declare class StoreMonitor implements Bucket {
+    #private;
+    location: string | undefined;
+    create: (folder: string, name: string, data: Buffer) => Promise<boolean>;
+    read: (folder: string, name: string) => Promise<Buffer | undefined>;
+    list: (folder: string) => Promise<string[]>;
+    delete: (folder: string, name: string) => Promise<void>;
+    folders: (() => Promise<string[]>) | undefined;
+    /** When a room has last committed after the bucket had rejected it. The rooms set it. */
+    retryWorkedAt: number;
+    /** @param {Bucket} bucket @param {Log} log */
+    constructor(bucket: Bucket, log: Log);
+    /** DEGRADED or FAILED, or 0 while the store works. */
+    get health(): number;
+    /** Checks the store until the signal aborts. @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms */
+    run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;
+    /** Reports whether an error comes from the bucket, as opposed to a room's content. @param {unknown} error */
+    hasThrown(error: unknown): boolean;
+    /** Precedes the opening of a room, and throws if the bucket is no longer the store of the start. @param {string} room */
+    confirmID(room: string): Promise<void>;
+    /** Records a room that the backend has opened after `confirmID`. @param {string} room @param {bigint} epoch */
+    remember(room: string, epoch: bigint): void;
+    /**
+     * Precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
+     * @param {string} room
+     */
+    confirmNewRoom(room: string): Promise<void>;
+    /**
+     * Returns the answer to a node that asks which rooms the store has, or undefined if the store fails. An empty list gets no answer,
+     * and requests a check even without rooms.
+     * @param {Uint8Array} list the payload of a Hold frame
+     */
+    findRooms(list: Uint8Array): Promise<Buffer | undefined>;
+}

@@ -1,0 +1,23 @@
+import type { Bucket } from "../store/store.js";
+/** @import { Bucket } from "../store/store.js" */
+/**
+ * The bucket with which a room is opened. It saves two calls in a row, each of which is a round trip to a distant store.
+ * @implements {Bucket}
+ */
+export declare class OpeningBucket implements Bucket {
+    #private;
+    /** Checks the store's ID beside each listing. */
+    confirm: (() => Promise<void>) | undefined;
+    create: (folder: string, name: string, data: Buffer) => Promise<boolean>;
+    read: (folder: string, name: string) => Promise<Buffer | undefined>;
+    delete: (folder: string, name: string) => Promise<void>;
+    /**
+     * Makes the next `list` return the last listing, or at first an empty one. The first listing of `openStore` may be of any age, because
+     * an opener can pause after it.
+     */
+    repeatsListing: boolean;
+    /** @param {Bucket} bucket one that has passed `checkStore` @param {() => Promise<void>} [confirm] */
+    constructor(bucket: Bucket, confirm?: () => Promise<void>);
+    /** @param {string} folder */
+    list(folder: string): Promise<string[]>;
+}

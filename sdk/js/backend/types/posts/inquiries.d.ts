@@ -1,0 +1,22 @@
+import type { Exchange } from "../requests/exchange.js";
+import type { RoomState } from "../room/room.js";
+export type Inquiry = {
+    target: string;
+    upTo: number;
+    asked: number;
+};
+/** Reports whether a wake comes from an operator. @param {Exchange} exchange */
+export declare const isInquiry: ({ head }: Exchange) => boolean;
+/** The open inquiries of one stored room. */
+export declare class Inquiries {
+    #private;
+    /** @param {RoomState} room */
+    constructor(room: RoomState);
+    /** @param {Exchange} exchange */
+    add(exchange: Exchange): void;
+    /**
+     * Answers those whose result is known.
+     * @param {boolean} isLeaving the room will know no more, but the node repeats an unfinished give-up
+     */
+    answer(isLeaving: boolean): void;
+}

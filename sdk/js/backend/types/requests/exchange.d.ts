@@ -1,0 +1,60 @@
+import type { Frame } from "../codec.js";
+import type { RequestHead } from "./heads.js";
+import type { Reply } from "./reply.js";
+import type { Uplink } from "../tunnel/uplink.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { RequestHead } from "./heads.js" */
+/** @import { Reply } from "./reply.js" */
+/** @import { Uplink } from "../tunnel/uplink.js" */
+/** The codes that end a request. After UNHANDLED the node repeats any request, and after UNDELIVERED only one that is safe to repeat. */
+export declare const UNHANDLED = 998, UNDELIVERED = 4409;
+export type ExchangeEvents = {
+    maxBody: number;
+    /**
+     * runs when the request's body is complete
+     */
+    arrived: (exchange: Exchange) => void;
+    /**
+     * runs once, when either side has closed the channel
+     */
+    ended: (exchange: Exchange) => void;
+    /**
+     * reports an error of the response's body
+     */
+    failed: (error: unknown) => void;
+};
+/**
+ * @typedef {object} ExchangeEvents
+ * @property {number} maxBody
+ * @property {(exchange: Exchange) => void} arrived runs when the request's body is complete
+ * @property {(exchange: Exchange) => void} ended runs once, when either side has closed the channel
+ * @property {(error: unknown) => void} failed reports an error of the response's body
+ */
+/** The channel of one HTTP request. It receives the body, and sends the response as fast as the client reads it. */
+export declare class Exchange {
+    #private;
+    uplink: Uplink;
+    head: RequestHead;
+    id: number;
+    ended: boolean;
+    /** A Request follows its signal only while something refers to it. @type {Request | undefined} */
+    request: Request | undefined;
+    /** @type {Reply | undefined} */
+    reply: Reply | undefined;
+    /** @param {Uplink} uplink @param {number} id @param {RequestHead} head @param {ExchangeEvents} events */
+    constructor(uplink: Uplink, id: number, head: RequestHead, events: ExchangeEvents);
+    /** Aborts if the exchange ends before its response is complete. */
+    get signal(): AbortSignal;
+    /** Handles a frame of the channel. The channel outlives its room, until the node has closed it too. @param {Required<Frame>} frame */
+    handle(frame: Required<Frame>): void;
+    /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
+    get body(): Buffer | undefined;
+    /** Returns the request's body, and gives the node back its credit. */
+    takeBody(): Buffer;
+    /** Keeps the response that `send` will send. @param {Reply} reply */
+    prepare(reply: Reply): this;
+    /** Sends the response. Its head, and a whole body, are queued before the call returns. */
+    send(): void;
+    /** Closes the backend's end after the queued messages. Only the first call has an effect. @param {number} code */
+    close(code: number): void;
+}

@@ -1,0 +1,45 @@
+import type { Frame } from "../codec.js";
+import type { RoomState } from "../room/room.js";
+import type { Tunnel } from "../tunnel/tunnel.js";
+export type FetchOptions = RequestInit & {
+    timeout?: number;
+};
+/**
+ * Sends a request of a room, and returns the whole response.
+ * @param {RoomState} room @param {string} target @param {string} path @param {FetchOptions} options
+ * @returns {Promise<Response>}
+ */
+export declare function fetchFromRoom(room: RoomState, target: string, path: string, options: FetchOptions): Promise<Response>;
+/** Returns a FetchRequest. @param {string} target @param {Request} request @param {Buffer} body */
+export declare function encodeRequest(target: string, request: Request, body: Buffer): Buffer;
+export type OpenFetch = {
+    parts: Buffer[];
+    missing: number;
+    resolve(response: Buffer): void;
+    reject(error: unknown): void;
+};
+/** @typedef {{ parts: Buffer[], missing: number, resolve(response: Buffer): void, reject(error: unknown): void }} OpenFetch */
+/** The fetches that wait for their responses on one tunnel. */
+export declare class TunnelFetches {
+    #private;
+    /** Whether the backend has begun its stop, during which the node may delay a fetch beyond its time limit. */
+    isStopping: boolean;
+    /** @param {Tunnel} tunnel */
+    static of(tunnel: Tunnel): TunnelFetches;
+    /** @param {Tunnel} tunnel */
+    constructor(tunnel: Tunnel);
+    /**
+     * Sends a request, and returns the encoded response.
+     * @param {Buffer} request @param {AbortSignal} signal cancels the request at the node
+     * @returns {Promise<Buffer>}
+     */
+    exchange(request: Buffer, signal: AbortSignal): Promise<Buffer>;
+    /**
+     * Ends all fetches once the node has prepared the stop, and refuses later ones. The node then keeps back each request to this backend,
+     * even the backend's own.
+     * @param {Promise<unknown>} prepared
+     */
+    stopAfter(prepared: Promise<unknown>): Promise<void>;
+    /** Handles a frame of the node. It ignores the rest of a fetch that has been cancelled. @param {Required<Frame>} frame */
+    receive({ seq: id, index, size, payload }: Required<Frame>): void;
+}

@@ -1,0 +1,30 @@
+import { HANDLERS } from "./trace.js";
+import type { Frame } from "../codec.js";
+import type { RoomState } from "./room.js";
+import type { Tunnel } from "../tunnel/tunnel.js";
+/** @import { Frame } from "../codec.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Tunnel } from "../tunnel/tunnel.js" */
+/** The kinds of the Trace frames with the question and the answer. */
+export declare const ASK_ACTIVITY = 12;
+/** Counts the ticks of one call of `room.every`, in the current window and the one before it. */
+export declare class TickMeter {
+    #private;
+    interval: number;
+    /** @param {number} interval @param {number} now */
+    constructor(interval: number, now: number);
+    /** @param {number} start @param {number} end */
+    ticked(start: number, end: number): void;
+    /** Returns the first four fields of the answer. @param {number} now */
+    measure(now: number): number[];
+}
+/** Counts the exceptions after which a room has gone on. */
+export declare class SurvivedErrors {
+    #private;
+    /** @param {typeof HANDLERS[number]} handler */
+    add(handler: typeof HANDLERS[number]): void;
+    /** Returns the last three fields of the answer. @param {number} now */
+    measure(now: number): number[];
+}
+/** Answers the node's question. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
+export declare function reportActivity(tunnel: Tunnel, question: Required<Frame>, room?: RoomState): void;

@@ -1,0 +1,48 @@
+import { SurvivedErrors } from "./activity.js";
+import type { Session } from "../api.js";
+import type { RoomState, Task } from "./room.js";
+import type { Router } from "../router.js";
+export type Failure<SessionData = any> = {
+    handler: "create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every" | "post" | "postFailed";
+    /**
+     * the session for which the handler ran
+     */
+    session?: Session<SessionData>;
+};
+/** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
+export declare class Failures {
+    #private;
+    survived: SurvivedErrors;
+    /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
+    excused: boolean;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /**
+     * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
+     * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
+     */
+    call<T>(handler: Failure["handler"] | "error" | "release", call: () => T, session?: Session): T;
+    /** Excuses an exception of the running handler. Without a store, a reload loses the state, so the handler `error` still decides. */
+    noteInterruption(): void;
+    /**
+     * Runs a handler of an active room, and reports whether it succeeded.
+     * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
+     */
+    run(handler: Failure["handler"], call: Task, session?: Session): Promise<boolean>;
+    /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
+    callWithoutRecovery(handler: "create" | "load" | "save", call: Task): Promise<void>;
+    /**
+     * Reports whether the room goes on after an exception. Otherwise the room is released.
+     * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
+     */
+    recover(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
+    /**
+     * Passes an exception to the handler `error`, and reports whether that wants the room to go on.
+     * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
+     */
+    report(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
+    /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
+    giveUp(handler: Failure["handler"], error: unknown): void;
+    /** @param {string} handler @param {unknown} error */
+    log(handler: string, error: unknown): void;
+}

@@ -1,0 +1,53 @@
+import type { Handlers } from "../backend.js";
+import type { RoomState } from "./room.js";
+import type { Router } from "../router.js";
+export type Creation = {
+    user: string;
+    data: Buffer;
+};
+/** The sender of a post retries after a refusal whose reason begins like this, because a rollout may bring the kind. */
+export declare const UNKNOWN_KIND_REASON = "unknown kind of room";
+/** A backend's sets of handlers. It never changes. */
+export declare class Kinds {
+    #private;
+    /** @type {Map<string, Handlers>} */
+    declared: Map<string, Handlers>;
+    /** The handlers of each room that selects no declared kind. It is undefined if such rooms are refused. @type {Handlers | undefined} */
+    others: Handlers | undefined;
+    /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
+    constructor(handlers: Handlers);
+    /** Returns the declared kind that a room's name selects, or "". @param {string} roomName */
+    selectedBy(roomName: string): string;
+    /** Whether every room can be saved. */
+    get savesRooms(): boolean;
+    /** Whether any room takes requests, or the posts that travel in them. */
+    get takesRequests(): boolean;
+    /**
+     * Reports whether a set has a handler. A class that is older than posts may have methods with their handlers' names, so outside
+     * the kinds only an own property counts for those.
+     * @param {Handlers} set @param {string} name
+     */
+    has(set: Handlers, name: string): boolean;
+    /** Throws unless every room can be saved. */
+    requireSave(): void;
+}
+/** The kind of one room. It is selected once, after the store's open and before the first handler. */
+export declare class RoomKind {
+    #private;
+    /** It is "" for a room without a kind. */
+    name: string;
+    /** It is empty until the kind is selected. @type {Handlers} */
+    handlers: Handlers;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /** @param {"post" | "postFailed"} handler */
+    has(handler: "post" | "postFailed"): boolean;
+    /** Whether the room runs with the handlers beside the declared kinds. */
+    get isBesideKinds(): boolean;
+    noteCaller(): void;
+    /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */
+    get lacksName(): boolean;
+    awaitCaller(): Promise<void>;
+    /** Selects the kind, and returns the call of its first handler. It throws a CloseError if the room must be refused. @param {Creation} [creation] */
+    select(creation?: Creation): () => unknown;
+}

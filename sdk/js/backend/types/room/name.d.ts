@@ -1,0 +1,35 @@
+import { CloseError } from "../checks.js";
+import type { RoomState } from "./room.js";
+import type { Router } from "../router.js";
+/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. Its reason makes a post wait. */
+declare class UnclaimedError extends CloseError {
+    constructor(code?: number);
+}
+/**
+ * Returns what a caller or the store has named, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as a name.
+ * @param {string} id @param {string} [text]
+ */
+export declare const nameOf: (id: string, text?: string) => string;
+/** Gives a room the name of one of its callers. */
+export declare class RoomNaming {
+    #private;
+    /** The first name that a caller has brought, or "". */
+    offered: string;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /** Whether the store has content or unsent posts, which keep their name or the lack of one. */
+    get isStored(): boolean;
+    /** Reports whether a caller's name selects other handlers than those of the running room. @param {string} name */
+    conflicts(name: string): boolean;
+    /** Takes a name that does not conflict, unless the room has one. @param {string} name */
+    take(name: string): void;
+    /**
+     * Returns the refusal of a caller whose name conflicts. The room may have begun to leave meanwhile, and the caller then waits for its
+     * next load. Only a task of the room may call it.
+     * @param {string} name
+     */
+    resolveConflict(name: string): Promise<UnclaimedError>;
+    /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name @param {number} [code] */
+    refuse(name: string, code?: number): UnclaimedError;
+}
+export {};

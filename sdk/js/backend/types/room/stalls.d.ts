@@ -1,0 +1,91 @@
+import type { Log } from "../backend.js";
+import type { Lease } from "../tunnel/lease.js";
+import type { RoomState } from "./room.js";
+import type { Tunnel } from "../tunnel/tunnel.js";
+/** The numbers of the reasons that clients get. */
+declare const REASONS: {
+    moving: number;
+    loading: number;
+    "slow-store": number;
+    "no-lease": number;
+    congested: number;
+};
+export type Cause = {
+    reason: keyof typeof REASONS;
+    text: string;
+};
+/**
+ * Something other than its own handlers that can stop a room. `text` is for the log and for operators, and has at most 123 bytes.
+ * @typedef {{ reason: keyof typeof REASONS, text: string }} Cause
+ */
+/** @satisfies {Record<string, Cause>} */
+export declare const CAUSES: {
+    overdueCommit: {
+        reason: "slow-store";
+        text: string;
+    };
+    lead: {
+        reason: "slow-store";
+        text: string;
+    };
+    save: {
+        reason: "slow-store";
+        text: string;
+    };
+    open: {
+        reason: "loading";
+        text: string;
+    };
+    previous: {
+        reason: "loading";
+        text: string;
+    };
+    search: {
+        reason: "loading";
+        text: string;
+    };
+    release: {
+        reason: "moving";
+        text: string;
+    };
+    lease: {
+        reason: "no-lease";
+        text: string;
+    };
+    congestion: {
+        reason: "congested";
+        text: string;
+    };
+};
+export type Stall = {
+    since: number;
+    causes: Cause[];
+    told?: Cause;
+    toldOn?: Tunnel;
+};
+/**
+ * The time in which a room has at least one wait. `causes` has the oldest first, and `told` is undefined until the stall is reported.
+ * @typedef {{ since: number, causes: Cause[], told?: Cause, toldOn?: Tunnel }} Stall
+ */
+/**
+ * Knows which rooms stand still because of the SDK, and tells the log and the node of those that do so for long. Every wait in a room's
+ * tasks, except in a handler's own code, belongs in `during`.
+ */
+export declare class Stalls {
+    #private;
+    /** @param {Log} log */
+    constructor(log: Log);
+    /** @param {RoomState} room */
+    has(room: RoomState): boolean;
+    /**
+     * Records that a room stands still until a promise settles.
+     * @template T
+     * @param {RoomState} room @param {Cause} cause @param {Promise<T>} promise
+     */
+    during<T>(room: RoomState, cause: Cause, promise: Promise<T>): Promise<T>;
+    /** Waits until the room is no longer paused for want of a lease. A grant that arrives too late ends no stall. @param {RoomState} room @param {Lease} lease */
+    untilLease(room: RoomState, lease: Lease): Promise<void>;
+    /** Records that a leaving room serves its sessions no more, until it is gone. An empty room keeps nobody waiting. @param {RoomState} room */
+    beginRelease(room: RoomState): void;
+}
+export {};

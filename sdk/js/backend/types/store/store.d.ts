@@ -1,0 +1,179 @@
+import type { StoredOutbox, StoredSenders } from "../posts/posts.js";
+import type { Alarm } from "./record.js";
+export type Bucket = {
+    /**
+     * the path or URL, for error messages
+     */
+    location?: string;
+    /**
+     * writes a file atomically and durably, or returns false if it exists
+     */
+    create: (folder: string, name: string, data: Buffer) => Promise<boolean>;
+    /**
+     * returns a file if it exists
+     */
+    read: (folder: string, name: string) => Promise<Buffer | undefined>;
+    /**
+     * returns the names of a folder's files
+     */
+    list: (folder: string) => Promise<string[]>;
+    /**
+     * removes a file if it exists
+     */
+    delete: (folder: string, name: string) => Promise<void>;
+    /**
+     * returns the names of all folders, for `listRooms`
+     */
+    folders?: () => Promise<string[]>;
+    /**
+     * replaces the bucket in `listRooms` and `readRoom`, if its own reads may write
+     */
+    readOnly?: ReadOnlyBucket;
+};
+export type ReadOnlyBucket = Pick<Bucket, "read" | "list" | "folders">;
+export type Message = {
+    client: string;
+    seq: number;
+};
+export type State = {
+    /**
+     * the application's data
+     */
+    content?: Uint8Array;
+    /**
+     * the last message of each client that `content` includes
+     */
+    handled?: Message[];
+    /**
+     * messages that made a handler throw
+     */
+    failed?: Message[];
+    /**
+     * the encoded list of the requests with an Idempotency-Key that `content` includes
+     */
+    requests?: Buffer;
+    /**
+     * the room's alarm
+     */
+    alarm?: Alarm;
+    /**
+     * the room's kind
+     */
+    kind?: string;
+    /**
+     * the room's unsent posts. It is absent if the room has never posted
+     */
+    outbox?: StoredOutbox;
+    /**
+     * the last post of each sender that `content` includes
+     */
+    senders?: StoredSenders;
+    /**
+     * the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
+     */
+    connected?: string[];
+    /**
+     * the room's name, if it is known. The room keeps the first name that was committed
+     */
+    name?: string;
+};
+export type Remains = Pick<State, "requests" | "outbox" | "senders" | "kind">;
+export declare const MAX_NAME = 64;
+/** The content that distinguishes a deleted room from one without a commit. */
+export declare const TOMBSTONE = "deleted";
+/** The start of the name of a temporary file, which a crash can leave behind. */
+export declare const TEMP_PREFIX = "tmp-";
+/** Marks a wrapper of a bucket that has passed `checkStore`. @param {Bucket} bucket */
+export declare const assumeChecked: (bucket: Bucket) => undefined;
+/** The room has a later writer. The caller must give up the room. */
+export declare class FencedError extends Error {
+    /** The higher epoch that `openStore` has found. */
+    storedEpoch: bigint | undefined;
+    /** @param {string} folder @param {bigint} [storedEpoch] */
+    constructor(folder: string, storedEpoch?: bigint);
+}
+/** @param {number} number */
+export declare const recordName: (number: number) => string;
+/** @param {string} room */
+export declare function folderName(room: string): string;
+/** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
+export declare const recordNumbers: (files: string[]) => number[];
+/** Returns a record unless it is missing. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
+export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number): Promise<{
+    kind: number;
+    epoch: bigint;
+    base: number;
+    state: {
+        requests?: Buffer;
+        alarm?: Alarm;
+        kind?: string;
+        outbox?: StoredOutbox;
+        senders?: StoredSenders;
+        connected?: string[];
+        name?: string;
+        content: Buffer;
+        handled: Message[];
+        failed: Message[];
+    };
+} | undefined>;
+/** @param {string[]} files */
+export declare const newestNameFile: (files: string[]) => string | undefined;
+/**
+ * Returns the room's name, unless it has none or a deletion has removed it.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files @param {Buffer} [known] the newest name file, if it was read already
+ */
+export declare function readName(bucket: ReadOnlyBucket, folder: string, files: string[], known?: Buffer): Promise<string | undefined>;
+/** The file store/id contains the store's ID as 8 hexadecimal digits and a newline. */
+export declare const ID_FOLDER = "store", ID_NAME = "id";
+/** @param {number} id */
+export declare const formatID: (id: number) => Buffer;
+/** Begins the text that `trunkline store copy` puts in place of the ID. The rest says what to do. */
+export declare const CLOSED_PREFIX = "not for backends: ";
+/** A bucket is unusable, and the message says what to do. */
+export declare class SetupError extends Error {
+}
+/** Verifies that a bucket can be read, written and listed, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
+export declare function checkStore(bucket: Bucket): Promise<number>;
+/** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
+export declare const isStored: (bucket: Bucket, room: string) => Promise<boolean>;
+/**
+ * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
+ * It throws a FencedError if the room was opened with a higher epoch.
+ * @param {Bucket} bucket @param {string} room the value of `room.id` @param {bigint} epoch
+ * @returns {Promise<{ writer: Writer, state: State }>}
+ */
+export declare function openStore(bucket: Bucket, room: string, epoch: bigint): Promise<{
+    writer: Writer;
+    state: State;
+}>;
+/** Commits the states of one room in one epoch. */
+export declare class Writer {
+    #private;
+    /**
+     * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
+     * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
+     * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
+     * @param {string} [name] what the folder has as the room's name
+     */
+    constructor(bucket: Bucket, folder: string, epoch: bigint, seal: {
+        name: string;
+        data: Buffer;
+    }, numbers: {
+        next: number;
+        current: number;
+        previous: number;
+    }, name?: string);
+    /** How often the room was opened since its last commit, including this writer's open. */
+    get opensSinceCommit(): number;
+    /** What the writer's tombstone has, once that is stored. */
+    get remains(): Remains | undefined;
+    /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
+    commit(state: State): Promise<void>;
+    /**
+     * Removes the room's states and its name. One small record stays, which fences earlier writers. After an error the room is whole or
+     * deleted, and the caller can delete again, except after a FencedError.
+     * @param {Buffer} [requests] the keyed requests that the next open returns
+     * @param {Omit<Remains, "requests">} [posts] what the next open returns of the room's posts. To change it, open the room and delete it again
+     */
+    delete(requests?: Buffer, posts?: Omit<Remains, "requests">): Promise<void>;
+}

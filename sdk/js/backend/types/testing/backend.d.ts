@@ -1,0 +1,57 @@
+import { GameLoops } from "./ticks.js";
+import type { Room } from "../api.js";
+import type { Handlers, Options } from "../backend.js";
+import type { Journal } from "./journal.js";
+import type { PostWatch } from "./posts.js";
+import type { Roster } from "./player.js";
+import type { Bucket } from "../store/store.js";
+export type Actions = Map<string, (room: Room) => Promise<void>>;
+export type Test = {
+    port: number;
+    journal: Journal;
+    roster: Roster;
+    actions: Actions;
+    posts: PostWatch;
+    manualTicks: boolean;
+    onAlarm: (room: Room) => void;
+};
+/** @import { Room, Session } from "../api.js" */
+/** @import { Backend, Handlers, Options } from "../backend.js" */
+/** @import { Journal } from "./journal.js" */
+/** @import { PostWatch } from "./posts.js" */
+/** @import { Roster } from "./player.js" */
+/** @import { Bucket } from "../store/store.js" */
+/** @typedef {Map<string, (room: Room) => Promise<void>>} Actions functions that run in a room when a request names them */
+/**
+ * @typedef {{ port: number, journal: Journal, roster: Roster, actions: Actions, posts: PostWatch, manualTicks: boolean,
+ *   onAlarm: (room: Room) => void }} Test
+ */
+export declare const ACTION_HEADER = "x-test-action";
+/** @returns {Bucket} */
+export declare function memoryBucket(): Bucket;
+/** One life of a test's backend, from its start to its crash. */
+export declare class TestBackend {
+    #private;
+    /** Under `manualTicks`, it has each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
+    loops: WeakMap<Room, GameLoops>;
+    /** The rooms whose handler `release` has ended. @type {WeakSet<Room>} */
+    released: WeakSet<Room>;
+    /** @param {Handlers} handlers @param {Test} test */
+    constructor(handlers: Handlers, { port, journal, roster, actions, posts, manualTicks, onAlarm }: Test);
+    /** Whether any rooms have the handler `save`. With a store, `serve` then names each kind that lacks it. */
+    get hasSave(): boolean;
+    get connectedUsers(): string[];
+    /** @param {Omit<Options, "nodes">} options */
+    start(options: Omit<Options, "nodes">): Promise<void>;
+    /**
+     * Waits until the node has all that the finished handlers have sent. It would otherwise blame them for repeated crashes, and refuse
+     * their players. The first read may be older than this call.
+     */
+    flush(): Promise<void>;
+    /** Waits until the connected players have all that the backend has sent them. */
+    deliver(): Promise<void>;
+    /** Cuts the backend off from its node, its store and its handlers. */
+    crash(): void;
+    /** Crashes the backend, and lets `release` stop the timers that the end of a process would have stopped. */
+    dispose(): Promise<void>;
+}

@@ -1,0 +1,35 @@
+import type { Failure } from "../room/failures.js";
+export type HandlerFailure = {
+    handler: Failure["handler"] | "release";
+    room: string;
+    error: unknown;
+};
+/** Returns a text in quotes, on one line and without control characters. @param {string} text */
+export declare const quote: (text: string) => string;
+/** Records what happens in one test, and lets the test wait for it. */
+export declare class Journal {
+    #private;
+    /** @type {HandlerFailure[]} */
+    failures: HandlerFailure[];
+    /** @param {number} timeout @param {boolean} allowFailures */
+    constructor(timeout: number, allowFailures: boolean);
+    /** Adds a section to the transcript. It returns a function that adds a line, and wakes the waits. @param {string} title */
+    section(title: string): (/** @type {string} */ line: string) => void;
+    /** Adds a line to the backend's section. @param {unknown[]} parts as for console.log */
+    log(...parts: unknown[]): void;
+    /** Records a handler's exception, which fails the test unless that expects it. @param {HandlerFailure} failure */
+    handlerFailed(failure: HandlerFailure): void;
+    throwIfFailed(): void;
+    /** Call it after any change that a wait may depend on. */
+    changed(): void;
+    /**
+     * Resolves when a condition is true. It rejects after the timeout, or as soon as a handler has failed or fake timers have
+     * stopped the backend.
+     * @param {string} what completes "waiting for" @param {() => unknown} condition
+     */
+    until(what: string, condition: () => unknown): Promise<void>;
+    /** Is like `until` for a promise. @template T @param {string} what @param {Promise<T>} work */
+    result<T>(what: string, work: Promise<T>): Promise<T>;
+    /** Returns what the backend has logged, and what each player has sent and received. */
+    transcript(): string;
+}

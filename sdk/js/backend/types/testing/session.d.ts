@@ -1,0 +1,41 @@
+import { CloseError } from "../checks.js";
+import type { Markers } from "./markers.js";
+import type { PlayerEvents } from "./player.js";
+export type Address = {
+    port: number;
+    app: string;
+    room: string;
+    token: string;
+};
+export type SessionEvents = PlayerEvents & {
+    note(event: string): void;
+    changed(): void;
+};
+/** One client's session in a room, across its connections. */
+export declare class ClientSession {
+    #private;
+    /** @type {"connecting" | "connected" | "dropped" | "closed"} */
+    status: "connecting" | "connected" | "dropped" | "closed";
+    /** Why the session has ended. @type {CloseError | undefined} */
+    end: CloseError | undefined;
+    /** The number of the last message that is acknowledged or lost. */
+    completed: number;
+    /** The number of the latest marker that has arrived. */
+    marker: number;
+    /** @param {Address} address @param {SessionEvents} events @param {Markers} markers */
+    constructor(address: Address, events: SessionEvents, markers: Markers);
+    connect(): void;
+    /** Breaks the connection without a goodbye. */
+    drop(): void;
+    leave(): void;
+    /** Sends a message, or keeps it for the next connection. It returns the message's number. @param {Buffer} data */
+    send(data: Buffer): number;
+    /** @param {Buffer} payload */
+    sendUnreliable(payload: Buffer): void;
+    /** Makes `isFlushed` cover the unreliable messages too. */
+    flush(): void;
+    /** Whether the backend has handled all that this session can get to it. */
+    get isFlushed(): boolean;
+    /** Makes the backend commit the messages so far without waiting for its `saveEvery`. */
+    askForAck(): void;
+}

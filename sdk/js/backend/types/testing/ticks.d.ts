@@ -1,0 +1,12 @@
+import type { Room } from "../api.js";
+/** @import { Room } from "../api.js" */
+/** @import { Ticker } from "../room/ticker.js" */
+/** The game loops of one room, under the option `manualTicks`. sdk/sdktest/ticks.go is its twin. */
+export declare class GameLoops {
+    #private;
+    /** Takes over all later calls of `room.every`. @param {Room} room */
+    constructor(room: Room);
+    get isRunning(): boolean;
+    /** Moves the room's time by its shortest interval. A slower loop runs in the tick that is nearest to its own time. */
+    tick(): Promise<void>;
+}

@@ -1,0 +1,28 @@
+export type GraceChange = {
+    roundTrip: number;
+    from: number;
+    to: number;
+};
+/**
+ * What a backend has made of the round trip to its node. `from` and `to` are the grace periods for which it asks. They are equal if
+ * asking for more would not help, because the node's own period is too short.
+ * @typedef {{ roundTrip: number, from: number, to: number }} GraceChange
+ */
+/** Decides which grace period a backend asks for on one tunnel. Infinity stands for the node's period. It has no clock and no I/O. */
+export declare class GraceFitter {
+    #private;
+    /** @param {number} least @param {number} asked */
+    constructor(least: number, asked: number);
+    /**
+     * Records an answered heartbeat, and returns what there is to do or to log.
+     * @param {{ sent: number, answered: number, granted: number }} renewal
+     * @returns {GraceChange | undefined}
+     */
+    observe({ sent, answered, granted }: {
+        sent: number;
+        answered: number;
+        granted: number;
+    }): GraceChange | undefined;
+}
+/** @param {import("../backend.js").Log} log @param {GraceChange} change */
+export declare function logGraceChange(log: import("../backend.js").Log, { roundTrip, from, to }: GraceChange): void;

@@ -1,0 +1,158 @@
+import { StaleFilter } from "./stale.js";
+import type { Duplex } from "node:stream";
+import type { Lease } from "./lease.js";
+import type { Frame } from "../codec.js";
+import type { Exchange } from "../requests/exchange.js";
+import type { Channel } from "../sessions/session.js";
+import type { Uplink } from "./uplink.js";
+/** @import { Duplex } from "node:stream" */
+/** @import { Lease, Moment } from "./lease.js" */
+/** @import { Frame } from "../codec.js" */
+/** @import { Exchange } from "../requests/exchange.js" */
+/** @import { Channel } from "../sessions/session.js" */
+/** @import { Uplink } from "./uplink.js" */
+/** The number of unsent bytes at which rooms start to queue their frames. */
+export declare const HIGH_WATER: number;
+export declare const PROBE_MS = 1000;
+export type TunnelEvents = {
+    /**
+     * the backend's lease, which the tunnel renews and ends
+     */
+    lease: Lease;
+    /**
+     * delays the registration after a successful probe
+     */
+    probed: () => Promise<void>;
+    /**
+     * returns the registration
+     */
+    connected: () => Uint8Array;
+    attached: () => void;
+    /**
+     * runs as soon as an attached tunnel has ended
+     */
+    detached: () => void;
+    frame: (frame: Required<Frame>) => void;
+    /**
+     * receives each list of the cluster's addresses
+     */
+    nodes: (addresses: string[]) => void;
+    /**
+     * returns the load to report
+     */
+    heartbeat: () => {
+        sessions: number;
+        permille: number;
+    };
+    /**
+     * runs when the tunnel begins to drop unreliable messages
+     */
+    dropping?: () => void;
+    /**
+     * returns a value that replaces the load at once, or 0
+     */
+    health?: () => number;
+};
+/**
+ * @typedef {object} TunnelEvents
+ * @property {Lease} lease the backend's lease, which the tunnel renews and ends
+ * @property {() => Promise<void>} probed delays the registration after a successful probe
+ * @property {() => Uint8Array} connected returns the registration
+ * @property {() => void} attached
+ * @property {() => void} detached runs as soon as an attached tunnel has ended
+ * @property {(frame: Required<Frame>) => void} frame
+ * @property {(addresses: string[]) => void} nodes receives each list of the cluster's addresses
+ * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
+ * @property {() => void} [dropping] runs when the tunnel begins to drop unreliable messages
+ * @property {() => number} [health] returns a value that replaces the load at once, or 0
+ */
+/** One connection to a node. It handles the handshake, framing, batched writes and heartbeats. */
+export declare class Tunnel {
+    #private;
+    /** Resolves with the cause when the connection has ended. @type {Promise<Error>} */
+    closed: Promise<Error>;
+    /** Resolves with whether the node has accepted the registration. @type {Promise<boolean>} */
+    opened: Promise<boolean>;
+    /** @type {Map<number, Channel | Exchange>} */
+    channels: Map<number, Channel | Exchange>;
+    /** Channels with handled messages that the next write acknowledges. @type {Set<Channel>} */
+    unacknowledged: Set<Channel>;
+    /** Uplinks with queued frames, in round-robin order. @type {Set<Uplink>} */
+    waiting: Set<Uplink>;
+    /** The credit that the node grants each room. It is 0 until the node has accepted the registration. */
+    window: number;
+    /** The total size of the messages that are partly sent. */
+    unfinishedBytes: number;
+    /** What all responses have in flight because their windows have grown. */
+    borrowed: number;
+    stale: StaleFilter;
+    /** Whether the node acknowledges messages to clients, and asks for the missing ones. */
+    resumes: boolean;
+    /** Whether the node can list the addresses of the cluster. */
+    listsNodes: boolean;
+    /** Whether the node knows the frame Alarm. */
+    alarms: boolean;
+    /** The ID of the backend's app. Only a node that supports posts tells it. @type {Buffer | undefined} */
+    app: Buffer | undefined;
+    /** The bits of the node's hello. */
+    features: number;
+    /** The further features that both ends have offered. */
+    moreFeatures: number;
+    /** Whether the tunnel has ended because the node was silent. */
+    silent: boolean;
+    /** Whether the node's grants no longer extend the lease. */
+    ignoresGrants: boolean;
+    /** Whether the node's last GoAway has asked the backend to probe the next node. */
+    mustProbe: boolean;
+    /** Whether the node has yet to answer a probe. The registration follows the answer. */
+    probing: boolean;
+    /** The region that the registration has asked for. It is empty if the node is too old to tell. @type {Buffer} */
+    nodeRegion: Buffer;
+    /** `least` is the shortest round trip of a heartbeat in milliseconds, or 0 if there is none yet. */
+    heartbeatTime: {
+        least: number;
+    };
+    /** Whether a request has been open since the seeker has last cleared this. */
+    sawRequests: boolean;
+    /**
+     * @param {{ socket: Duplex, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
+     * @param {TunnelEvents} events
+     */
+    constructor({ socket, timeout, probe }: {
+        socket: Duplex;
+        timeout: number;
+        probe?: boolean;
+    }, events: TunnelEvents);
+    /** Resolves with true when the tunnel must be replaced, as after a GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
+    nextGoAway(): Promise<boolean>;
+    /** Tells the node how long requests may take before a move or a stop. @param {number} ms */
+    setFinishTime(ms: number): void;
+    /** Resolves when the node has let the requests finish, or when the tunnel has ended. An older node is not asked. */
+    prepareStop(): Promise<void>;
+    /** Whether the node supports `pauseRequests`. */
+    get canPause(): boolean;
+    /** Resolves with true once no request is open and the node lets new ones wait, or with false if one does not end soon. @returns {Promise<boolean>} */
+    pauseRequests(): Promise<boolean>;
+    /** Ends the lease, and tells the node that the backend stops. */
+    goAway(): void;
+    /** Resolves when the node has read all frames so far, or when the tunnel has ended. */
+    roundTrip(): Promise<any>;
+    /** Ends the tunnel at once, because the node may never close its end. */
+    abandon(): void;
+    get unsentBytes(): number;
+    /** Returns whether an unreliable message would wait too long to be of use. */
+    wouldBeStale(): boolean;
+    /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
+    send(frame: Frame): void;
+    /**
+     * Sends a frame at once. If an earlier write is pending, it returns a promise that the frame has left or the tunnel has ended.
+     * @param {Frame} frame @returns {Promise<void> | void}
+     */
+    sendNow(frame: Frame): Promise<void> | void;
+    /** @param {Uint8Array} bytes */
+    write(bytes: Uint8Array): void;
+    /** Schedules one write for all the output of this turn of the event loop. */
+    scheduleFlush(): void;
+    /** Writes the pending output and ends the connection. */
+    close(): undefined;
+}
