@@ -31,6 +31,7 @@ import { SecretSearch, trim } from "./secret.js";
 import { Seeker, allowManyListeners } from "./network/seeker.js";
 import { checkStore } from "./store/store.js";
 import { PROBE_MS, Tunnel } from "./tunnel/tunnel.js";
+import { nextPause, nthPause } from "./util/backoff.js";
 
 export { CloseError, Room, Session };
 export { directoryBucket } from "./store/buckets.js";
@@ -309,7 +310,7 @@ export class Backend {
     if (bucket) await warnIfVersioned(bucket, log);
     void store?.run(this.#registration.storeID, signal, () => this.#router.rooms.size > 0);
     for (let failures = 0, timeout = MIN_ATTACH_MS, reachedNode = false; !signal.aborted;) {
-      const scale = 2 ** Math.floor(failures / targets.length);
+      const round = Math.floor(failures / targets.length) + 1;
       const { attached, address, dialed, error } = await this.#attach(targets, timeout);
       if (signal.aborted) return;
       if (error instanceof CloseError && error.code === UNKNOWN_SECRET) {
@@ -331,9 +332,9 @@ export class Backend {
       const urgent = this.#router.rooms.size > 0;
       // After a node was reached, the network is fine, and a dead address must not delay each round for longer.
       if (attached) timeout = MIN_ATTACH_MS;
-      else if (!urgent || !reachedNode) timeout = Math.min(2 * timeout, MAX_ATTACH_MS);
+      else if (!urgent || !reachedNode) timeout = nextPause(timeout, MIN_ATTACH_MS, MAX_ATTACH_MS);
       reachedNode = false;
-      const backoff = Math.min(attached ? MIN_BACKOFF_MS : scale * MIN_BACKOFF_MS, urgent ? MAX_URGENT_BACKOFF_MS : MAX_BACKOFF_MS);
+      const backoff = nthPause(attached ? 1 : round, MIN_BACKOFF_MS, urgent ? MAX_URGENT_BACKOFF_MS : MAX_BACKOFF_MS);
       await sleep(randomInt(backoff / 2, backoff), undefined, { signal }).catch(() => {});
     }
   }

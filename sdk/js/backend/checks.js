@@ -3,11 +3,6 @@
 /** The default and the largest size limit of a message, in bytes. */
 export const MAX_MESSAGE = 15 << 20;
 
-export const HANDLER_NAMES = [
-  "create", "load", "join", "leave", "disconnect", "reconnect", "rejoined", "message", "request", "alarm", "save", "error", "release",
-  "post", "postFailed",
-];
-
 const MAX_REASON = 123, MAX_WARNINGS = 100;
 
 /**

@@ -4,6 +4,7 @@ import { Queue } from "../util/queue.js";
 import { CommitSchedule, SAVE_INTERVAL_MS } from "./schedule.js";
 import { CAUSES } from "../room/stalls.js";
 import { sameAlarm } from "./stored.js";
+import { nthPause } from "../util/backoff.js";
 /** @import { RoomState, Task } from "../room/room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { SessionState } from "../sessions/session.js" */
@@ -207,7 +208,7 @@ export class Committer {
     if (!stored.abandoned) return;
     await this.#commitLastCheckpoint();
     const opens = stored.writer.opensSinceCommit;
-    const delay = !stored.skipsBackoff && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
+    const delay = !stored.skipsBackoff && opens > 1 ? nthPause(opens - 1, SAVE_INTERVAL_MS, MAX_RELEASE_DELAY_MS) : 0;
     const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
     for (let waited = 0; waited < delay && mustWait(); waited += SAVE_INTERVAL_MS) await sleep(SAVE_INTERVAL_MS);
   }

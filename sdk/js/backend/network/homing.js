@@ -1,6 +1,8 @@
 // Decides when a backend returns to a nearer node. It has no I/O and no clock. sdk/internal/homing has the same rules.
 // All times are in milliseconds.
 
+import { nthPause } from "../util/backoff.js";
+
 /** The smallest gain that is worth a move. A backend whose round trip is no longer than this has no reason to probe. */
 export const NEAR_MS = 10;
 /** The time between two rounds of probes, and the timeout of a probe. */
@@ -30,7 +32,7 @@ export class Backoff {
 
   /** Draws the time for which a node must have been ready before the next return. */
   wait() {
-    return STEADY_MS * 2 ** this.#doublings + SPREAD_MS * Math.random();
+    return nthPause(this.#doublings + 1, STEADY_MS) + SPREAD_MS * Math.random();
   }
 
   /** Records a successful return. @param {number} now */

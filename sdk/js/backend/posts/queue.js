@@ -1,5 +1,6 @@
 import { batchHeadSize, batchedSize } from "./posts.js";
 import { MAX_RETRY_MS, RETRY_TIME_MS } from "../room/retries.js";
+import { nextPause } from "../util/backoff.js";
 /** @import { Post } from "./posts.js" */
 
 const MIN_PAUSE_MS = 250;
@@ -69,7 +70,7 @@ export class PostQueue {
   /** @param {string} problem */
   failed(problem) {
     this.problem = problem;
-    this.pause = Math.min(2 * this.pause || MIN_PAUSE_MS, MAX_PAUSE_MS);
+    this.pause = nextPause(this.pause, MIN_PAUSE_MS, MAX_PAUSE_MS);
     this.retryAt = Date.now() + this.pause;
   }
 

@@ -2,10 +2,11 @@
 // sdk/activity.go is the twin of this file, and wire/activity.go describes the answer.
 
 import { TRACE } from "../tunnel/bodies.js";
-import { HANDLERS } from "./trace.js";
+import { handlerNumber } from "../handlers.js";
 /** @import { Frame } from "../codec.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
+/** @import { TracedHandler } from "../handlers.js" */
 
 /** The kinds of the Trace frames with the question and the answer. */
 export const ASK_ACTIVITY = 12;
@@ -56,10 +57,10 @@ export class SurvivedErrors {
   #lastHandler = 0;
   #lastTime = 0;
 
-  /** @param {typeof HANDLERS[number]} handler */
+  /** @param {TracedHandler} handler */
   add(handler) {
     this.#count++;
-    this.#lastHandler = HANDLERS.indexOf(handler) + 1;
+    this.#lastHandler = handlerNumber(handler);
     this.#lastTime = performance.now();
   }
 

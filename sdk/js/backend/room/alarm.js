@@ -1,6 +1,7 @@
 import { MAX_ALARM_TIME } from "../store/record.js";
 import { FIRST_RETRY_MS, RETRY_TIME_MS } from "./retries.js";
 import { sameAlarm } from "../commit/stored.js";
+import { nthPause } from "../util/backoff.js";
 /** @import { Alarm } from "../store/record.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "../router.js" */
@@ -164,7 +165,7 @@ export class RoomAlarm {
   #afterCrashes(alarm, crashes) {
     const retries = alarm.retries + crashes;
     if (retries > MAX_CRASH_RETRIES) return this.#drop(retries);
-    return { time: Date.now() + FIRST_RETRY_MS * 2 ** (retries - 1), retries };
+    return { time: Date.now() + nthPause(retries, FIRST_RETRY_MS), retries };
   }
 
   /** Returns the next try, if any. Its time is that of the first failure, so any other process finds it due. @param {Alarm} alarm */

@@ -4,16 +4,17 @@ import { CloseError, warnOnce } from "../checks.js";
 import { LimitedWarning } from "../util/limited-warning.js";
 import { RecentKeys } from "../util/recent.js";
 import { catchRejections } from "./rejections.js";
+import { nameInLog } from "../handlers.js";
 /** @import { Session } from "../api.js" */
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "../router.js" */
+/** @import { Handler } from "../handlers.js" */
 
 /**
  * Describes an exception for the handler `error`.
  * @template [SessionData=any]
  * @typedef {object} Failure
- * @property {"create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every"
- *   | "post" | "postFailed"} handler
+ * @property {Exclude<Handler, "error" | "release">} handler
  * @property {Session<SessionData>} [session] the session for which the handler ran
  */
 
@@ -28,9 +29,6 @@ const MAX_LOGGED = 50, LOG_INTERVAL_MS = 10_000;
 
 /** Each backend's rooms and handlers with a recent rejection. They outlast the reload. @type {WeakMap<Router, RecentKeys>} */
 const recentRejections = new WeakMap();
-
-/** @param {string} handler */
-const nameOf = (handler) => handler === "do" || handler === "every" ? `room.${handler}` : handler;
 
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
 export class Failures {
@@ -52,7 +50,7 @@ export class Failures {
 
   /**
    * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
-   * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
+   * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
    */
   call(handler, call, session) {
     const start = performance.now();
@@ -60,7 +58,7 @@ export class Failures {
     this.excused = false;
     return catchRejections((error) => {
       if (performance.now() - start < CERTAIN_MS) this.#rejected(handler, error, session);
-      else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameOf(handler)} of room ${this.#room.label} has started`, error);
+      else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameInLog(handler)} of room ${this.#room.label} has started`, error);
     }, call);
   }
 
@@ -69,11 +67,11 @@ export class Failures {
     this.#interrupted = Boolean(this.#room.stored) || !this.#room.handlers.error;
   }
 
-  /** @param {Failure["handler"] | "error" | "release"} handler @param {unknown} error @param {Session} [session] */
+  /** @param {Handler} handler @param {unknown} error @param {Session} [session] */
   #rejected(handler, error, session) {
     const room = this.#room;
     if (error instanceof CloseError && session) return session.close(error.code, error.message);
-    this.#logLimited(`unhandled rejection in ${nameOf(handler)} of room ${room.label}`, error);
+    this.#logLimited(`unhandled rejection in ${nameInLog(handler)} of room ${room.label}`, error);
     if (handler === "error" || handler === "release") return;
     if (handler === "join") session?.close(1011);
     room.enqueue(() => {
@@ -92,7 +90,7 @@ export class Failures {
     recentRejections.set(this.#router, recent);
     recent.add(key);
     if (repeats) return this.survived.add(handler);
-    this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameOf(handler)}`);
+    this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameInLog(handler)}`);
     this.#release(handler);
   }
 
@@ -144,7 +142,7 @@ export class Failures {
     const goesOn = await this.#ask(handler, error, session), hasEffect = handler !== "create" && handler !== "load" && handler !== "save";
     if (!goesOn || !hasEffect) return goesOn;
     this.survived.add(handler);
-    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${nameOf(handler)}`, error);
+    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${nameInLog(handler)}`, error);
     return true;
   }
 
@@ -167,7 +165,7 @@ export class Failures {
   giveUp(handler, error) {
     this.excused = this.#interrupted;
     const { label } = this.#room;
-    if (this.excused) this.#router.log.warn(`trunkline: reloading room ${label}, whose ${nameOf(handler)} was interrupted:`, error);
+    if (this.excused) this.#router.log.warn(`trunkline: reloading room ${label}, whose ${nameInLog(handler)} was interrupted:`, error);
     else this.log(handler, error);
     this.#release(handler);
   }
@@ -182,7 +180,7 @@ export class Failures {
 
   /** @param {string} handler @param {unknown} error */
   log(handler, error) {
-    this.#router.log.error(`trunkline: exception in ${nameOf(handler)} of room ${this.#room.label}:`, error);
+    this.#router.log.error(`trunkline: exception in ${nameInLog(handler)} of room ${this.#room.label}:`, error);
   }
 
   /** @param {string} event @param {unknown} error */

@@ -1,6 +1,7 @@
 // Selects the handlers of each room. sdk/kinds.go is its twin.
 
-import { CloseError, HANDLER_NAMES, checkKeys } from "../checks.js";
+import { CloseError, checkKeys } from "../checks.js";
+import { HANDLER_NAMES } from "../handlers.js";
 import { waitAtMost } from "../network/nodes.js";
 import { MAX_KIND, isKindName } from "../store/record.js";
 /** @import { Handlers } from "../backend.js" */

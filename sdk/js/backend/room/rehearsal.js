@@ -10,12 +10,11 @@ import { RoomState } from "./room.js";
 import { steppedRooms } from "./ticker.js";
 /** @import { RoomSnapshot } from "../store/inspect.js" */
 /** @import { Router } from "../router.js" */
-/** @import { HANDLERS } from "./trace.js" */
+/** @import { Handler, TracedHandler } from "../handlers.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
 
-/** @typedef {typeof HANDLERS[number]} Handler */
-/** @typedef {{ handler: Handler, outcome: "stored" | "refused" | "hindered" }} Failure wire/check.go describes the outcomes */
-/** @typedef {(handler: Handler | "error", error: unknown) => void} OnFailure */
+/** @typedef {{ handler: TracedHandler, outcome: "stored" | "refused" | "hindered" }} Failure wire/check.go describes the outcomes */
+/** @typedef {(handler: Handler, error: unknown) => void} OnFailure */
 
 /** Each game loop runs the ticks of REHEARSED_MS without a pause, but at least one and at most MAX_TICKS. */
 const REHEARSED_MS = 1000, MAX_TICKS = 60;
@@ -32,7 +31,7 @@ class RehearsedFailures extends Failures {
     this.#onFailure = onFailure;
   }
 
-  /** @override @param {Handler | "error"} handler @param {() => any} call @returns {any} */
+  /** @override @param {Handler} handler @param {() => any} call @returns {any} */
   call(handler, call) {
     const fail = (/** @type {unknown} */ error) => this.#onFailure(handler, error);
     return catchRejections(fail, async () => call()).catch(fail);
@@ -95,7 +94,7 @@ export class Rehearsal {
     return failed;
   }
 
-  /** Runs a task of the room, and waits for it. @param {Handler} handler @param {() => unknown} task */
+  /** Runs a task of the room, and waits for it. @param {TracedHandler} handler @param {() => unknown} task */
   async #step(handler, task) {
     this.#room.enqueue(async () => {
       try {

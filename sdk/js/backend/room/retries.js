@@ -1,6 +1,8 @@
 // The one rule for the handlers alarm, post and postFailed, which run again after an exception. Only the process in which one has thrown
 // keeps the pause, so a new release tries at once. sdk/retries.go is this file's twin.
 
+import { nextPause } from "../util/backoff.js";
+
 /** The pause doubles between these limits. */
 export const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300_000;
 /** How long a failing handler is tried. */
@@ -38,7 +40,7 @@ export class Retries {
     this.#sweep(now);
 
     const last = this.#byKey.get(key);
-    const pause = last ? Math.min(2 * last.pause, limit) : FIRST_RETRY_MS;
+    const pause = nextPause(last?.pause ?? 0, FIRST_RETRY_MS, limit);
     const retry = { pause, since: last?.since ?? now, due: now + pause };
     this.#byKey.set(key, retry);
     return retry;

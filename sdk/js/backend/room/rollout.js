@@ -4,11 +4,12 @@ import { randomInt } from "node:crypto";
 import { TRACE } from "../tunnel/bodies.js";
 import { listRooms, readRoom } from "../store/inspect.js";
 import { Rehearsal } from "./rehearsal.js";
-import { HANDLERS } from "./trace.js";
+import { handlerNumber } from "../handlers.js";
 /** @import { Frame } from "../codec.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
+/** @import { TracedHandler } from "../handlers.js" */
 
 /** @typedef {{ code: number, user?: Buffer }} Answer the outcome and the body */
 
@@ -38,10 +39,10 @@ export function answerCheck(router, tunnel, { code: check, room: id, index }) {
   else if (check === ROOM) void rehearse(router, tunnel, id).catch(unreadable).then(send);
 }
 
-/** @param {typeof HANDLERS[number] | undefined} failed @param {string} name */
+/** @param {TracedHandler | undefined} failed @param {string} name */
 function encodeRoom(failed, name) {
   const handler = Buffer.alloc(2);
-  handler.writeUInt16BE(failed ? HANDLERS.indexOf(failed) + 1 : 0);
+  handler.writeUInt16BE(failed ? handlerNumber(failed) : 0);
   return Buffer.concat([handler, Buffer.from(name)]);
 }
 

@@ -4,19 +4,16 @@
 import { FEATURE_TRACE, TRACE } from "../tunnel/bodies.js";
 import { sessionKey, splitSessionKey } from "../sessions/key.js";
 import { watchdog } from "./watchdog.js";
+import { handlerNumber, handlerWithNumber } from "../handlers.js";
 /** @import { Log } from "../backend.js" */
 /** @import { Frame } from "../codec.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
+/** @import { TracedHandler } from "../handlers.js" */
 
 const START = 1, END = 3, ON = 4, ON_ASKING = 5, ALARM_FAILED = 8, SKIP = 9, FAILED = 10, POSTPONED = 11;
 /** The code of ON for a room that has blocked another backend. */
 const HAS_BLOCKED = 1;
-/** The handlers in the order of their numbers, from 1. */
-export const HANDLERS = /** @type {const} */ ([
-  "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined",
-  "post", "postFailed",
-]);
 
 /** A room stops announcing its calls once that has cost it one part in SHARE of the trace's length. */
 const SHARE = 60;
@@ -43,7 +40,7 @@ const announcers = new WeakMap();
  */
 export function logPostponement({ size: kind, room, code, index }, log, label) {
   if (kind !== POSTPONED) return false;
-  log.warn(`trunkline: the handler ${HANDLERS[code - 1]} of room ${label ?? room.toString(36)} was running in a crash, ` +
+  log.warn(`trunkline: the handler ${handlerWithNumber(code)} of room ${label ?? room.toString(36)} was running in a crash, ` +
     `so the node keeps that call back until this backend has stayed up for ${(index / 1000).toFixed(1)} s more`);
   return true;
 }
@@ -94,7 +91,7 @@ export class RoomTrace {
   /**
    * Announces a handler that is about to start, unless that would cost too much. It returns a promise only if it announces. A caller
    * that awaits the result must then check that the room is still its own.
-   * @param {typeof HANDLERS[number]} handler
+   * @param {TracedHandler} handler
    * @param {Call} [call]
    * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
    * @returns {Promise<void> | undefined}
@@ -112,7 +109,7 @@ export class RoomTrace {
 
   /**
    * Sends an announcement, and counts its cost.
-   * @param {typeof HANDLERS[number]} handler @param {Call} call
+   * @param {TracedHandler} handler @param {Call} call
    * @param {{ start: number, isPaced: boolean, isEssential: boolean }} options
    */
   async #announce(handler, { sender, index }, { start, isPaced, isEssential }) {
@@ -120,7 +117,7 @@ export class RoomTrace {
     this.#told = tunnel;
     const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);
     announcers.set(tunnel, announcer);
-    const frame = { type: TRACE, size: START, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, index };
+    const frame = { type: TRACE, size: START, room: room.id, epoch: room.epoch, code: handlerNumber(handler), index };
     const waited = await announcer.announce(sender ? { ...frame, ...splitSessionKey(sender) } : frame);
     if (isPaced && !isEssential) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
     if (!isEssential) this.#allowance -= Math.max(waited, MIN_COST_MS);
@@ -151,13 +148,13 @@ export class RoomTrace {
 
   /**
    * Tells the node which handler's failure is about to end the room. Later failures follow from the first one.
-   * @param {typeof HANDLERS[number]} handler
+   * @param {TracedHandler} handler
    */
   reportFailure(handler) {
     const { id: room, epoch, uplink: { tunnel } } = this.#room;
     if (this.#failed || !(tunnel.features & FEATURE_TRACE)) return;
     this.#failed = true;
-    tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: HANDLERS.indexOf(handler) + 1 });
+    tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: handlerNumber(handler) });
   }
 
   /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sender @param {number} [seq] */

@@ -3,6 +3,7 @@
 import { fetchThroughProxy } from "../network/proxied.js";
 import { sign } from "./s3-credentials.js";
 import { MAX_RECORD } from "./record.js";
+import { nthPause } from "../util/backoff.js";
 /** @import { CredentialsSource, Keys } from "./s3-credentials.js" */
 
 const DEADLINE_MS = 10_000;
@@ -87,7 +88,7 @@ export class S3Request {
         if (error.rejectsCredentials && !refreshed && this.#credentials.discard(keys)) refreshed = true;
         else if (!error.temporary) throw error;
         this.mayHaveSucceeded ||= error.mayHaveSucceeded;
-        const pause = error.retryAfterMs + Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), MAX_PAUSE_MS) * (1 - Math.random() / 2);
+        const pause = error.retryAfterMs + nthPause(attempt, FIRST_PAUSE_MS, MAX_PAUSE_MS) * (1 - Math.random() / 2);
         await new Promise((resolve) => afterOrOnAbort(pause, deadline, () => resolve(undefined)));
         if (deadline.aborted) throw error;
       }

@@ -2,7 +2,7 @@
 // its wait for posts need a hook in the SDK.
 
 import { serve } from "../backend.js";
-import { HANDLER_NAMES } from "../checks.js";
+import { HANDLER_NAMES } from "../handlers.js";
 import { Kinds } from "../room/kinds.js";
 import { Relay } from "./relay.js";
 import { GameLoops } from "./ticks.js";

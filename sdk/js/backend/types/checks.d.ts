@@ -1,6 +1,5 @@
 /** The default and the largest size limit of a message, in bytes. */
 export declare const MAX_MESSAGE: number;
-export declare const HANDLER_NAMES: string[];
 /**
  * A close code with a reason. Throw a CloseError in `join` or `message` to disconnect a client, or in `load` to reject a room.
  * Clients reconnect later after codes 4100 to 4399, and give up after codes 4600 to 4999.

@@ -1,10 +1,11 @@
-import { HANDLERS } from "./trace.js";
 import type { Frame } from "../codec.js";
 import type { RoomState } from "./room.js";
 import type { Tunnel } from "../tunnel/tunnel.js";
+import type { TracedHandler } from "../handlers.js";
 /** @import { Frame } from "../codec.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
+/** @import { TracedHandler } from "../handlers.js" */
 /** The kinds of the Trace frames with the question and the answer. */
 export declare const ASK_ACTIVITY = 12;
 /** Counts the ticks of one call of `room.every`, in the current window and the one before it. */
@@ -21,8 +22,8 @@ export declare class TickMeter {
 /** Counts the exceptions after which a room has gone on. */
 export declare class SurvivedErrors {
     #private;
-    /** @param {typeof HANDLERS[number]} handler */
-    add(handler: typeof HANDLERS[number]): void;
+    /** @param {TracedHandler} handler */
+    add(handler: TracedHandler): void;
     /** Returns the last three fields of the answer. @param {number} now */
     measure(now: number): number[];
 }

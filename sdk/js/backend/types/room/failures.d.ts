@@ -2,8 +2,9 @@ import { SurvivedErrors } from "./activity.js";
 import type { Session } from "../api.js";
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "../router.js";
+import type { Handler } from "../handlers.js";
 export type Failure<SessionData = any> = {
-    handler: "create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every" | "post" | "postFailed";
+    handler: Exclude<Handler, "error" | "release">;
     /**
      * the session for which the handler ran
      */
@@ -19,9 +20,9 @@ export declare class Failures {
     constructor(room: RoomState, router: Router);
     /**
      * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
-     * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
+     * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
      */
-    call<T>(handler: Failure["handler"] | "error" | "release", call: () => T, session?: Session): T;
+    call<T>(handler: Handler, call: () => T, session?: Session): T;
     /** Excuses an exception of the running handler. Without a store, a reload loses the state, so the handler `error` still decides. */
     noteInterruption(): void;
     /**

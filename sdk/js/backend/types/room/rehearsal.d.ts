@@ -1,13 +1,12 @@
 import type { RoomSnapshot } from "../store/inspect.js";
 import type { Router } from "../router.js";
-import type { HANDLERS } from "./trace.js";
+import type { Handler, TracedHandler } from "../handlers.js";
 import type { Tunnel } from "../tunnel/tunnel.js";
-export type Handler = typeof HANDLERS[number];
 export type Failure = {
-    handler: Handler;
+    handler: TracedHandler;
     outcome: "stored" | "refused" | "hindered";
 };
-export type OnFailure = (handler: Handler | "error", error: unknown) => void;
+export type OnFailure = (handler: Handler, error: unknown) => void;
 /**
  * Runs `load`, some ticks, `save` and `release` on a copy of a stored room. The copy has the epoch 0 and a router of its own, and is
  * like a room whose tunnel is down. It commits nothing, and its alarm, posts and messages stay in memory. It may read other rooms.

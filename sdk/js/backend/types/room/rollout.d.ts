@@ -9,6 +9,7 @@ export type Answer = {
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
+/** @import { TracedHandler } from "../handlers.js" */
 /** @typedef {{ code: number, user?: Buffer }} Answer the outcome and the body */
 /** The kinds of the Trace frames with the question and the answer. */
 export declare const ASK_CHECK = 32;

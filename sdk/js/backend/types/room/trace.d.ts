@@ -1,8 +1,7 @@
 import type { Log } from "../backend.js";
 import type { Frame } from "../codec.js";
 import type { RoomState } from "./room.js";
-/** The handlers in the order of their numbers, from 1. */
-export declare const HANDLERS: readonly ["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined", "post", "postFailed"];
+import type { TracedHandler } from "../handlers.js";
 export type Call = {
     sender?: string;
     index?: number;
@@ -24,19 +23,19 @@ export declare class RoomTrace {
     /**
      * Announces a handler that is about to start, unless that would cost too much. It returns a promise only if it announces. A caller
      * that awaits the result must then check that the room is still its own.
-     * @param {typeof HANDLERS[number]} handler
+     * @param {TracedHandler} handler
      * @param {Call} [call]
      * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
      * @returns {Promise<void> | undefined}
      */
-    begin(handler: typeof HANDLERS[number], call?: Call, mayBeResent?: boolean): Promise<void> | undefined;
+    begin(handler: TracedHandler, call?: Call, mayBeResent?: boolean): Promise<void> | undefined;
     /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
     end(): void;
     /**
      * Tells the node which handler's failure is about to end the room. Later failures follow from the first one.
-     * @param {typeof HANDLERS[number]} handler
+     * @param {TracedHandler} handler
      */
-    reportFailure(handler: typeof HANDLERS[number]): void;
+    reportFailure(handler: TracedHandler): void;
     /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sender @param {number} [seq] */
     skips(sender: string, seq?: number): boolean;
     /** Returns how many backends the alarm with the given time has crashed. @param {number} time */
