@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
@@ -47,7 +48,7 @@ func awaitReadyPath(ctx context.Context, server *upstream, path, room string) er
 	}
 	last := errors.New("got no answer")
 	timeout := firstReadyTimeout
-	for pause := listenPoll; ; pause = min(2*pause, maxReadyPoll) {
+	for pause := listenPoll; ; pause = backoff.Next(pause, listenPoll, maxReadyPoll) {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
 		status, err := server.getWithQuery(attempt, u, http.Header{})
 		isLate := attempt.Err() != nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/protocol/agenthooks"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -155,7 +156,7 @@ func (r *processReport) measured(bytes int64) {
 
 // repeat reports the process with its memory until ctx ends. That also informs a node to which the agent has changed.
 func (r *processReport) repeat(ctx context.Context, memory func() int64) {
-	for wait := firstReportDelay; chans.Sleep(ctx, wait); wait = min(2*wait, reportInterval) {
+	for wait := firstReportDelay; chans.Sleep(ctx, wait); wait = backoff.Next(wait, firstReportDelay, reportInterval) {
 		r.measured(memory())
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -246,7 +247,7 @@ func (r *relay) connectLoop() error {
 		if r.ctx.Err() != nil || r.finished() {
 			return nil
 		}
-		delay = min(2*delay, maxRetryDelay)
+		delay = backoff.Next(delay, minRetryDelay, maxRetryDelay)
 		if !r.reconnects && !r.upgrade.isPending { // otherwise the queue starts with a new handshake
 			writeDelay = resumeDelay
 		}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -172,7 +173,7 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	start := time.Now()
-	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+	for delay := minRetryDelay; ; delay = backoff.Next(delay, minRetryDelay, maxRetryDelay) {
 		isNew, err := x.findServer(req)
 		if err != nil {
 			return nil, err

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 )
 
 const (
@@ -67,7 +68,7 @@ func (r joinResult) failed() bool { return r.resp == nil }
 
 // run sends rounds of join calls with backoff, until ctx is done or the node must stop.
 func (j *joiner) run(ctx context.Context) error {
-	for backoff := minJoinBackoff; ; backoff = min(2*backoff, maxJoinBackoff) {
+	for pause := minJoinBackoff; ; pause = backoff.Next(pause, minJoinBackoff, maxJoinBackoff) {
 		started, changed := j.replicaStarted, j.node.roster.leaderChanged()
 		results := j.sendRound(ctx)
 		if err := cmp.Or(ctx.Err(), j.storeResponses(results), j.fatalError(results)); err != nil {
@@ -79,10 +80,10 @@ func (j *joiner) run(ctx context.Context) error {
 		switch {
 		case j.replicaStarted != started:
 			continue
-		case !j.admitted && backoff > 2*minJoinBackoff:
+		case !j.admitted && pause > 2*minJoinBackoff:
 			j.logFailure(results)
 		}
-		waitForChange(ctx, changed, backoff)
+		waitForChange(ctx, changed, pause)
 	}
 }
 

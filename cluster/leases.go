@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -154,11 +155,14 @@ func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) err
 	for changed := k.roster.leaderChanged(); chans.Wait(ctx, changed); {
 		changed = k.roster.leaderChanged()
 		elected := k.holder.Now()
-		for wait := retryInterval; k.holder.Now().Sub(elected) < 2*k.state.times().RoundTrip; wait = min(2*wait, 4*retryInterval) {
+		var wait time.Duration
+		for k.holder.Now().Sub(elected) < 2*k.state.times().RoundTrip {
 			if _, known := k.roster.leader(); !known {
 				break
 			}
 			renew()
+
+			wait = backoff.Next(wait, retryInterval, 4*retryInterval)
 			attempt, cancel := context.WithTimeout(ctx, wait)
 			_, err := k.holder.waitForRenewal(attempt, elected.Add(-1))
 			if cancel(); err == nil {

@@ -156,7 +156,7 @@ func (b *Backend) run(ctx context.Context) error {
 		defer stop()
 		b.workers.Go(func() { b.store.Run(ctx, b.Rooms) })
 	}
-	retry := newBackoff(b.cfg.Addrs, b.cfg.InOrder)
+	retry := newDialSchedule(b.cfg.Addrs, b.cfg.InOrder)
 	logged := loglimit.Limiter{Interval: failureLogInterval}
 	for {
 		retry.urgent = b.Rooms() > 0
@@ -190,7 +190,7 @@ func (b *Backend) run(ctx context.Context) error {
 
 // attach dials addr and serves the tunnel and its replacements until the last one ends. attached reports whether the node
 // accepted the registration.
-func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (attached bool, err error) {
+func (b *Backend) attach(ctx context.Context, addr string, retry *dialSchedule) (attached bool, err error) {
 	next, err := b.connector.register(ctx, addr, retry, func(net.Conn) error { return nil })
 	attached = err == nil
 	for next != nil {
@@ -200,7 +200,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 }
 
 // serve runs the rooms on a tunnel until the tunnel ends. It returns the tunnel's replacement, if any.
-func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (next *registered, err error) {
+func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule) (next *registered, err error) {
 	att := newAttachment(b, a)
 	b.resumeRooms(att)
 	b.attached.Store(att)

@@ -78,7 +78,7 @@ func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 }
 
 // register dials addr and registers the backend. It calls onConnected before it sends the registration.
-func (c *connector) register(ctx context.Context, addr string, retry *backoff, onConnected func(net.Conn) error) (*registered, error) {
+func (c *connector) register(ctx context.Context, addr string, retry *dialSchedule, onConnected func(net.Conn) error) (*registered, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
 	connectCtx, connected := context.WithTimeout(dialCtx, retry.timeout)
@@ -101,7 +101,7 @@ func (c *connector) register(ctx context.Context, addr string, retry *backoff, o
 }
 
 // registerAt registers the backend over a connection. roundTrip is the distance to its node, or 0 if that is unknown.
-func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *backoff) (*registered, error) {
+func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *dialSchedule) (*registered, error) {
 	c.reg.Serial++
 	reg := c.reg
 	reg.KeptRooms = c.backend.keptRooms()

@@ -160,7 +160,7 @@ func TestTLSVerifiesTheConfiguredNameAtALearnedAddress(t *testing.T) {
 }
 
 func TestBackendWithRoomsRetriesOften(t *testing.T) {
-	b := newBackoff([]string{"a"}, true)
+	b := newDialSchedule([]string{"a"}, true)
 	b.urgent = true
 	for range 10 {
 		if _, wait := b.next(); wait > maxUrgentBackoff || b.timeout != initialDialTimeout {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -150,7 +151,7 @@ func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 // retry starts the pause after a failed try of the first posts. It gives up those of them that are too old, and all that an operator
 // has given up.
 func (q *postQueue) retry(tried int, reason PostReason, problem string, now time.Time) {
-	q.pause = min(max(2*q.pause, minPostPause), maxPostPause)
+	q.pause = backoff.Next(q.pause, minPostPause, maxPostPause)
 	q.notBefore = now.Add(q.pause)
 	q.problem = problem
 

@@ -15,7 +15,7 @@ import (
 
 // awaitReplacement tries each address once for every GoAway on old, and otherwise looks for a nearer node. The rooms keep running
 // on old in the meantime. It returns the first new tunnel after closing old, or nil if old has ended without a replacement.
-func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *backoff) *registered {
+func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *dialSchedule) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
 	seeker := &seeker{old: old, cfg: c.cfg, nodes: &c.nodes, region: &c.region, backoff: &c.homeBackoff}
 	seeker.start()
@@ -54,7 +54,7 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 }
 
 // tryNearer lets the seeker make a round, and registers at the node that it finds. Unless keepOld is true, the old tunnel must end.
-func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, retry *backoff) (next *registered, keepOld bool) {
+func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, retry *dialSchedule) (next *registered, keepOld bool) {
 	node, found := s.round(ctx)
 	if !found {
 		return nil, true
@@ -79,7 +79,7 @@ func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, r
 
 // tryReplacement registers at addr, after a probe if asked to. keepOld is true if the registration certainly had no effect.
 func (c *connector) tryReplacement(
-	ctx context.Context, old *attachment, addr string, retry *backoff, probe bool,
+	ctx context.Context, old *attachment, addr string, retry *dialSchedule, probe bool,
 ) (next *registered, keepOld bool, err error) {
 	tryCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

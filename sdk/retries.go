@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -63,7 +64,7 @@ func (rs *retries) fail(key retryKey, limit time.Duration) retry {
 	if !r.hasFailed() {
 		r.since = now
 	}
-	r.pause = min(max(2*r.pause, firstRetryPause), limit)
+	r.pause = backoff.Next(r.pause, firstRetryPause, limit)
 	r.due = now.Add(r.pause)
 	rs.byKey[key] = r
 	return r

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/dev"
 	"github.com/trunkline-edge/trunkline/server/drain"
@@ -98,7 +99,7 @@ func (r runner) run(ctx context.Context) error {
 // restartLoop calls runOnce, and calls it again with exponential backoff whenever it fails because the node lease expired.
 // Any other result, a stop request, or a part that has not stopped, ends the loop.
 func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested bool, err error)) error {
-	var backoff time.Duration
+	var nextWait time.Duration
 	for {
 		started := time.Now()
 		stopRequested, err := runOnce()
@@ -106,10 +107,10 @@ func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested b
 		if stopRequested || hasRemains || !errors.Is(err, cluster.ErrLeaseOver) || ctx.Err() != nil {
 			return err
 		}
-		wait := backoff
-		backoff = min(max(2*backoff, minBackoff), maxBackoff)
+		wait := nextWait
+		nextWait = backoff.Next(wait, minBackoff, maxBackoff)
 		if time.Since(started) >= stableUptime {
-			wait, backoff = 0, 0
+			wait, nextWait = 0, 0
 		}
 		r.log.Warn("the node lease has expired; rejoining the cluster", "in", wait, "err", err)
 		select {

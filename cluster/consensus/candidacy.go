@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
@@ -53,7 +54,8 @@ func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreV
 		return ctx.Err()
 	}
 	var err error
-	for pause := c.timeout() / 20; c.isInRound(request); pause = min(2*pause, c.timeout()/4) {
+	firstPause := c.timeout() / 20
+	for pause := firstPause; c.isInRound(request); pause = backoff.Next(pause, firstPause, c.timeout()/4) {
 		err = ask()
 		if err == nil && response.Granted && c.hasBetterRival(request) {
 			chans.Sleep(ctx, c.timeout()) // if both stood now, each would vote for itself

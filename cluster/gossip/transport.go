@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 )
@@ -134,14 +135,14 @@ func (t *transport) isClosed() bool { return t.ctx.Err() != nil }
 
 // receiveLoop calls receive until Shutdown, with exponential backoff after errors.
 func (t *transport) receiveLoop(receive func() error) {
-	var backoff time.Duration
+	var pause time.Duration
 	for !t.isClosed() {
 		if receive() == nil {
-			backoff = 0
+			pause = 0
 			continue
 		}
-		backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
-		chans.Sleep(t.ctx, backoff)
+		pause = backoff.Next(pause, 5*time.Millisecond, time.Second)
+		chans.Sleep(t.ctx, pause)
 	}
 }
 

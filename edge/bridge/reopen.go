@@ -4,11 +4,11 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -44,6 +44,6 @@ func (r *reopenings) delayAfter(backend wire.BackendID, err error) time.Duration
 		r.overflows = map[wire.BackendID]overflow{}
 	}
 	delay := max(r.overflows[backend].nextDelay, reopenDelay)
-	r.overflows[backend] = overflow{time.Now(), min(2*delay, maxReopenDelay)}
-	return max(delay/2+rand.N(delay/2), reopenDelay) // the flows of one link break together
+	r.overflows[backend] = overflow{time.Now(), backoff.Next(delay, reopenDelay, maxReopenDelay)}
+	return max(backoff.Jitter(delay), reopenDelay) // the flows of one link break together
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -92,7 +93,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 			return fmt.Errorf("accept clients: %w", err)
 		case err != nil:
 			// The process is probably out of file descriptors, so retry with backoff.
-			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
+			wait = backoff.Next(wait, 5*time.Millisecond, time.Second)
 			s.deps.Log.Warn("cannot accept a client", "err", err, "retry", wait)
 			chans.Sleep(ctx, wait)
 			continue

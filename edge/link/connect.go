@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -19,7 +20,7 @@ var errAbandoned = errors.New("dial abandoned")
 // dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. The backoff
 // also follows a connection that delivers no record.
 func (s *stream) dialLoop(ctx context.Context) {
-	backoff := s.links.cfg.Redial
+	pause := s.links.cfg.Redial
 	for s.endError() == nil && !s.retired.Load() && ctx.Err() == nil {
 		var err error
 		c := s.currentConn()
@@ -32,7 +33,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 		}
 		switch {
 		case err == nil && c != nil:
-			backoff = s.links.cfg.Redial
+			pause = s.links.cfg.Redial
 			continue
 		case err == nil:
 			continue
@@ -43,11 +44,11 @@ func (s *stream) dialLoop(ctx context.Context) {
 			s.links.stats.DialFailed.Add(1)
 		}
 		select {
-		case <-time.After(backoff/2 + rand.N(backoff/2+1)):
+		case <-time.After(pause/2 + rand.N(pause/2+1)):
 		case <-s.done:
 		case <-ctx.Done():
 		}
-		backoff = min(2*backoff, s.links.cfg.MaxRedial)
+		pause = backoff.Next(pause, s.links.cfg.Redial, s.links.cfg.MaxRedial)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -48,12 +49,12 @@ type stopper struct {
 	lastSerial func() uint64        // of the node's newest session
 	move       func(context.Context, MoveRequest, handOverFunc) error
 
-	requestPauses atomic.Int32 // the tunnel opens no request while it is above 0; only a requestWaiter changes it
-	finishTime    atomic.Int64 // the time.Duration that the backend gives its requests, or 0 for tunnel.DefaultFinishTime
-	stopping      atomic.Bool  // PrepareStop has been called; never cleared, and neither is its pause
-	askedToLeave  atomic.Bool  // GoAway has been called; never cleared, so that only the first call pauses requests
-	pausing       atomic.Bool  // a call of PauseRequests runs, or its pause lasts
-	backoff       pauseBackoff // belongs to the goroutine that has set pausing
+	requestPauses atomic.Int32  // the tunnel opens no request while it is above 0; only a requestWaiter changes it
+	finishTime    atomic.Int64  // the time.Duration that the backend gives its requests, or 0 for tunnel.DefaultFinishTime
+	stopping      atomic.Bool   // PrepareStop has been called; never cleared, and neither is its pause
+	askedToLeave  atomic.Bool   // GoAway has been called; never cleared, so that only the first call pauses requests
+	pausing       atomic.Bool   // a call of PauseRequests runs, or its pause lasts
+	gap           backoff.Pause // follows a pause that has delayed requests in vain; belongs to the goroutine that has set pausing
 }
 
 // requests returns a waiter for a stop that begins now.
@@ -166,7 +167,7 @@ func (s *stopper) PauseRequests(answer func(paused bool)) {
 
 // pauseWhenIdle leaves a pause if it returns true.
 func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) bool {
-	if !s.backoff.allows(time.Now()) {
+	if !s.gap.IsOver(time.Now()) {
 		return false
 	}
 	ended := requests.awaitAll(ctx, pauseWait) // before the pause, so that a stream or a download delays no other request
@@ -177,25 +178,15 @@ func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) boo
 	ended = requests.awaitAll(ctx, pauseWait)
 	if !ended { // a long poll may wait for a request that is paused
 		requests.resume()
-		s.backoff.fail(time.Now())
+		s.widenGap(time.Now())
 		return false
 	}
 	s.awaitTails(ctx)
 	return true
 }
 
-// pauseBackoff spaces the pauses that delay new requests in vain. The zero value allows a pause.
-type pauseBackoff struct {
-	gap  time.Duration // 0 until the first failure, and then between minPauseGap and maxPauseGap
-	next time.Time     // of the earliest pause
-}
-
-func (b *pauseBackoff) allows(now time.Time) bool { return !now.Before(b.next) }
-
-func (b *pauseBackoff) fail(now time.Time) {
-	b.gap = min(max(2*b.gap, minPauseGap), maxPauseGap)
-	b.next = now.Add(b.gap)
-}
+// widenGap refuses the next pauses of requests for twice as long as the last time.
+func (s *stopper) widenGap(now time.Time) { s.gap.StartNext(now, minPauseGap, maxPauseGap) }
 
 // Redirection says how a backend is sent to another node.
 type Redirection struct {

@@ -10,16 +10,16 @@ import (
 
 func TestGapAfterPausesThatHaveFailed(t *testing.T) {
 	for failures, gap := range map[int]time.Duration{1: minPauseGap, 2: 2 * minPauseGap, 3: 4 * minPauseGap, 20: maxPauseGap} {
-		var b pauseBackoff
+		var s stopper
 		now := time.Unix(1000, 0)
-		if !b.allows(now) {
+		if !s.gap.IsOver(now) {
 			t.Error("the first pause is refused")
 		}
 		for range failures {
-			b.fail(now)
+			s.widenGap(now)
 		}
-		if b.allows(now.Add(gap-1)) || !b.allows(now.Add(gap)) {
-			t.Errorf("after %d failures: next pause in %v, want %v", failures, b.next.Sub(now), gap)
+		if s.gap.IsOver(now.Add(gap-1)) || !s.gap.IsOver(now.Add(gap)) {
+			t.Errorf("after %d failures: next pause in %v, want %v", failures, s.gap.End.Sub(now), gap)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestPauseOfAnIdleTunnelWaitsForTheEndsOfResponses(t *testing.T) {
 				rooms: func() []*HostedRoom { return nil }, lastSerial: func() uint64 { return 0 },
 			}
 			if c.hasFailed {
-				s.backoff.fail(start)
+				s.widenGap(start)
 			}
 			paused := s.pauseWhenIdle(t.Context(), s.requests())
 			if pauses := s.requestPauses.Load(); paused == c.hasFailed || pauses != c.wantPauses || time.Since(start) != c.wantWait {

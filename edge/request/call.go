@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
@@ -236,7 +237,7 @@ func (f *Failure) Answer() *gateway.Problem {
 
 // forward calls attempt until that succeeds, or its verdict is not to repeat it.
 func (c *call) forward(attempt func() *Failure) *Failure {
-	for pause := time.Duration(0); ; pause = min(max(2*pause, minRepeatPause), maxRepeatPause) {
+	for pause := time.Duration(0); ; pause = backoff.Next(pause, minRepeatPause, maxRepeatPause) {
 		f := attempt()
 		if f == nil || f.verdict != delivery.Repeat {
 			return f

@@ -1,39 +1,40 @@
 package room
 
-import "time"
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
+)
 
 const (
 	minBackoff = 20 * time.Millisecond
 	maxBackoff = time.Second
 )
 
-// backoff spaces a room's tries to open a path that the owner node has rejected. The room's lock guards it.
-type backoff struct {
-	delay   time.Duration // length of the latest backoff; 0 before the first rejection
-	until   time.Time     // its end
+// pathRetry spaces a room's tries to open a path that the owner node has rejected. The room's lock guards it.
+type pathRetry struct {
+	pause   backoff.Pause // follows the latest rejection
 	applies bool          // the latest call of Allows has returned false
 }
 
 // Extend starts a backoff. It is twice as long as the previous one, unless that has been over for maxBackoff.
-func (b *backoff) Extend(now time.Time) {
-	if now.Sub(b.until) > maxBackoff {
-		b.delay = minBackoff
-	} else {
-		b.delay = min(2*b.delay, maxBackoff)
+func (b *pathRetry) Extend(now time.Time) {
+	if now.Sub(b.pause.End) > maxBackoff {
+		b.pause = backoff.Pause{}
 	}
-	b.until = now.Add(b.delay)
+	b.pause.StartNext(now, minBackoff, maxBackoff)
 }
 
 // Allows decides whether the room may open a path. Only the row that was rejected has to wait.
-func (b *backoff) Allows(sameRow bool, now time.Time) bool {
-	b.applies = sameRow && now.Before(b.until)
+func (b *pathRetry) Allows(sameRow bool, now time.Time) bool {
+	b.applies = sameRow && !b.pause.IsOver(now)
 	return !b.applies
 }
 
 // RetryAt returns when to call Allows again, or the zero time if its latest call has returned true.
-func (b *backoff) RetryAt() time.Time {
+func (b *pathRetry) RetryAt() time.Time {
 	if !b.applies {
 		return time.Time{}
 	}
-	return b.until
+	return b.pause.End
 }

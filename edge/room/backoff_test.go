@@ -6,7 +6,7 @@ import (
 )
 
 func TestBackoffDoublesUntilTheRoomHasRested(t *testing.T) {
-	var b backoff
+	var b pathRetry
 	now := t0
 	for i, c := range []struct {
 		rest time.Duration

@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -61,7 +62,7 @@ func (f *Fetch) Join() *entrance.JoinRequest { return &f.join }
 // Fetch passes a request to its room, as often as its state machine says. It returns the room's response or the node's own, encoded for
 // the backend that has asked. reserve must allow each part of a response before it is kept; any goroutine may call it until Fetch returns.
 func (g *Registry) Fetch(ctx context.Context, f *Fetch, reserve func(size int) bool) (response []byte, err error) {
-	for pause := time.Duration(0); ; pause = min(max(2*pause, minPostPause), maxPostPause) {
+	for pause := time.Duration(0); ; pause = backoff.Next(pause, minPostPause, maxPostPause) {
 		end := g.attemptFetch(ctx, f, reserve)
 		if end.why == nil {
 			return end.response, end.err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -48,7 +49,7 @@ func (p *Post) Join() *entrance.JoinRequest { return &p.join }
 // Post passes a batch to its target, and returns the response or the reason why there is none. It repeats an attempt that no handler has
 // seen. A deleted room can thus post to its own successor.
 func (g *Registry) Post(ctx context.Context, p *Post) wire.PostResult {
-	for pause := time.Duration(0); ; pause = min(max(2*pause, minPostPause), maxPostPause) {
+	for pause := time.Duration(0); ; pause = backoff.Next(pause, minPostPause, maxPostPause) {
 		result := g.attemptPost(ctx, p)
 		if result.Code != wire.CodeUnhandled {
 			return result

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -28,7 +29,7 @@ func (g *Registry) Ask(ctx context.Context, key Key, head wire.RequestHead) (Ans
 	fate := &delivery.Request{Idempotence: delivery.Safe}
 	join := &entrance.JoinRequest{App: key.App, Room: key.ID, Transport: wire.HTTPTransport, Request: head.Append(nil), Fate: fate}
 
-	for pause := minPostPause; ; pause = min(2*pause, maxPostPause) {
+	for pause := minPostPause; ; pause = backoff.Next(pause, minPostPause, maxPostPause) {
 		answer, why := g.attemptQuestion(ctx, join)
 		if why == nil {
 			return answer, nil

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -248,7 +248,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
 	if _, sessions := r.NameAndSessions(); sessions > 0 { // the hold limits the retries
-		return chans.Sleep(ctx, maxBackoff/2+rand.N(maxBackoff/2)), nil
+		return chans.Sleep(ctx, backoff.Jitter(maxBackoff)), nil
 	}
 	return false, Refusal(wire.CodeInternal)
 }

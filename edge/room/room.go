@@ -22,8 +22,8 @@
 //
 // The other files each have a type that owns its state:
 //
-//   - Of a room: outage times the wait for a backend and reports it, backoff spaces rejected paths, and userIndex (users.go)
-//     finds a user's sessions.
+//   - Of a room: outage times the wait for a backend and reports it, pathRetry (backoff.go) spaces rejected paths, and
+//     userIndex (users.go) finds a user's sessions.
 //   - Of a session: agentPeer (agent.go) has the rules for plain WebSocket clients, and keptMessages (kept.go) the messages that
 //     the node may have to resend.
 //   - Of the [Registry]: [Waiters] (demand.go) knows what waits for a backend, [Versions] (version.go) which version it waits
@@ -157,11 +157,11 @@ type Room struct {
 	stuckSince         time.Time  // when the path's backend stopped accepting messages; zero after it has accepted one
 	versionRecordedFor wire.Epoch // the latest epoch for which a proposal to require the row's version has started, or 0
 
-	subscribed bool    // the room is in Registry.Waiters; between Updates, it then has clients, has no path and is not frozen
-	placing    bool    // a goroutine is asking the cluster for a backend
-	placeTried bool    // one has started since the last join, and since the app's backends last changed
-	backoff    backoff // delays the next path after the owner node has rejected one
-	outage     outage  // times the wait for a backend, and has the room's only timer
+	subscribed bool      // the room is in Registry.Waiters; between Updates, it then has clients, has no path and is not frozen
+	placing    bool      // a goroutine is asking the cluster for a backend
+	placeTried bool      // one has started since the last join, and since the app's backends last changed
+	backoff    pathRetry // delays the next path after the owner node has rejected one
+	outage     outage    // times the wait for a backend, and has the room's only timer
 
 	// Both lists are empty outside Update.
 	flushes  []Flusher // flushed after Update unlocks the room

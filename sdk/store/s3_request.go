@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/network/outbound"
 )
@@ -83,7 +84,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		if err == nil {
 			return data, nil
 		}
-		pause := min(firstPause<<(attempt-1), maxPause)
+		pause := backoff.Doubled(firstPause, attempt-1, maxPause)
 		pause -= rand.N(pause / 2)
 		status, responded := errors.AsType[*statusError](err)
 		switch {

@@ -200,7 +200,7 @@ func (q *queue) sleepTime(now time.Time) time.Duration {
 	next := q.retries.next(ms, q.alarms.next(ms, ms+maxSleep.Milliseconds()))
 	sleep := time.Duration(next-ms) * time.Millisecond
 	if q.hasBackend && q.rounds.isWanted {
-		return min(sleep, q.rounds.notBefore.Sub(now))
+		return min(sleep, q.rounds.pause.End.Sub(now))
 	}
 	return sleep
 }

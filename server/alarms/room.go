@@ -3,6 +3,7 @@ package alarms
 import (
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -135,7 +136,7 @@ func (r *room) endWake(now time.Time) {
 		r.attempts = 0
 	}
 	r.isWaking, r.wokenAt = false, now
-	r.notBefore = now.Add(min(minPause<<min(r.attempts, 20), maxPause)).UnixMilli()
+	r.notBefore = now.Add(backoff.Doubled(minPause, r.attempts, maxPause)).UnixMilli()
 	r.attempts++
 }
 

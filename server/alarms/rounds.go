@@ -1,6 +1,10 @@
 package alarms
 
-import "time"
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
+)
 
 // The pause between two rounds doubles, until the app's backends have stayed as they are for maxRoundPause.
 const (
@@ -14,23 +18,20 @@ const (
 type rounds struct {
 	isWanted  bool // the backends have changed since the last round
 	changedAt time.Time
-	pause     time.Duration // after the last round
-	notBefore time.Time     // the end of that pause
+	pause     backoff.Pause // after the last round
 }
 
 func (r *rounds) backendsChanged(now time.Time) {
 	if now.Sub(r.changedAt) > maxRoundPause {
-		r.pause = 0
-		r.notBefore = now
+		r.pause = backoff.Pause{End: now}
 	}
 	r.changedAt = now
 	r.isWanted = true
 }
 
-func (r *rounds) isDue(now time.Time) bool { return r.isWanted && !now.Before(r.notBefore) }
+func (r *rounds) isDue(now time.Time) bool { return r.isWanted && r.pause.IsOver(now) }
 
 func (r *rounds) begin(now time.Time) {
 	r.isWanted = false
-	r.pause = min(max(2*r.pause, minRoundPause), maxRoundPause)
-	r.notBefore = now.Add(r.pause)
+	r.pause.StartNext(now, minRoundPause, maxRoundPause)
 }

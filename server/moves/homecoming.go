@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -148,7 +149,7 @@ func (h *homecoming) bringHome(ctx context.Context, r awayRoom, to wire.BackendI
 		h.returns[r.Key] = lastReturn{delay: delay, next: time.Now().Add(busyDelay), err: err}
 		return
 	}
-	delay = min(max(firstDelay, 2*delay), maxDelay)
+	delay = backoff.Next(delay, firstDelay, maxDelay)
 	h.returns[r.Key] = lastReturn{delay: delay, next: time.Now().Add(delay), err: err}
 	log := region.log.With("room", r.ID.String(), "backend", uint64(to))
 	if err != nil {

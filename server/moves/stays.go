@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -68,7 +69,7 @@ func (s *stays) barred(key room.Key) []wire.BackendID {
 func (s *stays) next(key room.Key, from wire.BackendID) stay {
 	return stay{
 		Left:   append(slices.Clone(s.barred(key)), from),
-		Length: min(max(minStay, 2*s.last(key).Length), maxStay),
+		Length: backoff.Next(s.last(key).Length, minStay, maxStay),
 	}
 }
 

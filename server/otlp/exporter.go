@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -20,6 +19,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 )
@@ -109,7 +109,7 @@ func (x *Exporter) Run(ctx context.Context) error {
 // as the receiver has asked, and at least for its own backoff. It logs failures at most once a minute.
 func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval time.Duration, export func(context.Context) error) {
 	log := loglimit.New(x.cfg.Log, time.Minute)
-	backoff := firstBackoff
+	pause := firstBackoff
 	for last := false; ; {
 		err := export(ctx)
 		if err != nil {
@@ -121,10 +121,10 @@ func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval ti
 		}
 		wait := interval
 		if retry, ok := errors.AsType[retryable](err); ok {
-			wait = max(retry.after, backoff/2+rand.N(backoff/2))
-			backoff = min(2*backoff, maxBackoff)
+			wait = max(retry.after, backoff.Jitter(pause))
+			pause = backoff.Next(pause, firstBackoff, maxBackoff)
 		} else {
-			backoff = firstBackoff
+			pause = firstBackoff
 		}
 		select {
 		case <-time.After(wait):

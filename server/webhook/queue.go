@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 )
 
 const (
@@ -102,7 +103,7 @@ func (s *Sender) take(q *queue) (data admin.WebhookData, more bool) {
 // deliver retries a message until the receiver accepts it or retryFor has passed. It reports whether the worker should continue.
 func (s *Sender) deliver(ctx context.Context, q *queue, data admin.WebhookData) bool {
 	m, started := newMessage("events", data), time.Now()
-	for backoff, last := minBackoff, false; ; backoff = min(2*backoff, maxBackoff) {
+	for pause, last := minBackoff, false; ; pause = backoff.Next(pause, minBackoff, maxBackoff) {
 		err := s.attempt(ctx, q, m, data.Dropped)
 		switch {
 		case err == nil:
@@ -114,7 +115,7 @@ func (s *Sender) deliver(ctx context.Context, q *queue, data admin.WebhookData) 
 			s.cfg.Log.Warn("dropping events that a webhook has not accepted; see 'trunkline apps webhook show'", "app", q.app, "events", s.discard(q, false))
 			return true
 		}
-		last = !s.wait(ctx, backoff+rand.N(backoff/4), q.changed)
+		last = !s.wait(ctx, pause+rand.N(pause/4), q.changed)
 	}
 }
 

@@ -32,7 +32,7 @@ var departureMutants = []mutant{
 	{"a client keeps the messages that it has announced", "sdk/client_queue.go", "q.announced == 0", "true", "sdk", "ClientKeepsItsConnection"},
 	{"a known gap sets no count back", "sdk/client_receive.go", "known := renumbered", "known := false && renumbered", "sdk", "RoomMovesMeanwhile"},
 	{"a client leaves a silent node", "sdk/client_run.go", "out.watch.onSilent = func() { t.Close() }", "", "sdk", "LeavesASilentNode"},
-	{"a backend with rooms retries often", "sdk/backoff.go", "if b.urgent {", "if false {", "sdk", "RetriesOften"},
+	{"a backend with rooms retries often", "sdk/dial_schedule.go", "if s.urgent {", "if false {", "sdk", "RetriesOften"},
 }
 
 var learningMutants = []mutant{

@@ -20,7 +20,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 		[]string{"F10", "F26", "F37"},
 	},
 	{
-		"an SDK tries another node at once", "internal/protocol/redial/redial.go", "wait = s.delay/2 + rand.N(s.delay/2)", "wait = MaxDelay",
+		"an SDK tries another node at once", "internal/protocol/redial/redial.go", "wait = backoff.Jitter(s.delay)", "wait = MaxDelay",
 		[]string{"F29", "F32"},
 	},
 	{

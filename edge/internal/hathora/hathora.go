@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -72,7 +73,7 @@ func (p *Protocol) RefusesTakeover(ctx context.Context, process owner.Process, i
 		return false
 	}
 	previous := p.duplicates.Take(process)
-	delay := min(max(2*previous, minDuplicateDelay), maxDuplicateDelay)
+	delay := backoff.Next(previous, minDuplicateDelay, maxDuplicateDelay)
 	p.duplicates.Add(process, delay, duplicateTTL)
 	chans.Sleep(ctx, delay)
 	return true

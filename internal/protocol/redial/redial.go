@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -43,11 +44,12 @@ func (s *Schedule) RoundOver() bool { return s.attempts == len(s.addrs) }
 // Next returns the next address and the delay before dialing it, which is at most limit.
 func (s *Schedule) Next(limit time.Duration) (addr string, wait time.Duration) {
 	if s.RoundOver() {
-		s.attempts, s.delay = 0, max(2*s.delay, MinDelay)
+		s.attempts = 0
+		s.delay = backoff.Next(s.delay, MinDelay, limit)
 	}
 	s.delay = min(s.delay, limit)
 	if s.attempts++; s.attempts == 1 && s.delay > 0 {
-		wait = s.delay/2 + rand.N(s.delay/2)
+		wait = backoff.Jitter(s.delay)
 	}
 	return s.Rotate(), wait
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
@@ -57,7 +58,7 @@ func (l *link) run(t *task, work func() error) {
 			n.log.Warn("cannot exchange records with a peer; retrying", "records", l.topic.name, "peer", l.peer.Name, "err", err)
 		}
 		chans.Sleep(l.ctx, delay)
-		delay = min(2*delay, maxRetry)
+		delay = backoff.Next(delay, minRetry, maxRetry)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
@@ -582,7 +583,7 @@ func (c *Committer) DelayRelease() {
 		return
 	}
 	if opens := c.writer.writer.OpensSinceCommit(); c.abandoned && opens > 1 {
-		for left := min(SaveInterval<<min(opens-2, 8), maxReleaseDelay); left > 0 && !c.room.Status().Gone; left -= SaveInterval {
+		for left := backoff.Doubled(SaveInterval, int(opens-2), maxReleaseDelay); left > 0 && !c.room.Status().Gone; left -= SaveInterval {
 			time.Sleep(SaveInterval)
 		}
 	}

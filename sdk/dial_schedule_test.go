@@ -11,7 +11,7 @@ import (
 // The dial timeout starts short and grows with each failed round. After a successful dial, the timeout depends on how long
 // that dial took.
 func TestSlowPathGetsMoreTimeToConnect(t *testing.T) {
-	b := newBackoff([]string{"a", "b"}, true)
+	b := newDialSchedule([]string{"a", "b"}, true)
 	for i, want := range []time.Duration{3, 3, 6, 6, 10, 10, 10} {
 		b.next()
 		if want *= time.Second; b.timeout != want {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
 )
@@ -13,8 +14,8 @@ import (
 // maxUrgentBackoff replaces redial.MaxDelay while a backend has rooms, because their clients are waiting.
 const maxUrgentBackoff = 500 * time.Millisecond
 
-// backoff is a backend's schedule of dials, and their timeout.
-type backoff struct {
+// dialSchedule is a backend's schedule of dials, and their timeout.
+type dialSchedule struct {
 	*redial.Schedule
 	// timeout doubles after each failed round, up to dialTimeout, in case the network or DNS is slow.
 	timeout time.Duration
@@ -22,35 +23,35 @@ type backoff struct {
 	reached bool // a node has accepted a TCP connection in the current round
 }
 
-func newBackoff(addrs []string, inOrder bool) *backoff {
-	return &backoff{Schedule: redial.New(addrs, inOrder), timeout: initialDialTimeout}
+func newDialSchedule(addrs []string, inOrder bool) *dialSchedule {
+	return &dialSchedule{Schedule: redial.New(addrs, inOrder), timeout: initialDialTimeout}
 }
 
 // next returns the next address and the delay before dialing it.
-func (b *backoff) next() (addr string, wait time.Duration) {
-	if b.RoundOver() {
-		if !b.urgent || !b.reached { // otherwise the network is fine, and a dead address must not delay each round for longer
-			b.timeout = min(2*b.timeout, dialTimeout)
+func (s *dialSchedule) next() (addr string, wait time.Duration) {
+	if s.RoundOver() {
+		if !s.urgent || !s.reached { // otherwise the network is fine, and a dead address must not delay each round for longer
+			s.timeout = backoff.Next(s.timeout, initialDialTimeout, dialTimeout)
 		}
-		b.reached = false
+		s.reached = false
 	}
-	if b.urgent {
-		return b.Next(maxUrgentBackoff)
+	if s.urgent {
+		return s.Next(maxUrgentBackoff)
 	}
-	return b.Next(redial.MaxDelay)
+	return s.Next(redial.MaxDelay)
 }
 
 // recordDial records the result of a backend's dial. A node without a lease ends the TLS handshake at once.
-func (b *backoff) recordDial(err error) {
+func (s *dialSchedule) recordDial(err error) {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
 	_, answered := errors.AsType[websocket.StatusError](err)
-	b.reached = b.reached || err == nil || answered || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
+	s.reached = s.reached || err == nil || answered || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
 }
 
 // adaptTimeout sets the dial timeout to twice the duration of a successful dial, clamped between initialDialTimeout and
 // dialTimeout. A backend on a slow network can then reconnect with its first dial.
-func (b *backoff) adaptTimeout(took time.Duration) {
-	b.timeout = min(max(2*took, initialDialTimeout), dialTimeout)
+func (s *dialSchedule) adaptTimeout(took time.Duration) {
+	s.timeout = min(max(2*took, initialDialTimeout), dialTimeout)
 }
 
 // failureLogInterval is the minimum time between log messages about the same failing address.
