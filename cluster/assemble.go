@@ -43,7 +43,7 @@ func newNode(cfg Config) *Node {
 	p.forwards = batcher{flush: p.startForward, eagerFlushes: eagerForwards, maxBytes: maxForwardBytes}
 	l.commits = batcher{flush: l.startCommit, eagerFlushes: 1, maxBytes: maxBatchBytes}
 	l.renewals = renewalWatch{replica: l.replica, transfer: l.transferLeadership, times: n.state.times, now: n.cfg.Now, log: n.log}
-	l.steering = &steering{leader: l, members: n.Members}
+	l.steering = newSteering(l, n.Members)
 	n.fit = &profileFit{profile: l.profile, table: n.table, log: n.log, peers: map[string]samples{}}
 	n.Proposer, n.leader, p.localLeader = p, l, l
 	return n

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +11,15 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
-	// minHealthyTime is how long a node must have been healthy before it gets the leadership. Each setback doubles it.
+	// minHealthyTime is how long a node must have been healthy before it gets the leadership. Each setback doubles it,
+	// up to maxHealthyTime.
 	minHealthyTime = 15 * time.Second
-	maxSetbacks    = 6
+	maxHealthyTime = 64 * minHealthyTime
 	// lastingLeadership is how long the preferred region must lead before its setbacks are forgotten.
 	lastingLeadership = 10 * time.Minute
 	// reachTimeout allows for the handshakes with the farthest node.
@@ -30,43 +31,40 @@ type steering struct {
 	leader  *Leader
 	members func() []Member
 
-	healthySince map[wire.LeaseID]time.Time // in this term; a node that restarts has a new lease
-	setbacks     setbacks
+	healthySince failback.HealthySince[wire.LeaseID] // in this term; a node that restarts has a new lease
+
+	// wait doubles when the preferred region fails to take the leadership, or loses it soon. Otherwise a node that fails every
+	// minute would cost an election every minute. Every node keeps the wait up to date, since any may lead next.
+	wait       failback.Wait
+	preference uint64 // the version of the record that wait applies to
 }
 
-// setbacks counts how often the preferred region has failed to take the leadership, or has lost it soon. Every node counts, since any
-// may lead next. Without this, a node that fails every minute would cost an election every minute.
-type setbacks struct {
-	count      int
-	preference uint64    // the version of the record that they apply to
-	ledSince   time.Time // zero while another region leads
+func newSteering(leader *Leader, members func() []Member) *steering {
+	return &steering{leader: leader, members: members, wait: newLeaderWait()}
 }
 
-func (s *setbacks) add() { s.count = min(s.count+1, maxSetbacks) }
-
-func (s *setbacks) observe(preference uint64, regionLeads bool, now time.Time) {
-	if preference != s.preference {
-		*s = setbacks{preference: preference}
-	}
-	switch {
-	case regionLeads:
-		s.ledSince = cmp.Or(s.ledSince, now)
-	case s.ledSince.IsZero():
-	case now.Sub(s.ledSince) >= lastingLeadership:
-		*s = setbacks{preference: preference}
-	default:
-		s.add()
-		s.ledSince = time.Time{}
-	}
-}
+func newLeaderWait() failback.Wait { return failback.Wait{First: minHealthyTime, Max: maxHealthyTime} }
 
 // observeLeader notes whether the preferred region leads.
 func (s *steering) observeLeader() {
 	l := s.leader
 	record, isSet := l.table.Record(leaderRegionRecord)
-	if node, known := l.roster.leader(); known && isSet {
-		info, _ := l.table.NodeInfo(node)
-		s.setbacks.observe(record.Version, info.Region == preferredLeaderRegion(l.proposer), l.cfg.Now())
+	node, known := l.roster.leader()
+	if !known || !isSet {
+		return
+	}
+
+	if record.Version != s.preference { // a new preference starts without setbacks
+		s.preference = record.Version
+		s.wait = newLeaderWait()
+	}
+
+	info, _ := l.table.NodeInfo(node)
+	switch {
+	case info.Region != preferredLeaderRegion(l.proposer):
+		s.wait.Lost(l.cfg.Now(), lastingLeadership)
+	case !s.wait.HasReturned():
+		s.wait.Returned(l.cfg.Now())
 	}
 }
 
@@ -99,7 +97,7 @@ func (s *steering) steer(ctx context.Context) error {
 	}
 	err := s.handOver(ctx, successor, members)
 	if err != nil && l.isLeader() {
-		s.setbacks.add()
+		s.wait.SetBack()
 		delete(s.healthySince, successor.Lease)
 	}
 	return wrapf(err, "hand over to %s", successor.Node)
@@ -124,21 +122,21 @@ func (s *steering) observeHealth(members []Member) {
 	for _, server := range r.Servers() {
 		answers[nodeOf(server.ID)] = now.Sub(r.LastAck(server.ID)) < contactTimeout
 	}
-	since := map[wire.LeaseID]time.Time{}
+
+	var healthy []wire.LeaseID
 	for _, m := range members {
 		caughtUp := m.Lag >= 0 && m.Lag <= maxVoterLag
 		if m.Status == "live" && answers[m.Node] && caughtUp && !m.Draining && !m.WrongClock && !m.Revoked {
-			since[m.Lease] = cmp.Or(s.healthySince[m.Lease], now)
+			healthy = append(healthy, m.Lease)
 		}
 	}
-	s.healthySince = since
+	s.healthySince.Observe(healthy, now)
 }
 
 // chooseSuccessor returns a node of the region that has been healthy for long enough, and a voter if possible.
 func (s *steering) chooseSuccessor(members []Member, region string) (successor Member, found bool) {
 	for _, m := range members {
-		since, healthy := s.healthySince[m.Lease]
-		ready := healthy && s.leader.cfg.Now().Sub(since) >= minHealthyTime<<s.setbacks.count
+		ready := s.healthySince.IsSteady(m.Lease, &s.wait, s.leader.cfg.Now())
 		if ready && m.Region == region && successor.Role != "voter" {
 			successor, found = m, true
 		}

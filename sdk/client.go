@@ -17,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -222,6 +223,7 @@ func assembleClient(cfg ClientConfig, app wire.AppID) *Client {
 	rand.Read(c.join.id[:])
 	c.search = nodeSearch{join: &c.join, retry: redial.New(cfg.Addrs, cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
 	c.nearer = nearerFinder{cfg: &c.cfg, dialer: &c.dialer, regions: &c.regions.known, join: &c.join, queue: &c.queue}
+	c.nearer.returnWait = homing.NewWait()
 	return c
 }
 

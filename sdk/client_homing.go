@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 )
@@ -42,8 +43,8 @@ type nearerFinder struct {
 	join    *joiner       // opens the connection of a trial
 	queue   *sendQueue    // has the outbox of the current connection, and keeps messages for a trial
 
-	backoff homing.Backoff // grows with each return that has failed or not lasted
-	former  formerNode     // zero until the first connection has ended
+	returnWait failback.Wait // grows with each return that has failed or not lasted
+	former     formerNode    // zero until the first connection has ended
 }
 
 // formerNode describes the nearest of a client's earlier connections.
@@ -79,7 +80,7 @@ func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func()
 			h.former = formerNode{conn.target, conn.remote, conn.leastRTT}
 		}
 		if next == nil {
-			h.backoff.Lost(time.Now())
+			h.returnWait.Lost(time.Now(), homing.LastingTime)
 		}
 		return next
 	})
@@ -104,11 +105,11 @@ func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection
 		t := trial{join: h.join, queue: h.queue, current: conn}
 		next, err := t.run(ctx, target)
 		if err == nil {
-			h.backoff.Returned(time.Now())
+			h.returnWait.Returned(time.Now())
 			return next
 		}
 		h.cfg.Log.Debug("staying at "+conn.addr+", although another node is nearer", "err", err)
-		h.backoff.Failed()
+		h.returnWait.SetBack()
 		survey.Record(time.Now(), target, false, 0)
 		wait = h.drawWait()
 	}
@@ -127,7 +128,7 @@ func (h *nearerFinder) isMissed(conn *connection, target nodeTarget) bool {
 }
 
 func (h *nearerFinder) drawWait() time.Duration {
-	return h.backoff.Wait() + clientExtraWait + rand.N(clientSpread)
+	return homing.DrawWait(&h.returnWait) + clientExtraWait + rand.N(clientSpread)
 }
 
 // candidates returns the other nodes that the client knows.

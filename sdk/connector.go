@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
+	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -38,10 +39,10 @@ type connector struct {
 	tunnelConfig tunnel.Config
 	dialer       *tunnel.Dialer
 
-	reg         tunnel.Registration // what all registrations share; its Serial counts them
-	secret      secretSearch
-	region      backendRegion
-	homeBackoff homing.Backoff // outlives the tunnels, so that the backend does not follow a node that flaps
+	reg        tunnel.Registration // what all registrations share; its Serial counts them
+	secret     secretSearch
+	region     backendRegion
+	returnWait failback.Wait // outlives the tunnels, so that the backend does not follow a node that flaps
 
 	// These are safe for concurrent use.
 	nodes dial.Nodes[net.Conn]
@@ -60,6 +61,7 @@ func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 	cfg := c.cfg
 	c.secret = newSecretSearch(cfg.Secret, secrets)
 	c.region = backendRegion{configured: cfg.Region != "", name: cfg.Region}
+	c.returnWait = homing.NewWait()
 	c.grace = backendGrace{configured: cfg.Grace, log: cfg.Log}
 	c.nodes.Connect = c.dial
 	c.tunnelConfig = tunnel.Default()

@@ -17,7 +17,7 @@ import (
 // on old in the meantime. It returns the first new tunnel after closing old, or nil if old has ended without a replacement.
 func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *dialSchedule) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
-	seeker := &seeker{old: old, cfg: c.cfg, nodes: &c.nodes, region: &c.region, backoff: &c.homeBackoff}
+	seeker := &seeker{old: old, cfg: c.cfg, nodes: &c.nodes, region: &c.region, returnWait: &c.returnWait}
 	seeker.start()
 	defer seeker.stop()
 	for {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -49,11 +50,11 @@ type probed struct {
 // seeker looks for a nearer node during one tunnel's life. connector.awaitReplacement owns it, and makes the move.
 type seeker struct {
 	// These never change. All but old outlive the tunnel.
-	old     *attachment
-	cfg     *BackendConfig
-	nodes   *dial.Nodes[net.Conn]
-	region  *backendRegion
-	backoff *homing.Backoff
+	old        *attachment
+	cfg        *BackendConfig
+	nodes      *dial.Nodes[net.Conn]
+	region     *backendRegion
+	returnWait *failback.Wait
 
 	timer       *time.Timer             // for the next round; it stays stopped once the backend is at a near node
 	survey      homing.Survey[nodeAddr] // the probes since the last failed move
@@ -67,7 +68,7 @@ type seeker struct {
 // start plans the first round.
 func (s *seeker) start() {
 	s.timer = time.NewTimer(homing.FirstDelay())
-	s.wait = s.backoff.Wait()
+	s.wait = homing.DrawWait(s.returnWait)
 	s.postponed.Interval = postponedLogInterval
 }
 
@@ -76,9 +77,9 @@ func (s *seeker) stop() {
 	s.timer.Stop()
 	s.region.release(s.old.tun)
 	if s.moved {
-		s.backoff.Returned(time.Now())
+		s.returnWait.Returned(time.Now())
 	} else {
-		s.backoff.Lost(time.Now())
+		s.returnWait.Lost(time.Now(), homing.LastingTime)
 	}
 }
 
@@ -230,8 +231,8 @@ func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 
 // moveFailed starts the search anew, and returns for how long a node must be ready from now on.
 func (s *seeker) moveFailed() (wait time.Duration) {
-	s.backoff.Failed()
+	s.returnWait.SetBack()
 	s.survey = homing.Survey[nodeAddr]{}
-	s.wait = s.backoff.Wait()
+	s.wait = homing.DrawWait(s.returnWait)
 	return s.wait
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -36,17 +37,22 @@ type regionTrial struct {
 	log      *slog.Logger // names the app and the region
 	neededAt time.Time    // when a room of this home was last away
 
-	length       time.Duration                // how long a backend must be healthy, from firstTrial to maxTrial; it never falls
-	healthySince map[backendTunnel]time.Time  // the backends of the last observe; empty after a setback
-	steady       []wire.BackendID             // those of them that have passed their trial
-	lastArrival  map[wire.BackendID]time.Time // when each backend last loaded a room, until provenAfter later
+	wait         failback.Wait                        // how long a backend must be healthy; it never falls
+	healthySince failback.HealthySince[backendTunnel] // the backends of the last observe; empty after a setback
+	steady       []wire.BackendID                     // those of them that have passed their trial
+	lastArrival  map[wire.BackendID]time.Time         // when each backend last loaded a room, until provenAfter later
 
 	window int // how many rooms may be on their way, from 1 to maxReturns
 	moving int // how many are; it may exceed a window that has shrunk
 }
 
 func newRegionTrial(log *slog.Logger) *regionTrial {
-	return &regionTrial{log: log, length: firstTrial, window: firstReturns, lastArrival: map[wire.BackendID]time.Time{}}
+	return &regionTrial{
+		log:         log,
+		wait:        failback.Wait{First: firstTrial, Max: maxTrial},
+		window:      firstReturns,
+		lastArrival: map[wire.BackendID]time.Time{},
+	}
 }
 
 func (r *regionTrial) takesRoom() bool { return len(r.steady) > 0 && r.moving < r.window }
@@ -63,16 +69,12 @@ func (r *regionTrial) observe(healthy []backendTunnel) {
 			r.setBack("a backend has ended or failed soon after rooms returned to it")
 		}
 	}
-	before := r.healthySince
-	r.healthySince = map[backendTunnel]time.Time{}
+
+	now := time.Now()
+	r.healthySince.Observe(healthy, now)
 	r.steady = nil
 	for _, a := range healthy {
-		since, wasHealthy := before[a]
-		if !wasHealthy {
-			since = time.Now()
-		}
-		r.healthySince[a] = since
-		if time.Since(since) >= r.length {
+		if r.healthySince.IsSteady(a, &r.wait, now) {
 			r.steady = append(r.steady, a.id)
 		}
 	}
@@ -96,10 +98,10 @@ func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 
 // setBack begins a longer trial for all backends.
 func (r *regionTrial) setBack(reason string) {
-	r.length = min(2*r.length, maxTrial)
+	r.wait.SetBack()
 	r.window = firstReturns
 	r.healthySince = nil
 	r.steady = nil
 	clear(r.lastArrival)
-	r.log.Warn("rooms wait longer before they return to their home", "wait", r.length, "reason", reason)
+	r.log.Warn("rooms wait longer before they return to their home", "wait", r.wait.Length(), "reason", reason)
 }

@@ -1,7 +1,7 @@
 // Package homing decides when an SDK returns to a nearer node: which nodes it probes, and how long one must have been ready.
 // sdk/js/backend/homing.js has the same rules.
 //
-// [Survey] (survey.go) has the results of one connection's probes, and [Backoff] (homing.go) the wait before the next return.
+// [Survey] (survey.go) has the results of one connection's probes, and [NewWait] (homing.go) the figures for the wait before a return.
 //
 // The package has no I/O and no clock, and starts no goroutines. Its types are not safe for concurrent use.
 package homing
@@ -9,6 +9,8 @@ package homing
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 )
 
 const (
@@ -20,9 +22,10 @@ const (
 	// A node must have been ready for steadyTime and a random part of spread, so that SDKs do not return all at once.
 	steadyTime = 7 * time.Second
 	spread     = 4 * time.Second
-	// A return that lasts for less than lastingTime doubles steadyTime, up to maxDoublings times.
-	lastingTime  = 2 * time.Minute
-	maxDoublings = 5
+	// Each setback doubles steadyTime, up to maxSteadyTime.
+	maxSteadyTime = 32 * steadyTime
+	// LastingTime is how long a return must last so that its end is no setback.
+	LastingTime = 2 * time.Minute
 )
 
 // Nearer reports whether the round trip a is so much shorter than b that a move pays.
@@ -31,30 +34,8 @@ func Nearer(a, b time.Duration) bool { return b-a > max(Near, b/5) }
 // FirstDelay returns the time from a connection's start to its first round. It is random, because SDKs lose a node together.
 func FirstDelay() time.Duration { return Interval/2 + rand.N(Interval) }
 
-// Backoff keeps an SDK from following a node that flaps. It outlives the SDK's connections. The zero value is ready for use.
-type Backoff struct {
-	doublings  int       // of steadyTime, since the last return that has lasted; at most maxDoublings
-	returnedAt time.Time // zero unless the current connection is the result of a return
-}
+// NewWait returns the wait that keeps an SDK from following a node that flaps. The SDK keeps it across its connections.
+func NewWait() failback.Wait { return failback.Wait{First: steadyTime, Max: maxSteadyTime} }
 
-// Wait draws the time for which a node must have been ready before the next return.
-func (b *Backoff) Wait() time.Duration { return steadyTime<<b.doublings + rand.N(spread) }
-
-// Returned records a successful return.
-func (b *Backoff) Returned(now time.Time) { b.returnedAt = now }
-
-// Failed records a return that the node has refused.
-func (b *Backoff) Failed() { b.doublings = min(b.doublings+1, maxDoublings) }
-
-// Lost records that the connection has ended for another reason than a return.
-func (b *Backoff) Lost(now time.Time) {
-	if b.returnedAt.IsZero() {
-		return
-	}
-	if now.Sub(b.returnedAt) < lastingTime {
-		b.Failed()
-	} else {
-		b.doublings = 0
-	}
-	b.returnedAt = time.Time{}
-}
+// DrawWait returns the time for which a node must have been ready before the next return, including the random part.
+func DrawWait(wait *failback.Wait) time.Duration { return wait.Length() + rand.N(spread) }

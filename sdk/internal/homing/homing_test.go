@@ -30,7 +30,8 @@ func (n network) survey(own time.Duration) (choice string, at time.Duration, pro
 	for addr := range n {
 		addrs = append(addrs, addr)
 	}
-	wait := new(Backoff).Wait()
+	firstWait := NewWait()
+	wait := DrawWait(&firstWait)
 	for at = FirstDelay(); at < time.Hour; at += Interval {
 		now := time.Unix(0, 0).Add(at)
 		for _, addr := range s.Due(now, addrs, own) {
@@ -102,21 +103,21 @@ func TestChangeOfTheClusterEndsThePauseOfANodeThatWasDown(t *testing.T) {
 }
 
 func TestEachReturnThatDoesNotLastDoublesTheWait(t *testing.T) {
-	var p Backoff
+	p := NewWait()
 	now := time.Now()
 	expect := func(seconds time.Duration) {
 		t.Helper()
-		if wait := p.Wait(); wait < seconds*time.Second || wait >= seconds*time.Second+spread {
+		if wait := DrawWait(&p); wait < seconds*time.Second || wait >= seconds*time.Second+spread {
 			t.Errorf("the wait is %v, want %d s and the spread", wait, seconds)
 		}
 	}
-	p.Lost(now)
+	p.Lost(now, LastingTime)
 	for _, seconds := range []time.Duration{7, 14, 28, 56, 112, 224, 224} {
 		expect(seconds)
 		p.Returned(now)
-		p.Lost(now.Add(time.Minute))
+		p.Lost(now.Add(time.Minute), LastingTime)
 	}
 	p.Returned(now)
-	p.Lost(now.Add(lastingTime))
+	p.Lost(now.Add(LastingTime), LastingTime)
 	expect(7)
 }
