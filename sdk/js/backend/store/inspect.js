@@ -43,7 +43,7 @@ export async function listRooms(bucket) {
 }
 
 /**
- * Returns the last commit of a room, or undefined if no backend has stored the room. Unlike `openStore`, it only reads, so the room's
+ * Returns the last commit of a room, or undefined if no backend has stored the room. It only reads, so the room's
  * backend may go on committing meanwhile. An ID works with any bucket. For a name, it searches all rooms of `listRooms`.
  * @param {Bucket} bucket @param {string} nameOrId @returns {Promise<RoomSnapshot | undefined>}
  */
