@@ -22,7 +22,7 @@ type hangLimit struct {
 	timeout  time.Duration           // how long a request had waited when its node gave up; 0 if none has since the last answer
 }
 
-// beginRequest precedes a request or an upgrade whose wait a node limits. The caller must call end after that wait.
+// beginRequest records the start of a request or an upgrade that is subject to a node's timeout. Call end when its wait is over.
 func (l *hangLimit) beginRequest() (end func()) {
 	began := new(time.Now())
 	l.mu.Lock()
@@ -30,6 +30,7 @@ func (l *hangLimit) beginRequest() (end func()) {
 	if l.requests == nil {
 		l.requests = map[*time.Time]struct{}{}
 	}
+
 	l.requests[began] = struct{}{}
 	return func() {
 		l.mu.Lock()
@@ -38,7 +39,7 @@ func (l *hangLimit) beginRequest() (end func()) {
 	}
 }
 
-// noteCanceled learns the nodes' timeout from a request that has reached it. A client that leaves earlier teaches nothing.
+// noteCanceled learns the nodes' timeout from a request that has timed out. It ignores a request whose client left earlier.
 func (l *hangLimit) noteCanceled(request context.Context, waited time.Duration) {
 	if !errors.Is(context.Cause(request), context.DeadlineExceeded) {
 		return
@@ -48,7 +49,7 @@ func (l *hangLimit) noteCanceled(request context.Context, waited time.Duration) 
 	l.timeout = max(l.timeout, waited)
 }
 
-// reset follows each answer of the server.
+// reset forgets the learned timeout. It is called after each answer of the server.
 func (l *hangLimit) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,6 +63,7 @@ func (l *hangLimit) allows(silentSince time.Time) bool {
 	if l.fixed > 0 {
 		return silence < l.fixed
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for began := range l.requests {

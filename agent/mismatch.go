@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// mismatchTTL is how long the result of a search is kept, because servers log its connections as errors.
+	// mismatchTTL is how long the result of a search is cached. Searches should be rare, because servers log them as errors.
 	mismatchTTL = time.Minute
 	// http2Greeting is a client's preface and an empty SETTINGS frame, as in RFC 9113 §3.4. A server begins with SETTINGS too.
 	http2Greeting   = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
@@ -70,8 +70,8 @@ func (m *mismatchSearch) explain(ctx context.Context, failure error) error {
 	return m.afterFailure.get(ctx, m.search)
 }
 
-// explainStatus returns the mismatch that has caused a response, or nil. Node.js answers 403 to a client of HTTP/1.1 if it offers only
-// HTTP/2. Most such responses are the server's own decision, so the search sends no request.
+// explainStatus returns the mismatch that has caused a response with this status, or nil. Node.js answers 403 to a client of HTTP/1.1 if
+// it offers only HTTP/2. Most 403 responses are the server's own decision, so this search makes only handshakes, and sends no request.
 func (m *mismatchSearch) explainStatus(ctx context.Context, status int) error {
 	if status != http.StatusForbidden {
 		return nil
@@ -86,12 +86,14 @@ func (m *mismatchSearch) explainStatus(ctx context.Context, status int) error {
 	})
 }
 
-// search tries other protocols only if HTTP/1.1 fails at probePath too. Many servers drop a single request to reject it.
+// search returns the server's protocol mismatch, or nil. It tries other protocols only if HTTP/1.1 fails at probePath too, because many
+// servers reject a single request by dropping its connection.
 func (m *mismatchSearch) search(ctx context.Context) error {
 	home, err := roomURL(m.server.url, "")
 	if err != nil {
 		return nil
 	}
+
 	_, err = m.server.get(ctx, &url.URL{Scheme: home.Scheme, Host: home.Host, Path: probePath}, http.Header{})
 	isSecure := home.Scheme == "wss"
 	switch addr := m.server.health.addr; {
@@ -125,6 +127,7 @@ func speaksHTTP2(ctx context.Context, addr string, isSecure bool) bool {
 		return false
 	}
 	defer conn.Close()
+
 	_ = conn.SetDeadline(time.Now().Add(answerTimeout / 2)) // leaves time for speaksTLS
 	_, _ = io.WriteString(conn, http2Greeting)              // the read reports a broken connection
 	var header [http2HeaderSize]byte

@@ -53,6 +53,7 @@ func newPerRoom(cfg Config) (*perRoom, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	process := cfg.Process.withDefaults()
 	env := &matchEnv{
 		cfg: process, serverURL: cfg.ServerURL, hostname: u.Hostname(), hangWait: cfg.HangWait, log: cfg.Backend.Log,
@@ -84,9 +85,11 @@ func (p *perRoom) enter(room *sdk.Room, user, addr string, flags wire.RequestFla
 func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServer, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if m := useOf(room).match; m != nil && (m.ctx.Err() == nil || m.answersQueue) {
 		return &visit{match: m}, nil
 	}
+
 	if err := p.takePlace(room.ID(), s); err != nil {
 		if errors.Is(err, errAgentFull) {
 			p.reports.refusedAsFull(room)
@@ -94,6 +97,7 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", roomnames.LogArgs(room.ID(), room.Name(), "reason", reasonOf(err))...)
 		return nil, err
 	}
+
 	m := newMatch(p.matchEnv, room, s, data)
 	p.begin(m)
 	return &visit{match: m}, nil
@@ -117,7 +121,7 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// takePlace gives s a place for a new match. The caller holds p.mu.
+// takePlace reserves capacity for a new match that s starts, or returns the refusal. The caller holds p.mu.
 func (p *perRoom) takePlace(room wire.RoomID, s starter) error {
 	switch {
 	case !p.stoppingAt.IsZero():
@@ -142,6 +146,7 @@ func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
 	if !errors.Is(err, errAgentStopping) {
 		return false
 	}
+
 	p.mu.Lock()
 	wait := healthSpreadTime - time.Since(p.stoppingAt)
 	p.mu.Unlock()
@@ -149,13 +154,14 @@ func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
 		<-m.done
 		wait = max(wait, lastMessageDelay)
 	}
+
 	if wait <= 0 || !chans.Sleep(room.Context(), wait) {
 		return false
 	}
 	return room.Release() == nil
 }
 
-// A room's process starts for its first client, and its trouble concerns no other room.
+// These are always false, because a room's process starts for its first client, and its failure affects no other room.
 func (p *perRoom) delaysFirstJoin() bool { return false }
 func (p *perRoom) hangs() bool           { return false }
 func (p *perRoom) takesNoMessages() bool { return false }
@@ -169,6 +175,7 @@ func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
 		} else if time.Since(leasedAt) >= p.leaseWait {
 			p.endAll(errNoLease)
 		}
+
 		if p.build.isPaused() || p.isStopping() {
 			backend.SetHealth(sdk.Degraded)
 		} else {
@@ -204,6 +211,7 @@ func (p *perRoom) endAll(cause error) {
 // the node would then move rooms, and a move cuts their processes' StopTimeout short.
 func (p *perRoom) finish(ctx context.Context, _ *sdk.Backend, stopRetries func()) {
 	defer stopRetries()
+
 	p.mu.Lock()
 	p.stoppingAt = time.Now()
 	var ends []chan struct{}
@@ -214,16 +222,18 @@ func (p *perRoom) finish(ctx context.Context, _ *sdk.Backend, stopRetries func()
 	if len(ends) == 0 || p.cfg.FinishWithin == 0 {
 		return
 	}
+
 	p.log.Info("waiting for the running rooms to finish", "rooms", len(ends), "within", p.cfg.FinishWithin)
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.FinishWithin)
 	defer cancel()
 	for _, done := range ends {
 		chans.Wait(ctx, done)
 	}
+
 	chans.Sleep(ctx, closeForwardDelay)
 }
 
-// stop ends the remaining matches side by side.
+// stop ends the remaining matches concurrently.
 func (p *perRoom) stop() {
 	var stops sync.WaitGroup
 	p.mu.Lock()

@@ -8,25 +8,25 @@ import (
 const (
 	// unluckyPause is how long an agent whose command has worked takes no rooms after its first proven failure.
 	unluckyPause = 10 * time.Second
-	// brokenPause applies to any other agent, and after further failures.
+	// brokenPause applies to an agent whose command has never worked, and to any agent after further failures.
 	brokenPause = time.Minute
 	// trialMargin is added to twice the time that a start has taken elsewhere.
 	trialMargin = 2 * time.Second
 )
 
 // buildHealth decides whether the agent's command is broken. A failed start alone does not show that, because the room may be at fault.
-// It takes the same room's start on another agent. The zero value is ready, and is safe for concurrent use.
+// The proof is that the same room then starts on another agent. The zero value is ready, and is safe for concurrent use.
 type buildHealth struct {
 	mu          sync.Mutex    // guards all fields
 	hasWorked   bool          // a process has been ready
 	lastFailed  bool          // the last start has failed
 	pause       time.Duration // 0 unless the command is broken
-	pausedUntil time.Time     // the agent asks for no rooms before; it must take one some time, to learn of a repair
-	trialTime   time.Duration // what a start may take while the command is broken
+	pausedUntil time.Time     // no new rooms until then; afterwards the agent takes one, to find out whether the command is repaired
+	trialTime   time.Duration // the start timeout while the command is broken
 }
 
-// beginStart returns how long a process may take to get ready. While the command is broken, the start is a trial. That is short, because
-// its clients wait, and no further rooms should come meanwhile.
+// beginStart returns how long a process may take to get ready. While the command is broken, the start is a trial. A trial has a short
+// timeout because its clients are waiting, and it renews the pause so that no further rooms arrive meanwhile.
 func (b *buildHealth) beginStart(timeout time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -60,9 +60,11 @@ func (b *buildHealth) failed() {
 func (b *buildHealth) startedElsewhere(took time.Duration) (pause time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if !b.lastFailed {
 		return 0
 	}
+
 	isFirst := b.pause == 0
 	b.pause = brokenPause
 	if isFirst && b.hasWorked {

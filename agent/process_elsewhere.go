@@ -35,6 +35,7 @@ func (p *perRoom) takeOver(room *sdk.Room) {
 	if err := json.Unmarshal(startOf(room).Data(), &order); err != nil {
 		return
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := starter{user: order.User, addr: order.Addr}
@@ -56,7 +57,7 @@ func (m *match) decline() {
 	m.end(m.refusal)
 }
 
-// chooseStartTimeout precedes each start.
+// chooseStartTimeout sets m.startTimeout before each start. The timeout is shorter while the command is considered broken.
 func (m *match) chooseStartTimeout() {
 	full := m.env.cfg.StartTimeout
 	m.startTimeout = full
@@ -81,8 +82,8 @@ func (m *match) noteStart(took time.Duration) {
 	}
 }
 
-// startElsewhere follows a start that has failed. It returns the reason to end the match, which is failure if the room stays, or nil for
-// another start.
+// startElsewhere tries to pass the room to another agent after a failed start. It returns the reason to end the match, which is failure
+// if the room stays. It returns nil if the match should start another process here.
 func (m *match) startElsewhere(end wire.ProcessEnd, failure error) error {
 	m.env.build.failed()
 	if !m.mustStay && m.use.served.Load() == 0 {
@@ -92,6 +93,7 @@ func (m *match) startElsewhere(end wire.ProcessEnd, failure error) error {
 			return errRoomLeaves
 		}
 	}
+
 	m.mustStay = true
 	wasCutShort := m.startTimeout < m.env.cfg.StartTimeout && end == wire.ProcessStartTimeout
 	if wasCutShort { // no other agent takes the room, so the trial must not be what fails it
@@ -111,7 +113,7 @@ func (p *perRoom) startedElsewhere(room wire.RoomID, took time.Duration) {
 	}
 }
 
-// visit is a match as one session or request sees it. It implements roomServer, and keeps roomUse.served.
+// visit is a match as one session or request sees it. It implements roomServer, and maintains the count in roomUse.served.
 type visit struct {
 	*match
 	isServed atomic.Bool // the visit counts in roomUse.served, or has ended
@@ -157,6 +159,7 @@ func (v *visit) awaitStart(moving, stopping <-chan struct{}) (stays bool) {
 			return true
 		}
 	}
+
 	v.markServed()
 	return true
 }
@@ -167,7 +170,8 @@ func (m *match) readiness() (isReady bool, changed <-chan struct{}) {
 	return m.listening != nil, m.changed.Next()
 }
 
-// releaseForMove gives up a room that is still starting. It runs in a handler, for which prepareMove would wait.
+// releaseForMove stops a match that is still starting, and releases its room. It runs in a handler, so it cannot leave this work to
+// prepareMove, which would wait for that handler.
 func (m *match) releaseForMove() error {
 	ctx, cancel := context.WithTimeout(context.Background(), moveStopTime)
 	defer cancel()
@@ -175,7 +179,8 @@ func (m *match) releaseForMove() error {
 	return m.room.Release()
 }
 
-// shareEnd gives the clients that have waited behind a Join the same answer. Otherwise each would start a process, and wait again.
+// shareEnd makes the clients that are queued behind a Join get the same close error as that Join. Otherwise each of them would start a
+// process, and wait again.
 func (m *match) shareEnd() {
 	_, isAnswer := errors.AsType[*sdk.CloseError](context.Cause(m.ctx))
 	if !isAnswer || m.answersQueue {

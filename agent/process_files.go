@@ -22,7 +22,7 @@ const (
 
 // processFiles are the files that the agent shares with one process.
 type processFiles struct {
-	dir  string // has both. It is private, so that no other user can take the place of a file that the process has deleted
+	dir  string // contains both files. It is private, so that no other user can replace a file that the process has deleted
 	data string // the path of the file with the body of the room's create
 	busy *busyFile
 }
@@ -33,6 +33,7 @@ func newProcessFiles(data []byte) (processFiles, error) {
 	if err != nil {
 		return processFiles{}, err
 	}
+
 	f := processFiles{dir: dir, data: filepath.Join(dir, "data")}
 	f.busy, err = newBusyFile(filepath.Join(dir, "busy"))
 	err = errors.Join(err, os.WriteFile(f.data, data, 0o600))

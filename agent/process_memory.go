@@ -15,7 +15,7 @@ import (
 const minRoomMemory = 1 << 20
 
 var (
-	// errOutOfMemory replaces errServerRestarted for the clients of such a process.
+	// errOutOfMemory replaces errServerRestarted for the clients of a process that ran out of memory.
 	errOutOfMemory = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process ran out of memory; reconnect"}
 	// errStaysOutOfMemory replaces errStartFailed and errKeepsFailing.
 	errStaysOutOfMemory = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process ran out of memory; try again later"}
@@ -44,7 +44,7 @@ func (m *match) markOutOfMemory() {
 	}
 }
 
-// restartReason is what a client is told whose connection to s has broken.
+// restartReason returns the close error for a client whose connection to s has broken.
 func (s *upstream) restartReason() *sdk.CloseError {
 	if s.isOutOfMemory.Load() {
 		return errOutOfMemory

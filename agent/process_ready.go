@@ -17,10 +17,10 @@ import (
 // This file asks a new process at ProcessConfig.ReadyPath whether it is ready.
 
 const (
-	// maxReadyPoll is the longest pause between two requests. They begin at listenPoll, and slow down because servers log them.
+	// maxReadyPoll is the longest pause between two requests. The pause grows from listenPoll, because servers log each request.
 	maxReadyPoll = 200 * time.Millisecond
-	// firstReadyTimeout limits a request, which a server that is still starting may never answer. It doubles whenever it has
-	// passed, so that a slow answer counts too.
+	// firstReadyTimeout limits a request, which a server that is still starting may never answer. The timeout doubles each time that it
+	// expires, so that a slow server can be found ready too.
 	firstReadyTimeout = time.Second
 )
 
@@ -46,6 +46,7 @@ func awaitReadyPath(ctx context.Context, server *upstream, path, room string) er
 	if err != nil {
 		return err
 	}
+
 	last := errors.New("got no answer")
 	timeout := firstReadyTimeout
 	for pause := listenPoll; ; pause = backoff.Next(pause, listenPoll, maxReadyPoll) {
@@ -53,6 +54,7 @@ func awaitReadyPath(ctx context.Context, server *upstream, path, room string) er
 		status, err := server.getWithQuery(attempt, u, http.Header{})
 		isLate := attempt.Err() != nil
 		cancel()
+
 		switch {
 		case err == nil && status >= http.StatusOK && status < http.StatusBadRequest:
 			return nil
@@ -66,6 +68,7 @@ func awaitReadyPath(ctx context.Context, server *upstream, path, room string) er
 		default:
 			last = fmt.Errorf("last failed (%w)", cmp.Or(server.mismatch.explain(ctx, err), withoutResponse(err)))
 		}
+
 		if !chans.Sleep(ctx, pause) {
 			return last
 		}

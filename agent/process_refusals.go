@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has what a caller learns when its room gets no place.
+// This file has the errors that a caller gets when the agent has no capacity for its room.
 
 var (
 	errAgentFull     = tryLater("The agent runs as many rooms as it may (--max-rooms); try again later")
@@ -25,7 +25,7 @@ func tryLater(reason string) *sdk.CloseError {
 	return &sdk.CloseError{Code: wire.CodeTryLater, Reason: reason}
 }
 
-// rateError is a refusal that ends by itself.
+// rateError is a refusal by a rate limit, which expires after some time.
 type rateError struct {
 	*sdk.CloseError
 	wait time.Duration // at most, until the caller may start a room
@@ -33,7 +33,8 @@ type rateError struct {
 
 func (e rateError) Unwrap() error { return e.CloseError }
 
-// refusalOfCreate gives the error of a create the code that names its cause to the node. A join has only 1013 and the text.
+// refusalOfCreate converts the refusal of a create to a close code that tells the node the cause. A refused join has only the code 1013
+// and the text.
 func refusalOfCreate(err error) error {
 	refusal, _ := errors.AsType[*sdk.CloseError](err)
 	var code wire.Code
@@ -51,6 +52,7 @@ func refusalOfCreate(err error) error {
 	default:
 		return err
 	}
+
 	rate, _ := errors.AsType[rateError](err)
 	seconds := uint16(min(math.Ceil(rate.wait.Seconds()), math.MaxUint16))
 	return &sdk.CloseError{Code: code, Reason: wire.FormatRefusal(seconds, refusal.Reason)}

@@ -17,17 +17,17 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file tells the agent's node about the rooms' processes. Reports are numbers, unless ProcessConfig.ReportOutput is set.
+// This file tells the agent's node about the rooms' processes. Reports contain only numbers, unless ProcessConfig.ReportOutput is set.
 
 const (
 	// The time between two reports of a process's memory doubles from firstReportDelay to reportInterval.
 	firstReportDelay = 250 * time.Millisecond
 	reportInterval   = 5 * time.Second
-	// maxUnsentReports limits what waits for a tunnel. The oldest reports are dropped.
+	// maxUnsentReports limits the reports that wait for a tunnel. The oldest are dropped.
 	maxUnsentReports = 1000
 )
 
-// processFailure is an error with the end that the node is told.
+// processFailure is an error together with the wire.ProcessEnd that is reported to the node.
 type processFailure struct {
 	error
 	end wire.ProcessEnd
@@ -69,6 +69,7 @@ func (r *processReports) setTunnel(send agenthooks.Send) {
 	if send == nil {
 		return
 	}
+
 	for _, report := range r.unsent {
 		r.write(report.news, report.state)
 	}
@@ -81,12 +82,12 @@ func (r *processReports) publish(news wire.ProcessNews, s processState) {
 	switch {
 	case r.send != nil:
 		r.write(news, s)
-	case news != wire.NewsStatus: // the next one replaces it
+	case news != wire.NewsStatus: // a status is not queued, because the next status replaces it
 		r.unsent = append(r.unsent[max(len(r.unsent)+1-maxUnsentReports, 0):], unsentReport{news, s})
 	}
 }
 
-// write requires r.mu and a tunnel.
+// write sends one report, and after the end of a process also its output. The caller holds r.mu, and r.send is not nil.
 func (r *processReports) write(news wire.ProcessNews, s processState) {
 	frame := agenthooks.Report{News: news, Room: s.room, Epoch: s.epoch, Process: s.id}
 	if news != wire.NewsFull {
@@ -94,6 +95,7 @@ func (r *processReports) write(news wire.ProcessNews, s processState) {
 		frame.Body = string(s.Append(nil))
 	}
 	r.send(frame)
+
 	if news != wire.NewsEnded {
 		return
 	}
@@ -130,7 +132,7 @@ func (r *processReport) started(pid int) {
 	r.all.publish(wire.NewsStatus, *r.current)
 }
 
-// begin does nothing if there is a process. The caller holds r.mu.
+// begin creates the state of a new process, unless there is a current one. The caller holds r.mu.
 func (r *processReport) begin() {
 	if r.current == nil {
 		r.current = &processState{room: r.room, epoch: r.epoch, id: rand.Uint64(), startedAt: time.Now()}
@@ -138,7 +140,7 @@ func (r *processReport) begin() {
 	}
 }
 
-// ready follows started.
+// ready reports that the process is ready. Call it after started.
 func (r *processReport) ready() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -146,7 +148,7 @@ func (r *processReport) ready() {
 	r.all.publish(wire.NewsReady, *r.current)
 }
 
-// measured comes between started and ended. A process that is gone measures 0, and keeps its last figure.
+// measured reports the process's memory, between started and ended. A process that is gone measures 0, and keeps its last figure.
 func (r *processReport) measured(bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -166,6 +168,7 @@ func (r *processReport) repeat(ctx context.Context, memory func() int64) {
 func (r *processReport) ended(err, stop error, output string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.begin()
 	s := *r.current
 	s.RanMicros = uint64(time.Since(s.startedAt).Microseconds())
@@ -178,6 +181,7 @@ func (r *processReport) ended(err, stop error, output string) {
 	if r.withOutput && s.End.IsFailure() {
 		s.output = reportedLines(output)
 	}
+
 	r.current = nil
 	r.restarts++
 	r.all.publish(wire.NewsEnded, s)

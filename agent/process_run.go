@@ -38,16 +38,19 @@ func (m *match) runProcess(output *processOutput) (wasReady bool, err error) {
 		return false, err
 	}
 	defer reservation.release()
+
 	files, err := newProcessFiles(m.data)
 	if err != nil {
 		return false, fmt.Errorf("write the room's files: %w", err)
 	}
 	defer os.RemoveAll(files.dir)
+
 	program, err := m.env.template.fill(m.room, reservation.port, files)
 	if err != nil {
 		return false, err
 	}
 	program.MemoryLimit = m.env.cfg.RoomMemory
+
 	m.log.Info("started a room's process", "port", reservation.port)
 	tree, err := supervisor.Start(program, output)
 	if err != nil {
@@ -55,6 +58,7 @@ func (m *match) runProcess(output *processOutput) (wasReady bool, err error) {
 	}
 	m.report.started(tree.PID())
 	defer context.AfterFunc(m.killed, func() { tree.Stop(0) })()
+
 	r := &processRun{match: m, tree: tree, port: reservation.port, files: files, began: time.Now()}
 	r.ctx, r.giveUp = context.WithCancelCause(m.ctx)
 	r.startWatches()
@@ -80,6 +84,7 @@ func (r *processRun) serve() (wasReady bool) {
 		r.giveUp(endedBy(wire.ProcessStartTimeout, err))
 		return false
 	}
+
 	m.log.Info("a room's process listens", "after", time.Since(r.began).Round(time.Millisecond))
 	m.noteStart(time.Since(r.began))
 	m.report.ready()
@@ -103,17 +108,20 @@ func (r *processRun) newUpstream() *upstream {
 	return server
 }
 
-// awaitReady counts as a use of the room, so that the idle time of a created room begins when its process is ready.
+// awaitReady waits until the process listens, and answers at the ready path if there is one. The wait counts as a use of the room, so
+// that the idle time of a created room begins when its process is ready.
 func (r *processRun) awaitReady(server *upstream) error {
 	m := r.match
 	m.use.begin()
 	defer m.endUse()
+
 	cfg := m.env.cfg
 	ctx, cancel := context.WithTimeout(r.ctx, m.startTimeout)
 	defer cancel()
 	if !awaitPort(ctx, server.health.probe) {
 		return fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", r.port, m.env.hostname, m.startTimeout)
 	}
+
 	if cfg.ReadyPath == "" {
 		return nil
 	}
@@ -136,7 +144,7 @@ func (r *processRun) watchBusyFile() {
 	})
 }
 
-// stop follows the end of r.ctx. It ends the process if that still runs, and returns the result of the run.
+// stop is called after r.ctx has ended. It stops the process if that still runs, and returns the result of the run.
 func (r *processRun) stop(wasReady bool) error {
 	cause := context.Cause(r.ctx)
 	switch {

@@ -14,9 +14,9 @@ import (
 
 // This file adapts the agent to containers and sandboxes.
 
-// ReapOrphans does the job of init for a program that is the first process of a container: it collects the processes that have lost
-// their parent, until ctx ends. With another PID than 1, it returns at once. It leaves the agent's own children alone, but would take
-// the exit status of any other. So a program that starts processes itself needs a real init instead.
+// ReapOrphans does the job of init for a program that is the first process of a container: it reaps the processes that have lost their
+// parent, until ctx ends. It returns at once unless the PID is 1. It leaves the agent's own children alone, but would take the exit
+// status of any other child. So a program that starts processes itself needs a real init instead.
 func ReapOrphans(ctx context.Context) { supervisor.ReapOrphans(ctx) }
 
 var hasAbstractSockets = sync.OnceValue(func() bool {
@@ -27,7 +27,7 @@ var hasAbstractSockets = sync.OnceValue(func() bool {
 	return err == nil && trial.Close() == nil
 })
 
-// warnOfShortcomings logs at most one line, which has all that this system cannot do for the rooms' processes.
+// warnOfShortcomings logs at most one warning, which lists all protections that this system lacks for the rooms' processes.
 func warnOfShortcomings(log *slog.Logger, cfg ProcessConfig) {
 	lost := supervisor.Shortcomings(cfg.RoomMemory > 0)
 	if runtime.GOOS == "linux" && !hasAbstractSockets() {

@@ -18,7 +18,7 @@ import (
 
 var errProcessCrashed = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process crashed before it answered; see the agent's log"}
 
-// crashReason is what a client is told whose request s has read, and has not survived.
+// crashReason returns the close error for a client whose request s read before it crashed.
 func (s *upstream) crashReason() *sdk.CloseError {
 	switch {
 	case s.hang.gaveUp.Load():
@@ -34,8 +34,8 @@ func isUpgradeLeftOpen(err error) bool {
 	return !isAnswer(err) && !isUnreached(err) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE)
 }
 
-// roundTripWithReceipt is like upstream.roundTrip, but sets x.wasRead after a failure. The error cannot tell that. If a connection that
-// has been used before breaks, the transport tries another one, and reports only that the port is closed.
+// roundTripWithReceipt is like upstream.roundTrip, but sets x.wasRead after a failure. The error alone does not show whether the request
+// was read: if a reused connection breaks, the transport tries another one, and reports only that the port is closed.
 func (x *exchange) roundTripWithReceipt(req *http.Request) (*http.Response, error) {
 	var conns []*httpConn
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { // for HTTP/1, it runs in this goroutine
@@ -43,6 +43,7 @@ func (x *exchange) roundTripWithReceipt(req *http.Request) (*http.Response, erro
 		conn.hasDelivered.Store(false)
 		conns = append(conns, conn)
 	}}
+
 	response, err := x.server.roundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
 	if err != nil {
 		hasBody := req.ContentLength > 0 && isReadOnly(req) // the process may have read the head, and have left only the body

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// servers gives each room its server. With shared, all rooms have the same one, which somebody else runs. With perRoom, each has a
-// process of its own. All methods are safe for concurrent use.
+// servers gives each room its server. With shared, all rooms have the same server, which the agent does not run. With perRoom, each room
+// has a process of its own. All methods are safe for concurrent use.
 type servers interface {
 	// create returns the server for a room that a user creates with data. enter does the same for a session or a request. Both run
 	// in the room's handlers, after roomUse.begin. After a success, the caller must call roomServer.leave.
@@ -51,8 +51,8 @@ type roomServer interface {
 	// awaitStart blocks Join while the room's own server starts, or until stopping is closed. If moving is signaled first, it releases
 	// the room and returns false.
 	awaitStart(moving, stopping <-chan struct{}) (stays bool)
-	// explainBreak returns what to tell a client whose connection to server has broken, or nil if that is no end for good.
+	// explainBreak returns the close error for a client whose connection to server has broken, or nil if the break is not final.
 	explainBreak(ctx context.Context, server *upstream) *sdk.CloseError
-	// leave ends a use of the room. ttl is how long the client's treatment by the server suggests to keep the room.
+	// leave ends a use of the room. ttl is how long to keep the room afterwards, which depends on how the server treated the client.
 	leave(use *roomUse, ttl time.Duration)
 }

@@ -83,7 +83,7 @@ func (s *shared) find(context.Context, *upstream, bool) (server *upstream, isNew
 	return s.upstream, false, nil
 }
 
-// explainBreak knows of no end for good, because the server may return at any time.
+// explainBreak never considers a break final, because the server may return at any time.
 func (s *shared) explainBreak(context.Context, *upstream) *sdk.CloseError { return nil }
 
 func (s *shared) leave(use *roomUse, ttl time.Duration) { use.end(ttl) }

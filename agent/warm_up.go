@@ -25,7 +25,7 @@ type warmUp struct {
 	notice    sync.Once
 }
 
-// lasts must be asked before an attempt, whose 503 may arrive after the process has served another client.
+// lasts reports whether the warm-up is still on. Call it before an attempt, whose 503 may arrive after another client was served.
 func (w *warmUp) lasts() bool { return !w.hasServed.Load() && time.Now().Before(w.deadline) }
 
 // holds takes the status for an attempt that began while the warm-up lasted, and reports whether the client should try again.
@@ -64,10 +64,12 @@ func (x *exchange) attemptWhileWarming(req *http.Request) (*http.Response, error
 		warmUp.logWait()
 		return nil, errWarmingUp
 	}
+
 	response, err := x.attempt(req)
 	if err != nil {
 		return nil, err
 	}
+
 	isHeld := warmUp.holds(response.StatusCode)
 	if isHeld && isRepeatable {
 		_ = response.Body.Close()
@@ -76,7 +78,8 @@ func (x *exchange) attemptWhileWarming(req *http.Request) (*http.Response, error
 	return response, nil
 }
 
-// isUnavailable does not use the client's path, where a handler that ignores the method would take the GET for the request itself.
+// isUnavailable reports whether a GET at the server's own URL gets 503. It avoids the client's path, where a handler that ignores the
+// method would take the GET for the request itself.
 func (x *exchange) isUnavailable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

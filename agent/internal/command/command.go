@@ -22,14 +22,17 @@ func Check(args []string) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	warnings = checkPlaceholders(args)
 	if runtime.GOOS == "windows" {
 		return warnings, nil
 	}
+
 	if err := checkEnv(path, args[1:]); err != nil {
 		return nil, err
 	}
 	warnings = append(warnings, checkShellArgument(path, args[1:])...)
+
 	found := inspect(path, maxInterpreters)
 	switch {
 	case found == nil:
@@ -40,12 +43,13 @@ func Check(args []string) (warnings []string, err error) {
 	return append(warnings, found.text), nil
 }
 
-// find is like exec.LookPath, with errors that name the next step.
+// find is like exec.LookPath, but its errors tell the user how to fix the problem.
 func find(name string) (path string, err error) {
 	path, err = exec.LookPath(name)
 	if err == nil {
 		return path, nil
 	}
+
 	cause := errors.Unwrap(err)
 	info, statErr := os.Stat(name)
 	exists := statErr == nil
@@ -66,11 +70,13 @@ func find(name string) (path string, err error) {
 	return "", cause
 }
 
-// checkEnv returns an error if program is env, and cannot find what its arguments name. It gives up at options and at a new PATH.
+// checkEnv returns an error if program is env, and the command in its arguments cannot be found. It checks nothing if an option or a new
+// PATH comes before that command.
 func checkEnv(program string, args []string) error {
 	if filepath.Base(program) != "env" || os.Getenv("PATH") == "" { // without PATH, env has a default of its own
 		return nil
 	}
+
 	for _, arg := range args {
 		if strings.HasPrefix(arg, "-") || strings.HasPrefix(arg, "PATH=") || strings.ContainsAny(arg, `{$"'\`) {
 			return nil

@@ -23,7 +23,7 @@ const (
 	crlfAdvice      = "has Windows line ends (CRLF); convert them to LF, as with dos2unix"
 )
 
-// shells take a carriage return for a part of a word.
+// shells lists the interpreters that treat a carriage return as part of a word.
 var shells = []string{"sh", "ash", "bash", "dash", "ksh", "zsh"}
 
 // machines has the ELF machine for each GOARCH that is released.
@@ -46,11 +46,12 @@ func newFinding(c certainty, format string, args ...any) *finding {
 	return &finding{c, fmt.Sprintf(format, args...)}
 }
 
-// readHead returns the start of a regular file. A program need not be readable.
+// readHead returns the first bytes of a regular file. A failure is no error, because a program can be executable but not readable.
 func readHead(path string) (head []byte, ok bool) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, false
 	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, false
@@ -95,6 +96,7 @@ func inspectScript(path, head string, interpreters int) *finding {
 	if !filepath.IsAbs(interpreter) { // the kernel does not search PATH
 		interpreter = "./" + interpreter
 	}
+
 	words := envWords(argument)
 	_, err := exec.LookPath(interpreter)
 	envErr := checkEnv(interpreter, words)
@@ -128,7 +130,7 @@ func envWords(argument string) []string {
 
 func isShell(program string) bool { return slices.Contains(shells, filepath.Base(program)) }
 
-// checkShellArgument warns of the line ends of a script that the command passes to a shell.
+// checkShellArgument warns if the command passes a script with CRLF line ends to a shell.
 func checkShellArgument(program string, args []string) (warnings []string) {
 	i := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
 	if i < 0 || !isShell(program) {
@@ -146,15 +148,17 @@ func inspectELF(path string) *finding {
 		return newFinding(mayStart, "%q is damaged or incomplete (%v); build or copy it again", path, err)
 	}
 	defer file.Close()
+
 	if own, ok := machines[runtime.GOARCH]; ok && file.Machine != own {
 		return newFinding(mayStart, "%q is built for the architecture %s, but this machine has %s; build it for %s",
 			path, machineName(file.Machine), machineName(own), runtime.GOARCH)
 	}
+
 	for _, segment := range file.Progs {
 		if segment.Type != elf.PT_INTERP {
 			continue
 		}
-		name, _ := io.ReadAll(io.LimitReader(segment.Open(), headSize)) // the kernel has the last word
+		name, _ := io.ReadAll(io.LimitReader(segment.Open(), headSize)) // after a read error, the kernel decides at the start
 		loader, _, _ := strings.Cut(string(name), "\x00")
 		if _, err := os.Stat(loader); err != nil {
 			return newFinding(neverStarts, "%q needs the loader (ELF interpreter) %.128q, which is missing; "+

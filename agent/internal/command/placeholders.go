@@ -23,8 +23,8 @@ var (
 	scriptFlag = regexp.MustCompile(`(?i)^(?:-[a-z]{0,3}c[eux]*|/c|--?command)$`)
 )
 
-// checkPlaceholders only warns, because the program may give such text a meaning of its own. A warning quotes no whole argument,
-// which might have a password.
+// checkPlaceholders returns warnings about misspelled placeholders and unexpanded variables. They are not errors, because the program may
+// give such text a meaning of its own. A warning never quotes a whole argument, which might contain a password.
 func checkPlaceholders(args []string) (warnings []string) {
 	for i := 1; i < len(args); i++ {
 		isScript := scriptFlag.MatchString(args[i-1])
@@ -32,6 +32,7 @@ func checkPlaceholders(args []string) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("no shell reads the command, so the program receives %q as it is; "+
 				"write %s or %s, or let the program read the variable", name, Port, RoomID))
 		}
+
 		for _, miss := range nearMiss.FindAllString(variable.ReplaceAllString(args[i], "0"), -1) {
 			miss = strings.TrimPrefix(miss, "=")
 			isShellVariable := isScript && strings.HasPrefix(miss, "$") && miss != "$"+Port && miss != "$"+RoomID

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// listingAge is how long one listing of /proc serves all trees.
+	// listingAge is how long one listing of /proc is reused for all process trees.
 	listingAge = 50 * time.Millisecond
 	// lineageAge is how long a process's parent is remembered. An ID may pass to a new process between two listings.
 	lineageAge = 10 * time.Second
@@ -27,7 +27,7 @@ type processStat struct {
 	resident             int64 // pages, including shared ones and mapped files
 }
 
-// readStat fails if the process has ended.
+// readStat reads /proc/PID/stat. It returns false if the process has ended.
 func readStat(pid int) (s processStat, ok bool) {
 	var buf [1024]byte
 	fd, err := unix.Open(procPath(pid, "stat"), unix.O_RDONLY|unix.O_CLOEXEC, 0) // os.ReadFile takes three times as many system calls
@@ -45,6 +45,7 @@ func parseStat(pid int, line []byte) (s processStat, ok bool) {
 	if len(fields) <= 24-firstField {
 		return s, false
 	}
+
 	field := func(number int) int64 {
 		n, _ := strconv.ParseInt(string(fields[number-firstField]), 10, 64)
 		return n
@@ -61,11 +62,13 @@ func allProcesses() (pids []int) {
 	if !hasProc() {
 		return nil
 	}
+
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
 	}
 	defer dir.Close()
+
 	names, _ := dir.Readdirnames(0)
 	for _, name := range names {
 		if name[0] >= '0' && name[0] <= '9' {
@@ -82,21 +85,22 @@ type census struct {
 	mu       sync.Mutex
 	listedAt time.Time
 	readAt   time.Time           // when all processes were last read
-	stats    map[int]processStat // only their lineage is current
+	stats    map[int]processStat // by PID; only the parents and sessions are up to date
 	children map[int][]int
-	strays   map[int][]int // by session, those whose parent is outside it, as orphans are without a subreaper
+	strays   map[int][]int // by session, the processes whose parent is in another session, like orphans without a subreaper
 }
 
-// machine serves all trees.
+// machine is the census that all process trees share.
 var machine census
 
-// descendants returns those of a supervisor.
+// descendants returns all processes that run below a supervisor.
 func (c *census) descendants(supervisor int) []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.listedAt) > listingAge {
 		c.update()
 	}
+
 	found := map[int]bool{}
 	for pids := slices.Concat(c.children[supervisor], c.strays[supervisor]); len(pids) > 0; pids = pids[1:] {
 		if pid := pids[0]; !found[pid] && pid != supervisor {
@@ -120,6 +124,7 @@ func (c *census) update() {
 		c.stats = nil
 		c.readAt = time.Now()
 	}
+
 	pids := allProcesses()
 	slices.Sort(pids)
 	stats := make(map[int]processStat, len(pids))
@@ -134,12 +139,14 @@ func (c *census) update() {
 			c.children[s.parent] = append(c.children[s.parent], pid)
 		}
 	}
+
 	c.strays = make(map[int][]int, len(c.strays))
 	for pid, s := range stats {
 		if pid != s.session && stats[s.parent].session != s.session {
 			c.strays[s.session] = append(c.strays[s.session], pid)
 		}
 	}
+
 	c.stats = stats
 	c.listedAt = time.Now()
 }

@@ -8,11 +8,11 @@ import (
 
 const mebibyte = 1 << 20
 
-// Exit says how a program has ended. As an error, it has no text of the program's choice.
+// Exit says how a program has ended. Its error message contains no text that the program controls.
 type Exit struct {
 	Status int    // 0 if Signal is set
 	Signal string // such as "SIGSEGV", or empty if the program has exited
-	// Memory is the measurement for which the Tree has killed the program, and MemoryLimit what that exceeded. Otherwise both are 0.
+	// Memory is the measured usage for which the Tree killed the program, and MemoryLimit is the limit. Otherwise both are 0.
 	Memory, MemoryLimit int64
 	// IsOOMKill is set if the kernel has killed the program for lack of memory, as far as that can be known.
 	IsOOMKill bool
@@ -21,7 +21,7 @@ type Exit struct {
 // IsOutOfMemory reports whether the program has exceeded its own limit, or was killed by the kernel.
 func (e Exit) IsOutOfMemory() bool { return e.MemoryLimit > 0 || e.IsOOMKill }
 
-// isKill also recognizes the status with which a shell passes on its child's SIGKILL.
+// isKill reports whether SIGKILL ended the program. That includes the exit status with which a shell reports its child's SIGKILL.
 func (e Exit) isKill() bool { return e.Signal == "SIGKILL" || e.Status == 128+int(syscall.SIGKILL) }
 
 func (e Exit) Error() string {

@@ -9,15 +9,15 @@ import (
 	"sync"
 )
 
-// This file finds out what a sandbox such as gVisor, an old kernel or a container takes away.
+// This file detects the features that are missing in a sandbox such as gVisor, on an old kernel or in a container.
 
-// hasProc is false also for the /proc of another PID namespace, whose IDs mean other processes here.
+// hasProc reports whether /proc is mounted for this PID namespace. The IDs in another namespace's /proc mean other processes.
 var hasProc = sync.OnceValue(func() bool {
 	self, _ := os.Readlink("/proc/self")
 	return self == strconv.Itoa(os.Getpid())
 })
 
-// ownExecutable prefers the path that works even if an upgrade has replaced the file.
+// ownExecutable returns the path of the running program. It prefers /proc/self/exe, which works even if an upgrade replaced the file.
 func ownExecutable() (string, error) {
 	const path = "/proc/self/exe"
 	if _, err := os.Stat(path); err == nil {
@@ -29,12 +29,13 @@ func ownExecutable() (string, error) {
 // CanMeasure reports whether Tree.Memory and Program.MemoryLimit work.
 func CanMeasure() bool { return hasProc() }
 
-// Shortcomings says in sentences what this system lacks, and what is lost by that. It requires IsReady.
+// Shortcomings returns a sentence for each feature that this system lacks, with the consequence. It requires IsReady.
 func Shortcomings(limitsMemory bool) (lost []string) {
 	if !hasProc() {
 		return []string{"/proc is not mounted for this PID namespace, so memory is not measured, " +
 			"and a descendant that leaves its process group outlives its room"}
 	}
+
 	trial, hasRun := trySupervisor()
 	if hasRun && !trial.IsSubreaper {
 		lost = append(lost, "there is no child subreaper, so a descendant that starts a session of its own can outlive its room, "+
@@ -43,6 +44,7 @@ func Shortcomings(limitsMemory bool) (lost []string) {
 	if hasRun && !trial.HasOOMScore {
 		lost = append(lost, "oom_score_adj cannot be set, so the kernel may kill the agent when a room fills the memory")
 	}
+
 	if _, ok := readSizes("/proc/self/smaps_rollup")["Pss_Anon"]; !ok && limitsMemory {
 		lost = append(lost, "/proc does not tell shared pages apart, so the memory limit applies to each process of a room, and not to their sum")
 	}
@@ -52,7 +54,8 @@ func Shortcomings(limitsMemory bool) (lost []string) {
 	return lost
 }
 
-// trySupervisor runs one without a program. The caller cannot try for itself, because gVisor lets only PID 1 be a subreaper.
+// trySupervisor runs a supervisor without a program, and returns its report. The calling process cannot test the features on itself,
+// because gVisor lets only PID 1 be a subreaper.
 var trySupervisor = sync.OnceValues(func() (startReport, bool) {
 	c, err := startChild(Program{}, &exec.Cmd{Stderr: io.Discard})
 	if err != nil {

@@ -13,16 +13,16 @@ const (
 	fastestGrowth    = 2 << 30
 	minCheckInterval = 100 * time.Millisecond
 	maxCheckInterval = time.Second
-	// measureCost is how long a tree is left alone for each GiB that a measurement has walked through.
+	// measureCost is the pause after a measurement, for each GiB of resident memory that was measured.
 	measureCost = 200 * time.Millisecond
-	// confirmDelay lies between the two measurements that must both exceed the limit.
+	// confirmDelay is the time between the two measurements that must both exceed the limit.
 	confirmDelay = 20 * time.Millisecond
 )
 
 var pageSize = int64(os.Getpagesize())
 
-// memoryWatch finds out that a tree exceeds its limit. Measuring is slow, so it keeps an estimate from the kernel's counters that errs
-// upward, and measures only when that is above the limit. A tree at rest costs one small read for each process.
+// memoryWatch detects that a process tree exceeds its memory limit. Measuring is slow, so the watch keeps an upper estimate from the
+// kernel's counters, and measures only when the estimate is above the limit. An idle tree costs one small read for each process.
 type memoryWatch struct {
 	supervisor int
 	limit      int64
@@ -33,10 +33,12 @@ type memoryWatch struct {
 // awaitExcess returns the tree's memory once that exceeds limit, or 0 when ctx ends.
 func (c *child) awaitExcess(ctx context.Context, limit int64) int64 {
 	w := memoryWatch{supervisor: c.cmd.Process.Pid, limit: limit}
+
 	// All trees wake at the same instants, so that they share one listing of /proc.
 	for wait := minCheckInterval; chans.Sleep(ctx, time.Until(time.Now().Add(wait).Truncate(minCheckInterval))); {
 		pids := machine.descendants(w.supervisor)
 		resident := w.addGrowth(pids)
+
 		wait = 0
 		if w.estimate > limit {
 			w.estimate = w.measure(ctx, pids)
@@ -45,14 +47,15 @@ func (c *child) awaitExcess(ctx context.Context, limit int64) int64 {
 		if w.estimate > limit {
 			return w.estimate
 		}
+
 		untilFull := time.Duration(float64(limit-w.estimate) / fastestGrowth * float64(time.Second))
 		wait = min(max(wait, untilFull, minCheckInterval), maxCheckInterval)
 	}
 	return 0
 }
 
-// addGrowth raises the estimate, and returns the sum of the resident sizes. It counts page faults too, because a write to a shared
-// page takes a new one without changing any resident size.
+// addGrowth adds the growth since the last check to the estimate, and returns the sum of the resident sizes. It counts page faults too,
+// because a write to a shared page copies that page without changing any resident size.
 func (w *memoryWatch) addGrowth(pids []int) (resident int64) {
 	current := make(map[int]processStat, len(pids))
 	for _, pid := range pids {
@@ -60,6 +63,7 @@ func (w *memoryWatch) addGrowth(pids []int) (resident int64) {
 		if !ok {
 			continue
 		}
+
 		current[pid] = s
 		last := w.last[pid]
 		w.estimate += (max(s.resident-last.resident, 0) + max(s.faults-last.faults, 0)) * pageSize
@@ -69,13 +73,14 @@ func (w *memoryWatch) addGrowth(pids []int) (resident int64) {
 	return resident
 }
 
-// measure repeats a measurement that exceeds the limit. The processes are read one after another, so a fork or an exit in between can
-// make pages count twice.
+// measure returns the tree's memory, and confirms a result above the limit with a second measurement. The processes are read one after
+// another, so a fork or an exit in between can make pages count twice.
 func (w *memoryWatch) measure(ctx context.Context, pids []int) int64 {
 	first := measure(pids)
 	if first <= w.limit {
 		return first
 	}
+
 	chans.Sleep(ctx, confirmDelay)
 	machine.forget()
 	return measure(machine.descendants(w.supervisor))

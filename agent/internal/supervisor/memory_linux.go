@@ -11,14 +11,15 @@ import (
 // This file measures the memory that the kernel cannot take back from a tree: anonymous and shared memory, resident or swapped.
 // Reservations, mapped files and the page cache do not count, and a page that several processes share counts once.
 
-// measure takes time in proportion to the memory, because the kernel walks the page tables.
+// measure returns the bytes that the processes use. Its time grows with their memory, because the kernel walks the page tables.
 func measure(pids []int) int64 {
-	// The processes whose share the system does not tell may all have the same pages, so they cannot be added.
+	// Processes without a proportional share (PSS) may all use the same pages, so only the largest of them counts.
 	var shares, largestWhole int64
 	for _, pid := range pids {
 		if s, ok := readStat(pid); !ok || usesMemoryOf(pid, s.parent) {
 			continue
 		}
+
 		sizes := readSizes(procPath(pid, "smaps_rollup"))
 		if anonymous, ok := sizes["Pss_Anon"]; ok {
 			shares += max(anonymous-sizes["LazyFree"], 0) + sizes["Pss_Shmem"] + sizes["SwapPss"]

@@ -16,16 +16,16 @@ import (
 
 const (
 	oomScoreFile = "/proc/self/oom_score_adj"
-	// oomScoreRaise makes a program look larger than its caller by half of the memory. The maximum would make the kernel kill one
-	// innocent program after another while a stranger fills the machine.
+	// oomScoreRaise makes a program look larger than its caller to the OOM killer, by half of the memory. With the maximum score, the
+	// kernel would kill one innocent program after another while an unrelated process fills the machine.
 	oomScoreRaise = 500
 	maxOOMScore   = 1000
-	// oomSampleInterval is at least how long a kill is remembered. A large program takes seconds to die.
+	// oomSampleInterval is the minimum time for which an OOM kill is remembered, because a large program takes seconds to die.
 	oomSampleInterval = 5 * time.Second
 )
 
-// raiseOOMScore changes the score of this process, so that a program has it from its first instruction on. Neither the change nor its
-// undoing needs a privilege.
+// raiseOOMScore raises the OOM score of this process, so that a child inherits the score from its first instruction on. Neither raising
+// nor undoing needs a privilege.
 func raiseOOMScore() (undo func(), err error) {
 	old, err := os.ReadFile(oomScoreFile)
 	if err != nil {
@@ -47,7 +47,7 @@ func cgroupFile(controller, name string) string {
 	return ""
 }
 
-// oomCounter is the file that counts the kernel's kills: that of the control group, or else that of the machine.
+// oomCounter returns the file that counts OOM kills: the control group's if it is readable, and otherwise the machine's.
 var oomCounter = sync.OnceValue(func() string {
 	for _, file := range []string{cgroupFile("", "memory.events"), cgroupFile("memory", "memory.oom_control")} {
 		if _, ok := readOOMKills(file); ok {
@@ -69,7 +69,7 @@ func readOOMKills(file string) (count int, ok bool) {
 }
 
 // watchOOMKills returns a function that waits until ctx ends, and reports whether the kernel has killed a process shortly before.
-// Only its log, which needs a privilege, says which one.
+// It cannot tell which process. Only the kernel's log says that, and reading the log needs a privilege.
 func watchOOMKills() func(ctx context.Context) bool {
 	file := oomCounter()
 	latest, canCount := readOOMKills(file)

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownChildren lists the children whose statuses belong to os/exec. It is safe for concurrent use.
+// ownChildren lists the child processes whose exit status os/exec will collect. It is safe for concurrent use.
 type ownChildren struct {
 	starting sync.RWMutex // read-locked while a child may exist that is not listed yet
 	byPID    sync.Map     // of *exec.Cmd
@@ -35,7 +35,8 @@ func (o *ownChildren) wait(cmd *exec.Cmd) error {
 	return cmd.Wait()
 }
 
-// reapOthers collects the ended children that are not listed. It stops at a listed one, behind which the kernel hides the rest.
+// reapOthers reaps the exited children that are not listed. It returns false at an exited child that is listed, because the kernel shows
+// no further child until os/exec has reaped that one.
 func (o *ownChildren) reapOthers() (isDone bool) {
 	o.starting.Lock()
 	defer o.starting.Unlock()
@@ -66,14 +67,16 @@ func peekEndedChild() int {
 	return int((*childInfo)(unsafe.Pointer(&info)).pid)
 }
 
-// ReapOrphans collects all children that Start has not begun, until ctx ends. It returns at once unless this process has PID 1.
+// ReapOrphans reaps all children that Start did not create, until ctx ends. It returns at once unless this process has PID 1.
 func ReapOrphans(ctx context.Context) {
 	if os.Getpid() != 1 {
 		return
 	}
+
 	exits := make(chan os.Signal, 1)
 	signal.Notify(exits, unix.SIGCHLD)
 	defer signal.Stop(exits)
+
 	for {
 		var retry <-chan time.Time
 		if isDone := supervisors.reapOthers(); !isDone {

@@ -25,7 +25,7 @@ const outputWait = time.Second
 
 var hasMain atomic.Bool
 
-// Main never returns in a process that Start has begun as a supervisor. In any other, it returns at once.
+// Main never returns in a process that Start has launched as a supervisor. In any other process, it returns at once.
 func Main() {
 	takeOver()
 	hasMain.Store(true)
@@ -62,6 +62,7 @@ func Start(p Program, output io.Writer) (*Tree, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t := &Tree{child: c, done: make(chan struct{})}
 	go func() {
 		defer close(t.done)
@@ -70,7 +71,7 @@ func Start(p Program, output io.Writer) (*Tree, error) {
 	return t, nil
 }
 
-// watch enforces the memory limit until the tree has ended, and returns why it has.
+// watch enforces the memory limit until the tree has ended, and returns how the program ended.
 func (t *Tree) watch(limit int64, awaitOOMKill func(context.Context) bool) Exit {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watchers sync.WaitGroup
@@ -85,9 +86,11 @@ func (t *Tree) watch(limit int64, awaitOOMKill func(context.Context) bool) Exit 
 			}
 		})
 	}
+
 	exit := t.child.wait()
 	cancel()
 	watchers.Wait()
+
 	if excess > 0 {
 		exit.Memory, exit.MemoryLimit = excess, limit
 	} else {
@@ -127,6 +130,7 @@ func (t *Tree) Stop(grace time.Duration) {
 	if chans.IsClosed(t.done) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	t.child.terminate()

@@ -29,7 +29,7 @@ func Jitter(pause time.Duration) time.Duration {
 	return pause/2 + rand.N(pause/2)
 }
 
-// Pause is the latest pause of a series, for a caller that compares times instead of sleeping. The zero value is over.
+// Pause is the latest pause of a series, for a caller that compares times instead of sleeping. The zero value has already ended.
 type Pause struct {
 	Length time.Duration // 0 before the first pause of a series
 	End    time.Time

@@ -24,6 +24,7 @@ func (b *Bucket) Create(_ context.Context, folder, name string, data []byte) err
 	if _, exists := b.folders[folder][name]; exists {
 		return fs.ErrExist
 	}
+
 	if b.folders == nil {
 		b.folders = map[string]map[string][]byte{}
 	}
