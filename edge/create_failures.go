@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// triesPerRound limits the rows that a create commits before it gives up or waits for a backend. An agent's refusal is no such
-	// try, because it concerns only that agent, which is not asked again.
+	// triesPerRound limits the rows that a create commits before it gives up or waits for a backend. An agent's refusal does not count
+	// as a try, because it concerns only that agent, which is not asked again.
 	triesPerRound = 3
-	// maxUnanswered limits the backends that get one create and do not answer, because its handler may crash them.
+	// maxUnanswered limits how many backends may receive one create without answering, because the create's handler may crash them.
 	maxUnanswered = 3
 )
 
 var (
 	errRefused  = api.RefusedError{Code: wire.CodeTryLater}
 	errNoTunnel = errors.New("backend has no tunnel")
-	// errEnded and errSilent mean that a backend may have got the room.
+	// errEnded and errSilent mean that the backend may have received the create.
 	errEnded  = fmt.Errorf("%w any more", errNoTunnel)
 	errSilent = api.RefusedError{Code: wire.CodeTryLater, Reason: "The app's backend has not answered in time. Try again later, or see the backend's log."}
 )
@@ -35,6 +35,7 @@ func errorOfReply(reply owner.CreateReply) error {
 		seconds, text := wire.ParseRefusal(reason)
 		return api.RefusedError{Code: reply.Code, Reason: text, Wait: time.Duration(seconds) * time.Second}
 	}
+
 	switch reply.Code {
 	case 0:
 		return nil
@@ -53,13 +54,13 @@ func errorOfReply(reply owner.CreateReply) error {
 // createFailures decides when one create stops trying, and with which error.
 type createFailures struct {
 	// These fields describe all rounds.
-	unanswered int              // tries that a backend may have got, and has not answered
+	unanswered int              // tries that a backend may have received, and has not answered
 	refusedBy  []wire.BackendID // the agents that have refused; at most placement.MaxRefusedBy
-	cause      error            // the most telling answer; nil until a backend has been reached
+	cause      error            // the most informative answer; nil until a backend has been reached
 
 	// These fields describe the current round.
-	tries       int            // that have failed; at most triesPerRound
-	lastBackend wire.BackendID // of the latest one, or 0
+	tries       int            // the number of failed tries; at most triesPerRound
+	lastBackend wire.BackendID // the backend of the latest try, or 0
 }
 
 func (f *createFailures) beginRound() {
@@ -67,25 +68,29 @@ func (f *createFailures) beginRound() {
 	f.lastBackend = 0
 }
 
-// add records a failed try. It returns nil if another follows, and otherwise the round's error. Only errNoTunnel leads to
+// add records a failed try. It returns nil if the create should try again, and otherwise the round's error. Only errNoTunnel leads to
 // another round.
 func (f *createFailures) add(backend wire.BackendID, err error) error {
 	if !errors.Is(err, errNoTunnel) {
 		f.noteAnswer(err)
 	}
+
 	if errors.Is(err, errEnded) || errors.Is(err, errSilent) {
 		f.unanswered++
 	}
 	if f.unanswered == maxUnanswered {
 		return f.causeOr(errRefused)
 	}
+
 	if backend == f.lastBackend && errors.Is(err, errNoTunnel) {
 		return err // the app has no other backend
 	}
+
 	f.lastBackend = backend
 	if refusal, _ := errors.AsType[api.RefusedError](err); refusal.Code.IsAgentRefusal() {
 		return f.addAgent(backend)
 	}
+
 	f.tries++
 	if f.tries == triesPerRound {
 		return f.causeOr(errNoTunnel)
@@ -93,7 +98,8 @@ func (f *createFailures) add(backend wire.BackendID, err error) error {
 	return nil
 }
 
-// addAgent is the end of add for an agent's refusal. Only a leader below placement.CreatorsLevel chooses an agent twice.
+// addAgent records an agent's refusal, and returns what add should return. Only a leader below placement.CreatorsLevel chooses the same
+// agent twice.
 func (f *createFailures) addAgent(agent wire.BackendID) error {
 	if slices.Contains(f.refusedBy, agent) {
 		return f.cause
@@ -114,7 +120,7 @@ func (f *createFailures) noteAnswer(err error) {
 	}
 }
 
-// causeOr returns the most telling answer of a backend, or fallback if none has been reached.
+// causeOr returns the most informative answer of a backend, or fallback if no backend has been reached.
 func (f *createFailures) causeOr(fallback error) error {
 	if f.cause == nil {
 		return fallback
@@ -122,7 +128,8 @@ func (f *createFailures) causeOr(fallback error) error {
 	return f.cause
 }
 
-// refusalOrder ends with the most telling code. What names no cause comes first, and what the creator can change last.
+// refusalOrder lists refusal codes from the least to the most informative. The code that names no cause comes first, and the limits
+// that the creator can do something about come last.
 var refusalOrder = []wire.Code{
 	wire.CodeTryLater, wire.CodeAgentStops, wire.CodeAgentFull, wire.CodeStartRate, wire.CodeAddressRooms, wire.CodeUserRooms,
 }

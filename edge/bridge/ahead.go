@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// aheadInterval is how often the node replaces links that were open ahead and have ended.
+	// aheadInterval is how often the node reopens the links that it had opened in advance and that have since ended.
 	aheadInterval = 10 * time.Second
-	// maxStandbyPeers is the number of distant peers up to which each of them gets links, even without a backend. It bounds the idle
-	// connections of a large cluster.
+	// maxStandbyPeers is the largest number of peers in other regions for which each one gets links in advance, even if no backend is
+	// attached there. It bounds the idle connections of a large cluster.
 	maxStandbyPeers = 8
 )
 
@@ -26,14 +26,14 @@ type peerView interface {
 }
 
 // linksAhead opens the links to other regions before players need them, because a new link takes four round trips. Within a region,
-// that is too little time to be worth an idle connection.
+// those round trips are too short to justify an idle connection.
 type linksAhead struct {
 	links *link.Links
 	table *placement.Table
 	view  peerView
 
 	isOutdated atomic.Bool // the peers or the backends have changed since openedAt
-	openedAt   time.Time   // when sweep, which alone uses it, last opened the links
+	openedAt   time.Time   // when sweep last opened the links; only sweep uses it
 }
 
 // backendChanged opens the link to a backend's owner node at once.
@@ -53,10 +53,12 @@ func (a *linksAhead) sweep() {
 		return
 	}
 	a.openedAt = time.Now()
+
 	standby := slices.DeleteFunc(a.view.peers(), a.view.sharesRegion)
 	if len(standby) > maxStandbyPeers {
 		standby = nil
 	}
+
 	for _, entry := range a.table.AllBackends() {
 		if entry.Gone {
 			continue

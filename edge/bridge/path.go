@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has a room and its sessions on an outbound flow.
+// This file represents a room and its sessions on an outbound flow.
 
 // path is one room on an Outbound flow. It implements room.Path.
 type path struct {
@@ -24,7 +24,7 @@ type path struct {
 	closed atomic.Bool // Close has begun; written under the room's lock
 
 	// The room's lock guards these fields.
-	channels map[*channel]struct{} // those that are not closed
+	channels map[*channel]struct{} // the channels that are not closed
 	rejected bool                  // the peer has replied NOT_OWNER, so the path is stale
 	draining bool                  // the clients' messages wait, because the room is moving
 }
@@ -54,13 +54,14 @@ func (p *path) WaitReason() wire.WaitReason {
 	if reason := p.out.waits.ofBackend(); reason != wire.NotWaiting {
 		return reason
 	}
+
 	if p.draining {
 		return wire.WaitMoving
 	}
 	return p.out.waits.ofRoom(p.room.ID, p.row.Epoch)
 }
 
-// hasRequest locks the room.
+// hasRequest reports whether one of the path's channels carries a request. It locks the room.
 func (p *path) hasRequest() bool {
 	p.room.Lock()
 	defer p.room.Unlock()
@@ -80,12 +81,14 @@ func (p *path) Open(e room.Endpoint, previous room.Channel) room.Channel {
 	if old, ok := previous.(*channel); isSession && (!ok || old.path.out.node != out.node) {
 		s.OwnerChanged()
 	}
+
 	c.number = out.addChannel(p.room.ID, c)
 	p.channels[c] = struct{}{}
 	info.Channel = c.number
 	info.Gen = wire.Gen(out.gen.Load())
 	out.protocol.AddSession(out.Process, info)
 	p.downlink.Open(info)
+
 	if info.Kind.SendsEarly() {
 		c.ready.Store(true)
 	} else {
@@ -98,6 +101,7 @@ func (p *path) Close() {
 	out := p.out
 	p.closed.Store(true)
 	inUse := len(p.channels) > 0 // a request closes its channel below
+
 	for c := range p.channels {
 		out.channels.Remove(c.number)
 		var loss delivery.Loss
@@ -110,9 +114,11 @@ func (p *path) Close() {
 		}
 		c.client.PathLost(loss)
 	}
+
 	if p.rejected || inUse {
 		p.downlink.End()
 	}
+
 	out.mu.Lock()
 	delete(out.paths, p.room.ID)
 	out.mu.Unlock()
@@ -125,7 +131,7 @@ type channel struct {
 	// These fields never change.
 	path   *path
 	client room.Endpoint
-	info   *tunnel.Session // the client's own description
+	info   *tunnel.Session // the description that the client's endpoint has supplied
 	number uint32          // its key in Outbound.channels
 
 	ready atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
@@ -200,6 +206,7 @@ func (c *channel) Close(code wire.Code) {
 	if !wasOpen {
 		return
 	}
+
 	out := c.path.out
 	if c.path.closed.Load() || out.state.Load() != flowOpen {
 		if code != wire.CodeAbnormal { // otherwise the backend ends the session if the client does not resume it
@@ -207,6 +214,7 @@ func (c *channel) Close(code wire.Code) {
 		}
 		return
 	}
+
 	// The owner node needs a CLOSE for every session, even if the user has other sessions.
 	out.protocol.Leave(out.Process, c.info, owner.TunnelID{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
 	c.sendClose(code)

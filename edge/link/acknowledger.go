@@ -14,7 +14,8 @@ type acknowledger struct {
 	timer    *time.Timer   // runs from the first byte beyond sent; never nil after init
 }
 
-// init prepares a. It calls onDue when a byte has been unacknowledged for delay, and may do so although an acknowledgement has left since.
+// init prepares the acknowledger. The timer calls onDue when a byte has been unacknowledged for delay. The call may be spurious, because
+// an acknowledgement may have been sent in the meantime.
 func (a *acknowledger) init(delay time.Duration, onDue func()) {
 	a.delay = delay
 	a.timer = time.AfterFunc(time.Hour, onDue)
@@ -31,11 +32,11 @@ func (a *acknowledger) add(n int) {
 
 // unacked returns the number of received bytes of which the peer has not been told.
 func (a *acknowledger) unacked() uint64 {
-	sent := a.sent.Load() // first, so that it cannot overtake received
+	sent := a.sent.Load() // loaded first, so that it cannot exceed received
 	return a.received.Load() - sent
 }
 
-// markSent returns the count of received bytes, which the caller tells the peer.
+// markSent records that all received bytes are acknowledged, and returns their count. The caller must send that count to the peer.
 func (a *acknowledger) markSent() uint64 {
 	received := a.received.Load()
 	a.sent.Store(received)

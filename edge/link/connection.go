@@ -26,7 +26,8 @@ type connection struct {
 	dropped       chan struct{} // closed when the stream drops the connection
 }
 
-// takeData moves as much of data, the buffered part of the current record, to buf as fits. If buf is nil, it takes a pooled one.
+// takeData appends as much of data to buf as fits, and consumes those bytes. data is the buffered part of the current record. If buf is
+// nil, takeData uses a pooled buffer.
 func (c *connection) takeData(buf, data []byte) (_ []byte, n int) {
 	if buf == nil {
 		buf = memory.TakeBuffer(itemBufferSize)
@@ -41,13 +42,13 @@ func (c *connection) takeData(buf, data []byte) (_ []byte, n int) {
 // connState knows which connection a stream has, and since when. The stream's lock guards it, except for the last three fields.
 type connState struct {
 	current   *connection // nil while the stream is disconnected
-	reading   *connection // the one that the reader is using, or nil; it may have been dropped
+	reading   *connection // the connection that the reader is using, or nil; it may have been dropped
 	upSince   time.Time   // when the stream got its last connection; zero until the first
-	downSince time.Time   // when it lost one; before the first, when it was created or first had bytes to send
+	downSince time.Time   // when it last lost a connection; before the first, when it was created or first had bytes to send
 
 	isUp     atomic.Bool  // mirrors current != nil
-	changed  chans.Signal // at each change of current
-	readDone chans.Signal // when reading has become nil
+	changed  chans.Signal // signaled at each change of current
+	readDone chans.Signal // signaled when reading has become nil
 }
 
 // everConnected reports whether the stream has had a connection, so that the peer must know it.
@@ -60,7 +61,7 @@ func (cs *connState) install(c *connection) {
 	cs.isUp.Store(true)
 }
 
-// drop reports whether c was the current connection. An older one does not affect its successor.
+// drop marks the stream as disconnected if c is its current connection, and reports whether it was. Dropping an older one does nothing.
 func (cs *connState) drop(c *connection) (wasCurrent bool) {
 	if cs.current != c {
 		return false

@@ -14,10 +14,10 @@ import (
 // This file parses the bytes of a link's streams into items, keeps their order across lanes, and passes them to the flows' receivers.
 // Each function with a stream s runs on the reader of s.
 
-// progress tells the readers of a link's other lanes how far one lane's items are handled. It is safe for concurrent use.
+// progress tells the readers of a link's other lanes how many bytes of one lane have been handled. It is safe for concurrent use.
 type progress struct {
 	bytes   atomic.Uint64 // always at the end of an item; only the lane's reader raises it
-	changed chans.Signal  // after each call of add
+	changed chans.Signal  // signaled after each call of add
 }
 
 func (p *progress) add(n int) {
@@ -38,10 +38,11 @@ func (l *link) readLoop(s *stream) {
 	}
 }
 
-// readItems returns the error that ends the stream. It keeps a buffer only while it has a part of an item.
+// readItems reads and handles items until the stream ends, and returns the error. Between reads it keeps a buffer only for a partial item.
 func (l *link) readItems(s *stream) (err error) {
 	var buf []byte
 	defer func() { memory.ReturnBuffer(buf) }()
+
 	for {
 		buf, err = s.read(buf)
 		if err != nil {
@@ -51,6 +52,7 @@ func (l *link) readItems(s *stream) (err error) {
 		if err != nil {
 			return err
 		}
+
 		buf = buf[:copy(buf, buf[used:])]
 		if len(buf) == 0 {
 			memory.ReturnBuffer(buf)
@@ -59,7 +61,7 @@ func (l *link) readItems(s *stream) (err error) {
 	}
 }
 
-// handleInOrder handles the complete items in b and returns their total size. It waits for other lanes where an item says so.
+// handleInOrder handles the complete items in b and returns their total size. At each itemAfter, it waits for the lane that is named.
 func (l *link) handleInOrder(s *stream, b []byte) (used int, err error) {
 	for {
 		n, after, err := l.handleItems(s, b[used:])
@@ -69,6 +71,7 @@ func (l *link) handleInOrder(s *stream, b []byte) (used int, err error) {
 			s.fail(err)
 			return used, err
 		}
+
 		used += n
 		s.handled.add(n)
 		if after == (position{}) {
@@ -81,8 +84,8 @@ func (l *link) handleInOrder(s *stream, b []byte) (used int, err error) {
 	}
 }
 
-// await blocks until another lane's reader has handled p, and returns false if s ends first. Lanes cannot wait for each other in a
-// circle, because the peer had queued p before the item that names it.
+// await blocks until another lane's reader has handled position p, and returns false if s ends first. Lanes cannot deadlock, because
+// the peer queued the bytes before p earlier than the item that refers to p.
 func (l *link) await(s *stream, p position) bool {
 	other := l.findLane(p.lane)
 	if other == nil {
@@ -92,6 +95,7 @@ func (l *link) await(s *stream, p position) bool {
 		<-s.done
 		return false
 	}
+
 	for next := other.handled.changed.Next(); other.handled.bytes.Load() < p.offset; next = other.handled.changed.Next() {
 		l.flushReceivers()
 		select {
@@ -106,8 +110,8 @@ func (l *link) await(s *stream, p position) bool {
 // isEnding reports whether the link's lanes may close before they have delivered everything.
 func (l *link) isEnding() bool { return l.s.links.ctx.Err() != nil || l.s.endError() != nil }
 
-// handleItems handles the complete items in b and returns their total size. It stops behind an itemAfter, and returns the position
-// that this names. It converts a panic to an error.
+// handleItems handles the complete items in b and returns their total size. It stops after an itemAfter, and returns the position in
+// that item. It converts a panic to an error.
 func (l *link) handleItems(s *stream, b []byte) (used int, after position, err error) {
 	l.handling.take()
 	defer l.handling.release()
@@ -116,12 +120,14 @@ func (l *link) handleItems(s *stream, b []byte) (used int, after position, err e
 			err = l.logPanic("a link", p)
 		}
 	}()
+
 	for after == (position{}) && len(b)-used >= itemHeaderSize {
 		rest := b[used:]
 		kind, n, err := parseItemHeader(rest)
 		if err != nil || len(rest) < itemHeaderSize+n {
 			return used, after, err
 		}
+
 		body := rest[itemHeaderSize : itemHeaderSize+n]
 		if kind == itemAfter {
 			after = position{laneID(binary.BigEndian.Uint64(body)), binary.BigEndian.Uint64(body[8:])}
@@ -192,12 +198,14 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 		l.s.links.stats.LateBatches.Add(1)
 		return
 	}
+
 	n, frames, _ := measureLeadingFrames(batch)
 	l.s.counts.framesIn.Add(uint64(frames))
 	if f.toFlush == nil {
 		f.toFlush = receiver
 		l.unflushed = append(l.unflushed, f)
 	}
+
 	err := errProtocol
 	if n == len(batch) {
 		err = l.deliver(receiver, batch)
@@ -205,6 +213,8 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 	if err == nil {
 		return
 	}
+
+	// The batch was malformed or the receiver failed, which ends only this flow.
 	removed := l.remove(f)
 	if !removed {
 		return
@@ -252,6 +262,7 @@ func (l *link) flushReceiversLocked() {
 			l.s.fail(l.logPanic("a link", p))
 		}
 	}()
+
 	for last := len(l.unflushed) - 1; last >= 0; last-- {
 		f := l.unflushed[last]
 		l.unflushed[last] = nil
@@ -262,8 +273,8 @@ func (l *link) flushReceiversLocked() {
 	}
 }
 
-// turn is a lock with a capacity of 1. A reader may hold it while it waits for the node's lease, and a sync.Mutex would then stop
-// the fake time of tests.
+// turn is a mutex made of a channel with a capacity of 1. A reader may hold it while it waits for the node's lease, and goroutines
+// blocked on a sync.Mutex would then stop the fake clock of tests.
 type turn chan struct{}
 
 func (t turn) take()    { t <- struct{}{} }

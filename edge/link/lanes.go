@@ -30,12 +30,12 @@ type lanes struct {
 
 	mu        sync.Mutex    // guards the fields below, and all lanes and strands
 	list      []*lane       // starts with the main lane
-	spreading bool          // the line is long, and the peer knows lanes
+	spreading bool          // frames may use extra lanes, because the round trip is long and the peer supports lanes
 	floor     uint64        // the offset on the main lane at which spreading began
 	active    []*strand     // exactly the strands that have a lane; empty unless spreading is set
-	roundTrip time.Duration // the shortest since the main lane connected, or 0 if it is unknown
-	err       error         // the peer has ended a lane, so later frames would follow a hole
-	dropped   int           // stale frames of the current item
+	roundTrip time.Duration // the shortest round trip since the main lane connected, or 0 if it is unknown
+	err       error         // set when the peer has ended a lane, because later frames would follow a gap
+	dropped   int           // the number of stale frames dropped from the current item
 	pool      pool          // decides the length of list
 }
 
@@ -44,6 +44,7 @@ func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []
 	if !ls.spreading {
 		return touched, ls.link.s.queueFrames(f.id, frames, unreliable)
 	}
+
 	for err = ls.err; err == nil && len(frames) > 0; {
 		number, n := leadingStrand(frames)
 		to := ls.link.s
@@ -55,6 +56,7 @@ func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []
 			to = chosen.s
 			err = ls.queueOnStrand(f, st, chosen, frames[:n], unreliable)
 		}
+
 		if !slices.Contains(touched, to) {
 			touched = append(touched, to)
 		}
@@ -63,7 +65,7 @@ func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []
 	return touched, err
 }
 
-// queueOnStrand queues frames on a lane of their strand, behind whatever they must follow on other lanes.
+// queueOnStrand queues a strand's frames on the lane to. It first queues markers for the positions on other lanes that they must follow.
 func (ls *lanes) queueOnStrand(f *Flow, st *strand, to *lane, frames []byte, unreliable bool) error {
 	if floor := max(f.floor, ls.floor); floor > to.awaited {
 		to.s.queueAfter(position{mainLane, floor})
@@ -83,7 +85,7 @@ func (ls *lanes) queueInOrder(f *Flow, kind byte, body []byte) error {
 	return err
 }
 
-// gather makes the main lane wait for the frames that f has sent on other lanes. The caller must then raise a floor.
+// gather makes the main lane wait for the frames that f has sent on other lanes. The caller must then raise f.floor or ls.floor.
 func (ls *lanes) gather(f *Flow) {
 	ends := map[laneID]uint64{}
 	for _, st := range f.strands {
@@ -95,7 +97,7 @@ func (ls *lanes) gather(f *Flow) {
 	}
 }
 
-// use returns a strand of f with a lane, and counts a write of n bytes.
+// use returns the flow's strand with the given number, which it activates if necessary, and counts a write of n bytes for it.
 func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	st := f.strands[number]
 	if st == nil {
@@ -105,6 +107,7 @@ func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	if st.lane == nil {
 		ls.activate(st)
 	}
+
 	st.idle = 0
 	st.bytes += n
 	st.writes++
@@ -121,12 +124,13 @@ func (ls *lanes) raiseWeight(st *strand, weight int) {
 	}
 	st.setWeight(weight)
 	if weight == heavyWeight {
-		ls.balance() // the other strands leave before they have frames behind this one's
+		ls.balance() // move the other strands away before their frames queue behind the heavy one's
 	}
 	ls.demandChanged()
 }
 
-// activate gives a strand the least used lane. It keeps its former lane if it would otherwise delay the new one.
+// activate assigns the least used lane to a strand. A strand with unacknowledged frames keeps its former lane instead, because the new
+// lane would have to wait for those frames.
 func (ls *lanes) activate(st *strand) {
 	to := ls.leastUsed()
 	for _, former := range ls.list {
@@ -134,6 +138,7 @@ func (ls *lanes) activate(st *strand) {
 			to = former
 		}
 	}
+
 	*st = strand{last: st.last, weight: quietWeight}
 	st.moveTo(to)
 	ls.active = append(ls.active, st)
@@ -151,8 +156,8 @@ func (ls *lanes) leastUsed() *lane {
 	return best
 }
 
-// balance moves each strand for which another lane has less company. Light strands go first, so that a heavy one can stay. A strand
-// does not leave a disconnected lane, because the new one would have to wait for it.
+// balance moves strands to the least used lane where they would share it with less load. Light strands move first, so that a heavy one
+// can stay. A strand does not leave a disconnected lane, because the new lane would have to wait for the disconnected one.
 func (ls *lanes) balance() {
 	best := ls.leastUsed()
 	for _, weight := range [...]int{quietWeight, busyWeight, heavyWeight} {
@@ -170,12 +175,14 @@ func (ls *lanes) setSpreading(on bool) {
 	if on == ls.spreading {
 		return
 	}
+
 	for _, f := range ls.link.allFlows() {
 		ls.gather(f)
 	}
 	for _, st := range ls.active {
 		st.moveTo(nil)
 	}
+
 	ls.pool.busy = 0
 	ls.pool.stripes = 0
 	ls.active = nil

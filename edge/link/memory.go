@@ -33,7 +33,7 @@ func (m *ringMemory) close() { _ = m.account.Close() }
 // excess returns by how much the unacknowledged bytes exceed the allowance.
 func (m *ringMemory) excess() int { return int(m.unacked.Load() - m.allowance.Load()) }
 
-// review adapts the allowance to the budget. It leaves the budget's lock alone while the link keeps little.
+// review adapts the allowance to the budget's usage. While few bytes are unacknowledged, it returns early to avoid the budget's lock.
 func (m *ringMemory) review() {
 	if m.unacked.Load() < scarceAllowance {
 		return

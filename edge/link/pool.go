@@ -9,10 +9,10 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
-// This file opens and retires the extra lanes of a link. Only the dialer does that, and the other end tells it what it needs.
+// This file opens and retires the extra lanes of a link. Only the dialer does so, and the accepting end tells it how many lanes it needs.
 
 const (
-	// spareLanes stay open beside those of a busy link's strands, so that the next room or download finds an empty one.
+	// spareLanes is the number of unused lanes that a busy link keeps open, so that the next room or download finds an empty one.
 	spareLanes = 2
 	// surplusReviews is the number of reviews for which a link keeps lanes that it does not need.
 	surplusReviews = 15
@@ -20,10 +20,10 @@ const (
 	maxUnsent = 128 << 10
 )
 
-// pool has what decides the number of a link's lanes. The lock of the lanes guards it.
+// pool holds the counts that decide how many lanes a link has. lanes.mu guards it.
 type pool struct {
 	busy      int         // the active strands that are busy or heavy
-	stripes   int         // the lanes that strands want beside their own
+	stripes   int         // the additional lanes that strands want for striping
 	demand    int         // the lanes that the accepting end needs, as it has last announced
 	surplus   int         // consecutive reviews with more lanes than needed
 	nextCheck *time.Timer // nil while there is nothing to review
@@ -31,7 +31,7 @@ type pool struct {
 
 func (ls *lanes) limit() int { return ls.link.s.links.laneLimit() }
 
-// strandLanes returns the number of lanes for the active strands, without their stripes. Quiet strands share theirs.
+// strandLanes returns the number of lanes that the active strands need, without their stripes. Quiet strands share lanes.
 func (ls *lanes) strandLanes() int {
 	quiet := len(ls.active) - ls.pool.busy
 	return ls.pool.busy + (quiet+busyWeight-1)/busyWeight
@@ -65,20 +65,23 @@ func (ls *lanes) demandChanged() {
 		_ = main.queueItem(itemDemand, 0, []byte{byte(n)}) // the reader reports a failed stream
 		main.wakeWriter()
 	}
+
 	if ls.pool.nextCheck == nil && (len(ls.active) > 0 || len(ls.list) > 1) && main.endError() == nil {
 		ls.pool.nextCheck = time.AfterFunc(main.links.cfg.Review, ls.review)
 	}
 }
 
-// open starts to dial another lane. Its ID begins like that of the main lane, which tells the peer the link.
+// open starts to dial another lane. The lane's ID has the same prefix as the main lane's, from which the peer identifies the link.
 func (ls *lanes) open() {
 	main := ls.link.s
 	id := main.id
 	_, _ = rand.Read(id[linkIDSize:]) // never fails
+
 	main.links.mu.Lock()
 	s := ls.link.newLane(id)
 	main.links.opened[s.key()] = s
 	main.links.mu.Unlock()
+
 	ls.list = append(ls.list, &lane{s: s})
 	if len(ls.list) == 2 {
 		ls.log("link opens more connections, so that a lost packet delays fewer rooms")
@@ -99,6 +102,7 @@ func (ls *lanes) review() {
 	if ls.link.s.endError() != nil {
 		return
 	}
+
 	ls.active = slices.DeleteFunc(ls.active, func(st *strand) bool { return !st.review() })
 	ls.pool.busy = 0
 	for _, st := range ls.active {
@@ -106,12 +110,14 @@ func (ls *lanes) review() {
 			ls.pool.busy++
 		}
 	}
+
 	ls.reviewStripes()
 	if ls.link.s.outgoing {
 		ls.lowerRoundTrip(ls.link.s.fastestAck())
 		ls.list = slices.DeleteFunc(ls.list, func(l *lane) bool { return l.s.wasRefused() }) // demandChanged tries again
 		ls.retireSurplus()
 	}
+
 	ls.lanesChanged()
 	ls.demandChanged()
 }
@@ -122,10 +128,12 @@ func (ls *lanes) retireSurplus() {
 		ls.pool.surplus = 0
 		return
 	}
+
 	ls.pool.surplus++
 	if ls.pool.surplus < surplusReviews {
 		return
 	}
+
 	for _, l := range slices.Clone(ls.list[needed:]) {
 		if l.s.conn.isUp.Load() && (l.load < heavyWeight || len(ls.list) > ls.limit()) {
 			ls.retire(l.s)
@@ -145,6 +153,7 @@ func (ls *lanes) retire(s *stream) {
 			st.moveTo(ls.leastUsed())
 		}
 	}
+
 	_ = s.queueItem(itemRetire, 0, nil) // the reader reports a failed stream
 	s.wakeWriter()
 }
@@ -175,10 +184,10 @@ func (ls *lanes) refuseFrames(err error) {
 	ls.err = err
 }
 
-// connected puts a stream to use that has got a connection. Only the dialer knows the handshake's round trip.
+// connected starts to use a stream that has just got a connection. Only the dialer knows roundTrip, which it measures in the handshake.
 //
-// Within a region, a slow handshake means a busy machine, which the handshakes of more lanes would overwhelm. So there, only
-// noticeLongLine finds a line long.
+// Within a region, a slow handshake means a busy machine, which the handshakes of more lanes would overwhelm. So within a region, only
+// noticeLongLine may classify the line as long.
 func (ls *lanes) connected(s *stream, roundTrip time.Duration) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -190,18 +199,19 @@ func (ls *lanes) connected(s *stream, roundTrip time.Duration) {
 	case !s.retired.Load() && !slices.ContainsFunc(ls.list, func(l *lane) bool { return l.s == s }):
 		ls.list = append(ls.list, &lane{s: s})
 	}
+
 	ls.limitUnsent(s)
 	ls.lanesChanged()
 }
 
-// lowerRoundTrip corrects a measurement that a busy machine has made too long.
+// lowerRoundTrip adopts a sample that is much shorter than the recorded round trip, which a busy machine may have inflated.
 func (ls *lanes) lowerRoundTrip(sample time.Duration) {
 	if sample > 0 && sample < ls.roundTrip*3/4 {
 		ls.setRoundTrip(sample)
 	}
 }
 
-// noticeLongLine finds out that a short line has become long without a reconnect.
+// noticeLongLine detects that the round trip of a short line has become long without a reconnect.
 func (ls *lanes) noticeLongLine() {
 	main := ls.link.s
 	ls.mu.Lock()
@@ -209,6 +219,7 @@ func (ls *lanes) noticeLongLine() {
 	if ls.isLong() {
 		return
 	}
+
 	main.mu.Lock()
 	fastest := main.out.ring.takeFastest()
 	main.mu.Unlock()
@@ -223,7 +234,8 @@ func (ls *lanes) handleRoundTrip(roundTrip time.Duration) {
 	ls.setRoundTrip(roundTrip)
 }
 
-// setRoundTrip decides whether the line is long. The dialer tells the peer, unless the line has been short all along.
+// setRoundTrip records the round trip, and starts or stops the use of extra lanes accordingly. The dialer sends the value to the peer,
+// unless extra lanes are used neither before nor after the change.
 func (ls *lanes) setRoundTrip(roundTrip time.Duration) {
 	main := ls.link.s
 	ls.roundTrip = roundTrip
@@ -232,6 +244,7 @@ func (ls *lanes) setRoundTrip(roundTrip time.Duration) {
 		_ = main.queueItem(itemRoundTrip, 0, binary.BigEndian.AppendUint64(nil, uint64(roundTrip))) // the reader reports a failed stream
 		main.wakeWriter()
 	}
+
 	ls.setSpreading(spreads)
 	ls.limitUnsent(main)
 }

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// This file slows the heartbeats of a link without flows, so that one that is open ahead costs almost nothing. Both ends know the
-// flows, so they need no agreement.
+// This file slows the heartbeats of a link without flows, so that a link opened in advance costs almost nothing. Both ends know the
+// link's flows, so they need not negotiate the interval.
 
-// readDeadline is a connection's read timeout. The reader extends it, and a sender may shorten it. Both ask for the timeout under mu,
-// so that an outdated answer cannot replace a newer one.
+// readDeadline is a connection's read timeout. The reader extends it, and a sender may shorten it. Both compute the timeout under mu,
+// so that an outdated value cannot replace a newer one.
 type readDeadline struct {
 	extended time.Time // when the reader last restarted the timeout, or zero; owned by the reader
 
@@ -19,7 +19,7 @@ type readDeadline struct {
 	silence atomic.Int64 // the timeout in force, or 0 before the first read; written under mu
 }
 
-// extend restarts the timeout. To save work, it does nothing if it has set the same one within slack.
+// extend restarts the timeout. To save work, it does nothing if it set the same timeout less than slack ago.
 func (d *readDeadline) extend(nc net.Conn, slack time.Duration, silence func() time.Duration) {
 	now := time.Now()
 	if now.Sub(d.extended) < slack && d.silence.Load() == int64(silence()) {
@@ -66,7 +66,7 @@ func (s *stream) silence() time.Duration {
 	return s.links.cfg.Silence
 }
 
-// itemQueued has an item sent that may have ended the link's quiet.
+// itemQueued wakes the writer for a new item. The item may have ended the link's quiet state, so it also shortens the read timeout.
 func (s *stream) itemQueued() {
 	s.wakeWriter()
 	if c := s.currentConn(); c != nil {

@@ -17,13 +17,13 @@ type ring struct {
 
 	// These fields sample the latency from a write to its acknowledgement.
 	latency      *metrics.Histogram // gets the samples; if it is nil, none are taken
-	writes       uint64             // all so far
+	writes       uint64             // the number of writes so far
 	sampleStart  time.Time          // start of the current sample; zero if there is none
 	lastSample   time.Time          // start of the latest sample
 	sampleEnd    uint64             // the sample ends when the peer acknowledges this position
 	pinged       bool               // a ping was sent for the current sample
 	fastest      time.Duration      // the shortest sample since fastestSince, or 0
-	samples      int                // their number
+	samples      int                // the number of samples since fastestSince
 	fastestSince time.Time          // the last call of forgetSamples
 }
 
@@ -46,15 +46,18 @@ func (r *ring) write(p []byte) {
 	if len(p) == 0 {
 		return
 	}
+
 	r.peak = max(r.peak, r.len()+len(p))
 	if need := r.len() + len(p); need > len(r.buf) {
 		r.resize(need)
 	}
+
 	at := (r.head + r.len()) % len(r.buf)
 	n := copy(r.buf[at:], p)
 	copy(r.buf, p[n:])
 	r.end += uint64(len(p))
 	r.writes++
+
 	if r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() && time.Since(r.lastSample) >= sampleInterval {
 		r.lastSample = time.Now()
 		r.sampleStart = r.lastSample
@@ -79,7 +82,8 @@ func (r *ring) forgetSamples() {
 	r.fastestSince = time.Now()
 }
 
-// takeFastest returns the shortest sample and starts anew, once there are enough to outlast a busy spell. Until then it returns 0.
+// takeFastest returns the shortest latency sample and resets the samples. It returns 0 until they are numerous and old enough that a
+// short period of load cannot have inflated them all.
 func (r *ring) takeFastest() time.Duration {
 	if r.samples < 8 || time.Since(r.fastestSince) < 30*time.Second {
 		return 0
@@ -113,6 +117,7 @@ func (r *ring) read(p []byte, from uint64) {
 func (r *ring) ack(to uint64) {
 	n := int(to - r.acked)
 	r.acked = to
+
 	if to >= r.sampleEnd && !r.sampleStart.IsZero() {
 		took := time.Since(r.sampleStart)
 		r.latency.Observe(took)
@@ -120,6 +125,7 @@ func (r *ring) ack(to uint64) {
 		r.samples++
 		r.sampleStart = time.Time{}
 	}
+
 	if r.len() == 0 {
 		r.head = 0
 		return

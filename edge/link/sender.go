@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// sender keeps a stream's outgoing bytes until the peer has acknowledged them, and knows which of them the current connection has
-// got. It does no I/O. The stream's lock guards it, except that anyone may read the atomic fields.
+// sender keeps a stream's outgoing bytes until the peer has acknowledged them, and tracks which of them were sent on the current
+// connection. It does no I/O. The stream's lock guards it, except that anyone may read the atomic fields.
 type sender struct {
 	memory  *ringMemory // of the stream's link; constant
 	ring    ring        // the bytes that the peer has not acknowledged
@@ -35,7 +35,8 @@ func (s *sender) queue(head, p []byte) {
 	s.publish()
 }
 
-// appendData appends a record with the next n unsent bytes to b, which must have the capacity. A ping follows a write that is timed.
+// appendData appends a record with the next n unsent bytes to b, which must have the capacity. If the record completes a write whose
+// latency is being sampled, appendData adds a ping.
 func (s *sender) appendData(b []byte, n int) []byte {
 	b = appendRecordHeader(b, kindData, n)
 	at := len(b)
@@ -43,6 +44,7 @@ func (s *sender) appendData(b []byte, n int) []byte {
 	s.ring.read(b[at:], s.sent)
 	s.sent += uint64(n)
 	s.pending.Store(int64(s.unsent()))
+
 	needsPing := s.ring.takePing(s.sent)
 	if needsPing {
 		b = appendRecordHeader(b, kindPing, 0)
@@ -50,7 +52,7 @@ func (s *sender) appendData(b []byte, n int) []byte {
 	return b
 }
 
-// ack frees the bytes before the given position. It fails if the peer cannot have received exactly those.
+// ack frees the bytes before the given position. It fails if that position is before the last acknowledged one, or beyond the sent bytes.
 func (s *sender) ack(to uint64) error {
 	if to < s.ring.acked || to > s.sent {
 		return fmt.Errorf("%w: peer acknowledged position %d, want %d to %d", errProtocol, to, s.ring.acked, s.sent)
@@ -79,13 +81,14 @@ func (s *sender) shrink(idle bool) {
 	s.publish()
 }
 
-// close takes the ring out of the link's memory.
+// close stops counting the ring against the link's memory.
 func (s *sender) close() {
 	s.closed = true
 	s.publish()
 }
 
-// publish follows each change of the ring, and updates the atomic fields and the link's memory. As elsewhere, the smallest buffer is free.
+// publish updates the atomic fields and the link's memory account, and must be called after each change of the ring. As for other
+// buffers, the minimum size is not charged.
 func (s *sender) publish() {
 	unacked := int64(s.ring.len())
 	size := max(len(s.ring.buf)-minRingSize, 0)
@@ -93,9 +96,11 @@ func (s *sender) publish() {
 		unacked = 0
 		size = 0
 	}
+
 	s.pending.Store(int64(s.ring.end - max(s.sent, s.ring.acked)))
 	before := s.unacked.Swap(unacked)
 	s.memory.unacked.Add(unacked - before)
+
 	if size != s.charged {
 		s.memory.account.Charge(size - s.charged)
 		s.charged = size

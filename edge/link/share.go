@@ -9,7 +9,7 @@ import (
 )
 
 // This file bounds the lanes and dials of a whole node, by dividing them equally among its peers. All nodes compute the same share, so
-// what bounds the lanes that a node opens also bounds those that all its peers open to it.
+// the limit on the lanes that a node opens also bounds the lanes that all its peers open to it.
 
 const (
 	// maxNodeLanes is the most lanes that a node opens, and the most that it accepts. Main lanes count, but are never refused.
@@ -18,11 +18,11 @@ const (
 	maxLanes = 56
 	// maxNodeDials is the most extra lanes that a node dials at once, and in one second.
 	maxNodeDials = 128
-	// maxPeerDials is the same for one peer, whose port allows 64 handshakes for each address.
+	// maxPeerDials is the most extra lanes dialed to one peer at once, and in one second. The peer's port allows 64 handshakes per address.
 	maxPeerDials = 48
 )
 
-// SetPeers tells how many other nodes the cluster has. Links that then have more than their share retire some lanes.
+// SetPeers sets the number of other nodes in the cluster. Links that then exceed their share retire some lanes.
 func (l *Links) SetPeers(n int) { l.peers.Store(int64(n)) }
 
 // shareOf returns one peer's part of a node's total, from 1 to limit.
@@ -37,8 +37,8 @@ func (l *Links) laneLimit() int { return l.shareOf(maxNodeLanes/l.cfg.Links, max
 // dialLimit returns the most extra lanes to one peer that are dialed at once, and in one second.
 func (l *Links) dialLimit() int { return l.shareOf(maxNodeDials, maxPeerDials) }
 
-// hasRoomLocked reports whether the peer may add a lane to the link of an accepted main lane. Nodes of release 0.5.0 know no share, and
-// ask for more.
+// hasRoomLocked reports whether the peer may add a lane to the link of an accepted main lane. Nodes of release 0.5.0 do not limit
+// themselves to a share, and ask for more lanes.
 func (l *Links) hasRoomLocked(main *stream) bool {
 	n := 0
 	for _, s := range l.accepted {
@@ -49,8 +49,8 @@ func (l *Links) hasRoomLocked(main *stream) bool {
 	return n < l.laneLimit()
 }
 
-// dialQueue lets the extra lanes to one peer dial in turn. It spaces the dials, so that their handshakes reach neither processor in a
-// burst. It is safe for concurrent use.
+// dialQueue lets the extra lanes to one peer dial in turn. It spaces the dials, so that their handshakes cause no burst of CPU load on
+// either node. It is safe for concurrent use.
 type dialQueue struct {
 	head      turn          // held by the lane that dials next
 	lastStart time.Time     // guarded by head
@@ -70,15 +70,18 @@ func (q *dialQueue) enter(ctx context.Context, limit int) bool {
 	case <-ctx.Done():
 		return false
 	}
+
 	for q.running.Load() >= int64(limit) {
 		if !chans.Wait(ctx, q.finished) {
 			return false
 		}
 	}
+
 	start := q.lastStart.Add(time.Second / time.Duration(limit))
 	if !chans.Sleep(ctx, time.Until(start)) {
 		return false
 	}
+
 	q.lastStart = time.Now()
 	q.running.Add(1)
 	return true

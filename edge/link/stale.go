@@ -15,26 +15,26 @@ import (
 const (
 	// maxSendWait is how long bytes may wait in the ring or the kernel before the stream takes no more unreliable frames.
 	maxSendWait = 100 * time.Millisecond
-	// maxAckWait is the same for the lateness of an acknowledgement. That reveals queues elsewhere, as in a relay.
+	// maxAckWait is how late an acknowledgement may be before the stream refuses unreliable frames. It reveals remote queues, as in a relay.
 	maxAckWait = 500 * time.Millisecond
-	// ackExcuse is the input after which that wait starts anew. An acknowledgement queues behind the peer's own data, and is then late
-	// although this direction is clear.
+	// ackExcuse is the number of received bytes after which the wait for an acknowledgement restarts. An acknowledgement queues behind
+	// the peer's own data, and is then late although this direction is not congested.
 	ackExcuse = 8 << 10
 )
 
-// lag follows two recent places in a stream, to see how long the one takes to be sent and the other to be acknowledged.
+// lag measures a stream's delay with two recent positions: how long toSend takes to be sent, and how long toAck takes to be acknowledged.
 type lag struct {
 	toSend, toAck landmark // each moves to the stream's end once it is passed in time; zero before the first check
-	received      uint64   // the stream's input at toAck.at
+	received      uint64   // the number of bytes that the stream had received at toAck.at
 }
 
-// landmark is the end that a stream had at some time.
+// landmark is the end position of a stream at a certain time.
 type landmark struct {
 	offset uint64
 	at     time.Time
 }
 
-// checkAck reports whether an acknowledgement takes much longer than usual. received is the stream's input so far.
+// checkAck reports whether an acknowledgement takes much longer than usual. received is the number of bytes received so far.
 func (l *lag) checkAck(now time.Time, at offsets, received uint64, usual time.Duration) (isLate bool) {
 	if at.acked < l.toAck.offset && received-l.received < ackExcuse {
 		return now.Sub(l.toAck.at) > usual+maxAckWait
@@ -65,8 +65,8 @@ func isUnreliable(frame []byte) bool {
 	return t == wire.Data || t == wire.Broadcast
 }
 
-// queueFrames queues complete frames that fit in one item. If some may be unreliable and the stream lags, it leaves those out. The
-// caller holds the lock of the link's lanes.
+// queueFrames queues complete frames that fit in one item. If some may be unreliable and the stream lags, it drops the unreliable
+// ones. The caller holds the lock of the link's lanes.
 func (s *stream) queueFrames(flow uint32, frames []byte, unreliable bool) error {
 	drops := false
 	if unreliable {
@@ -75,6 +75,8 @@ func (s *stream) queueFrames(flow uint32, frames []byte, unreliable bool) error 
 	if !drops {
 		return s.queueItem(itemFrames, flow, frames)
 	}
+
+	// Queue each run of reliable frames, and skip the unreliable frames between the runs.
 	for len(frames) > 0 {
 		n := 0
 		for n < len(frames) && !isUnreliable(frames[n:]) {
@@ -107,6 +109,7 @@ func (s *stream) checkLag() bool {
 	if c == nil || at.end-at.sent >= maxBacklog {
 		return true
 	}
+
 	now := time.Now()
 	ackIsLate := s.lag.checkAck(now, at, s.in.received.Load(), s.link.lanes.roundTrip+s.links.cfg.AckDelay)
 	if ackIsLate {

@@ -12,8 +12,8 @@ import (
 // stallCheck is the interval at which the dialer of a long line looks for a stall.
 const stallCheck = 200 * time.Millisecond
 
-// A stallWatch finds another path for a link to a distant node, whose line may be cut, long before Config.Silence has passed. The old
-// connections stay until a new one is open, so a busy peer or a lost packet costs only a dial. It belongs to the main lane's dialLoop.
+// A stallWatch looks for another network path when a link to a distant node stalls, long before Config.Silence has passed. The old
+// connections stay until a new one is open, so a busy peer or a lost packet costs only a dial. The main lane's dialLoop owns it.
 type stallWatch struct {
 	link  *link
 	since time.Time // the link has waited for an acknowledgement since then, without any input; zero otherwise
@@ -59,8 +59,8 @@ func (w *stallWatch) dialWhileStalled(ctx context.Context) (net.Conn, error) {
 	return main.links.deps.Dial(ctx, main.peer)
 }
 
-// waitsOnALongLine returns the round trip, and reports whether that is long and any lane has unacknowledged bytes. It reports false while
-// such a lane reconnects, because the peer may not read the others until it has that lane's frames.
+// waitsOnALongLine returns the round trip, and reports whether it is long and any lane has unacknowledged bytes. It reports false while
+// such a lane reconnects, because the peer may not read the other lanes until it has that lane's frames.
 func (ls *lanes) waitsOnALongLine() (roundTrip time.Duration, isWaiting bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -81,12 +81,14 @@ func (l *link) dropSilentConnections() {
 	if l.heard.Load() {
 		return
 	}
+
 	l.lanes.mu.Lock()
 	streams := make([]*stream, len(l.lanes.list))
 	for i, lane := range l.lanes.list {
 		streams[i] = lane.s
 	}
 	l.lanes.mu.Unlock()
+
 	for _, s := range streams { // the main lane goes first, so that no other dials beside its old connection
 		if c := s.currentConn(); c != nil {
 			s.dropConn(c, errors.New("another path to the peer has answered first"))
@@ -94,11 +96,12 @@ func (l *link) dropSilentConnections() {
 	}
 }
 
-// awaitLoss returns when c is dropped, or the stream or ctx has ended. The main lane of a link to another region also returns with
-// a connection that is to replace c.
+// awaitLoss blocks until c is dropped, or the stream or ctx has ended. For the main lane of a link to another region, it also returns
+// when the link has stalled and a replacement for c has been dialed.
 func (s *stream) awaitLoss(ctx context.Context, c *connection) (replacement net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	watch := func() {
 		select {
 		case <-c.dropped:
@@ -107,6 +110,7 @@ func (s *stream) awaitLoss(ctx context.Context, c *connection) (replacement net.
 		}
 		cancel()
 	}
+
 	if s.lane != mainLane || s.link.sharesRegion {
 		watch()
 		return nil

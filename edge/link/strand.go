@@ -18,7 +18,8 @@ func mix(h uint64) uint64 {
 	return h ^ h>>32
 }
 
-// wholeFlow stands for the strand of a frame that names neither a room nor a channel. It keeps its order against all others.
+// wholeFlow is the pseudo strand of a frame that names neither a room nor a channel. Such a frame stays in order with all other frames
+// of its flow.
 const wholeFlow = 1 << StrandBits
 
 // leadingStrand returns the strand of the first of some complete frames, and the size of the leading frames that belong to it.
@@ -115,12 +116,14 @@ func (st *strand) recentWeight() int {
 	return quietWeight
 }
 
-// review ends an interval, and reports whether the strand is still active. It stays heavy until its volume has arrived.
+// review ends a review interval, and reports whether the strand is still active. A heavy strand stays heavy while its lane has at least
+// heavyBytes unacknowledged.
 func (st *strand) review() (active bool) {
 	staysHeavy := st.weight == heavyWeight && st.lane.s.out.unacked.Load() >= heavyBytes
 	if !staysHeavy {
 		st.setWeight(st.recentWeight())
 	}
+
 	st.bytes = 0
 	st.writes /= 2
 	st.idle++

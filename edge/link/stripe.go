@@ -7,9 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file lets a heavy strand with several players take turns on several lanes. On a lossy line, one connection carries much less
-// than the players' direct connections together. A download stays on one lane, so that it takes no more of a narrow line than a direct
-// connection would.
+// This file stripes a heavy strand with several players over several lanes, which it uses in turn. On a lossy line, one connection
+// carries much less than the players' direct connections together. A download stays on one lane, so that it takes no more of a narrow
+// line's bandwidth than a direct connection would.
 
 const (
 	// maxStripes is the most lanes of one strand.
@@ -22,7 +22,7 @@ const (
 	largeFrame = 8 << 10
 )
 
-// stripes is the state of a strand's lanes beyond its own. Each has the load of a heavy strand, so that other strands stay away.
+// stripes tracks the additional lanes of a strand. Each counts with the load of a heavy strand, so that other strands avoid it.
 type stripes struct {
 	lanes  []*lane  // at most wanted
 	wanted int      // as the last review has decided; below maxStripes
@@ -32,15 +32,16 @@ type stripes struct {
 
 	// These count since the last review, while the strand is heavy.
 	small, large int    // bytes, by the size of their frames
-	channels     uint64 // a bit for each channel with small frames; some share one
+	channels     uint64 // a bit for each channel with small frames; channels may share a bit
 }
 
-// laneFor returns the lane for some frames of the strand. A bulk transfer keeps the whole strand on its own lane until it has arrived,
-// so that it takes no more of a narrow line than a direct one.
+// laneFor returns the lane for some frames of the strand. A bulk transfer keeps the whole strand on its own lane until the transfer is
+// acknowledged, so that it takes no more of a narrow line's bandwidth than a direct connection would.
 func (st *strand) laneFor(frames []byte) *lane {
 	if st.weight < heavyWeight {
 		return st.lane
 	}
+
 	sp := &st.stripes
 	own := st.lane.s
 	hasLarge := sp.count(frames)
@@ -49,11 +50,13 @@ func (st *strand) laneFor(frames []byte) *lane {
 		sp.bulk = position{own.lane, own.end().offset + uint64(len(frames))}
 		inBulk = true
 	}
+
 	if sp.sent >= turnBytes {
 		sp.turn = (sp.turn + 1) % (len(sp.lanes) + 1)
 		sp.sent = 0
 	}
 	sp.sent += len(frames)
+
 	if inBulk || sp.turn >= len(sp.lanes) || !sp.lanes[sp.turn].s.conn.isUp.Load() {
 		return st.lane
 	}
@@ -76,7 +79,7 @@ func (sp *stripes) count(frames []byte) (hasLarge bool) {
 	return hasLarge
 }
 
-// want sets the number of lanes, and gives up those beyond it.
+// want sets the wanted number of additional lanes, and releases any lanes beyond that number.
 func (sp *stripes) want(n int) {
 	sp.wanted = n
 	for len(sp.lanes) > n {
@@ -91,7 +94,8 @@ func (sp *stripes) release(s *stream) {
 	}
 }
 
-// reviewStripes shares out the lanes that no strand needs as its own. A strand gets no more than its players would have directly.
+// reviewStripes divides the lanes that no strand needs as its own among the heavy strands. A strand gets no more lanes than its players
+// would have direct connections.
 func (ls *lanes) reviewStripes() {
 	free := ls.limit() - spareLanes - ls.strandLanes()
 	ls.pool.stripes = 0

@@ -20,7 +20,7 @@ type activityQuestions struct {
 	conn *backendConn // constant
 
 	mu   sync.Mutex
-	open map[assignment]*activityQuestion // guarded by mu; all who ask about a room share its question
+	open map[assignment]*activityQuestion // guarded by mu; concurrent callers for the same room share one question
 }
 
 type activityQuestion struct {
@@ -38,6 +38,7 @@ func (o *Owner) Activity(ctx context.Context, key room.Key) *wire.Activity {
 	if t == nil || t.Conn.Features()&(wire.FeatureActivity|wire.FeatureProxy) != wire.FeatureActivity || t.Conn.IsQuiet() {
 		return nil
 	}
+
 	question := t.activity.ask(assignment{key, row.Epoch})
 	t.Conn.Flush()
 	hasEnded := chans.Wait(ctx, question.ended)
@@ -53,6 +54,7 @@ func (q *activityQuestions) ask(about assignment) *activityQuestion {
 	if question := q.open[about]; question != nil {
 		return question
 	}
+
 	question := &activityQuestion{ended: make(chan struct{})}
 	question.timeout = time.AfterFunc(q.conn.Conn.RTT()+activityTimeout, func() { q.end(about, nil) })
 	q.open[about] = question
@@ -64,7 +66,7 @@ func (q *activityQuestions) answered(n tunnel.Measured) {
 	q.end(assignment{q.conn.key(n.Room), n.Epoch}, n.Activity)
 }
 
-// end does nothing without an open question.
+// end completes the open question about a room with the given answer. It does nothing if no question is open.
 func (q *activityQuestions) end(about assignment, answer *wire.Activity) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -72,6 +74,7 @@ func (q *activityQuestions) end(about assignment, answer *wire.Activity) {
 	if question == nil {
 		return
 	}
+
 	delete(q.open, about)
 	question.timeout.Stop()
 	question.answer = answer

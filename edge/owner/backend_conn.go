@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// backendConn is what the parts of a Tunnel share: who is at the other end, which rooms the table gives it, and how to answer it.
+// backendConn is the state that the parts of a Tunnel share: the backend's identity, access to its rooms' rows, and its connection.
 // The fields are constant once the registration is committed. It is safe for concurrent use.
 type backendConn struct {
 	TunnelID               // zero until the registration is committed

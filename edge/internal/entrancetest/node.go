@@ -60,7 +60,7 @@ func (n *Node) Logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(io.MultiWriter(n.Log, os.Stderr), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// Loops returns the loops for the server's readers. It returns nil under make plain, which tests what other systems run.
+// Loops returns the event loops for the server's readers. It returns nil under "make plain", which tests the code without loops.
 func (n *Node) Loops() *loop.Group {
 	if os.Getenv("TRUNKLINE_NO_LOOPS") != "" {
 		return nil
@@ -80,18 +80,20 @@ func EchoBody(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(b)
 }
 
-// Start runs the server until the test ends. The test then fails if the server has left something behind, or has logged a token.
+// Start runs the server until the test ends. The test then fails if the server has leaked a resource, or has logged a token.
 // Under memnet.Test, the server listens in memory, and its connections have no buffer.
 func (n *Node) Start(server Server) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.server = server
 	n.Stop = cancel
 	n.Stopped = make(chan error, 3)
+
 	memnet.Unbuffered(n.T)
 	lnHTTP := memnet.Listen(n.T)
 	lnTCP := memnet.Listen(n.T)
 	n.HTTP = lnHTTP.Addr()
 	n.TCP = lnTCP.Addr()
+
 	go func() { n.Stopped <- server.Run(ctx) }()
 	go func() { n.Stopped <- server.ServeHTTP(ctx, lnHTTP) }()
 	go func() { n.Stopped <- server.ServeTCP(ctx, lnTCP) }()
@@ -111,6 +113,7 @@ func (n *Node) stopAndCheckLeaks() {
 			return
 		}
 	}
+
 	if err := n.server.CheckIdle(); err != nil {
 		n.T.Error(err)
 	}
@@ -134,7 +137,7 @@ func (n *Node) DialRaw(addr net.Addr) net.Conn {
 	return c
 }
 
-// RawHTTP sends any bytes, and reads responses with net/http's parser.
+// RawHTTP is an HTTP client that sends arbitrary bytes, and reads responses with net/http's parser.
 type RawHTTP struct {
 	T testing.TB
 	net.Conn
@@ -148,14 +151,14 @@ func (n *Node) SendRaw(request string) *RawHTTP {
 	return &RawHTTP{n.T, c, bufio.NewReader(c)}
 }
 
-// Call sends a request without a body to the room "abc", and waits until its session has it.
+// Call sends a request without a body to the room "abc", and waits until the router's session has received the request.
 func (n *Node) Call(method, headers string) (*RawHTTP, *Session) {
 	n.T.Helper()
 	c := n.SendRaw(method + " /room/abc HTTP/1.1\r\n" + Bearer + headers + "\r\n")
 	return c, n.AwaitRequest()
 }
 
-// AwaitRequest returns the next attempt, once it has its first message.
+// AwaitRequest returns the session of the next attempt, once that session has received its first message.
 func (n *Node) AwaitRequest() *Session {
 	n.T.Helper()
 	s := testenv.Receive(n.T, n.Router.Sessions, "no client has joined")
@@ -200,6 +203,7 @@ func (n *Node) Request(c net.Conn, headers ...string) string {
 	if err != nil {
 		n.T.Fatal(err)
 	}
+
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if err != nil || response.Close {

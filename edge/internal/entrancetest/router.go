@@ -138,11 +138,13 @@ func (f *Router) Join(ctx context.Context, r entrance.JoinRequest) (entrance.Ses
 	if f.Refusal != nil {
 		return nil, f.Refusal
 	}
+
 	s := &Session{Join: r, Out: r.Out, rt: f, Got: make(chan string, 10_000), Gone: make(chan struct{})}
 	if r.Transport == wire.AgentTransport && r.Fate != nil {
 		r.Fate.Opened()
 		r.Fate.Sent()
 	}
+
 	r.Out.Registered()
 	r.Out.Flush()
 	f.Sessions <- s
@@ -193,11 +195,12 @@ func (s *Session) Answer(status uint16, headers, body string) {
 	s.Out.Kick(wire.CodeNormal, "")
 }
 
-// Request gives the test a Session, whose Out leads to the Responder.
+// Request reports an attempt to the test as a Session, whose Out forwards to the given Responder.
 func (f *Router) Request(ctx context.Context, r *entrance.JoinRequest, to entrance.Responder) (entrance.Attempt, *entrance.Refusal) {
 	if wire.RequestFlags(r.Request[0])&wire.RequestStreamed != 0 && !f.IsProxy {
 		return nil, &entrance.Refusal{Code: wire.CodeNoProxy}
 	}
+
 	join := *r
 	join.Out = responderOut{to: to}
 	s, refusal := f.Join(ctx, join)
@@ -208,7 +211,7 @@ func (f *Router) Request(ctx context.Context, r *entrance.JoinRequest, to entran
 	return attempt{s.(*Session)}, nil
 }
 
-// NewAttempt returns an attempt whose Session the router does not report.
+// NewAttempt returns an attempt without sending its Session to f.Sessions.
 func (f *Router) NewAttempt(r *entrance.JoinRequest, to entrance.Responder) entrance.Attempt {
 	return attempt{&Session{Join: *r, Out: responderOut{to: to}, rt: f, Gone: make(chan struct{})}}
 }
@@ -219,7 +222,7 @@ func Echo(s *Session, body []byte) error {
 	return nil
 }
 
-// BlockInJoin returns a value for Router.BeforeJoin. It makes each Join wait as for a backend, and reports its start and its end.
+// BlockInJoin returns a value for Router.BeforeJoin. Each Join then blocks as if it waited for a backend, and reports its start and end.
 func BlockInJoin(events chan<- string) func(context.Context, entrance.JoinRequest) *entrance.Refusal {
 	return func(ctx context.Context, r entrance.JoinRequest) *entrance.Refusal {
 		r.Out.Waiting()
@@ -230,7 +233,7 @@ func BlockInJoin(events chan<- string) func(context.Context, entrance.JoinReques
 	}
 }
 
-// Routes gives App the hosts "own", and "open" with the server's own login.
+// Routes returns a host lookup with two hosts for App: "own", and "open", on which the app's server does its own login.
 func Routes() func(host, path, query string) *hostroute.Route {
 	routes := map[string]*hostroute.Route{}
 	for _, host := range []string{"own", "open"} {

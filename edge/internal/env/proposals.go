@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// LogFailedProposal is ReportProposal for the change of a room's row.
+// LogFailedProposal calls ReportProposal for a failed change of a room's row.
 func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, err error) {
 	e.ReportProposal(command, app, err, "room", id.String())
 }
@@ -22,6 +22,7 @@ func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ..
 	if failed {
 		warn = e.MayLog("proposal "+command, app.String())
 	}
+
 	switch {
 	case warn:
 		e.Log.Warn("a change of the table failed", attrs...)
@@ -30,7 +31,7 @@ func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ..
 	}
 }
 
-// CountFailedProposal counts err for the alert, unless it happens in a healthy cluster too. It reports whether it has.
+// CountFailedProposal counts err for the alert, unless such errors also occur in a healthy cluster. It reports whether it counted err.
 func (e *Env) CountFailedProposal(err error) bool {
 	if e.Stopped() || isOrdinary(err) {
 		return false
@@ -39,7 +40,8 @@ func (e *Env) CountFailedProposal(err error) bool {
 	return true
 }
 
-// isOrdinary reports whether another change came first, an operator has deleted the app, or nobody waits for the result any more.
+// isOrdinary reports whether a proposal's error is expected in a healthy cluster: another change came first, an operator has deleted
+// the app, or the caller no longer waits for the result.
 func isOrdinary(err error) bool {
 	return errors.Is(err, placement.ErrStale) || errors.Is(err, placement.ErrNoApp) || errors.Is(err, context.Canceled)
 }

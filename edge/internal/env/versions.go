@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// versionMemory is how long an app still uses versions after its last backend with a version has gone. In a first rollout, the
+// versionMemory is how long an app still counts as using versions after its last versioned backend has gone. In a first rollout, the
 // requests for the new version must not reach the old backends while the new ones restart.
 const versionMemory = time.Hour
 
@@ -22,7 +22,7 @@ type VersionUse struct {
 	lastSeen map[wire.AppID]time.Time // the last Sweep at which each app had a backend with a version
 }
 
-// Applies reports whether the app has had a backend with a version lately, or the room's last backend had one.
+// Applies reports whether versions matter for a room: its app has recently had a versioned backend, or its last backend had a version.
 func (v *VersionUse) Applies(app wire.AppID, room wire.RoomID) bool {
 	v.mu.Lock()
 	_, seen := v.lastSeen[app]
@@ -34,6 +34,7 @@ func (v *VersionUse) Applies(app wire.AppID, room wire.RoomID) bool {
 func (v *VersionUse) Sweep() {
 	backends := v.table.AllBackends()
 	now := time.Now()
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, b := range backends {
@@ -41,6 +42,7 @@ func (v *VersionUse) Sweep() {
 			v.lastSeen[b.App] = now
 		}
 	}
+
 	maps.DeleteFunc(v.lastSeen, func(app wire.AppID, seen time.Time) bool {
 		_, exists := v.table.App(app)
 		return !exists || now.Sub(seen) > versionMemory
