@@ -87,6 +87,7 @@ func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinR
 		req.Server != "" && nodeOf(req.Server) != from.NodeID {
 		return resp, rpc.ErrBadRequest
 	}
+
 	resp = joinResponse{
 		Node: a.roster.self, Self: req.RunID == a.runID, Cluster: a.state.get().Cluster,
 		NodeAddr: a.roster.addr, GossipAddr: a.roster.gossipAddr(), BootstrapExpect: a.bootstrapExpect,
@@ -97,10 +98,12 @@ func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinR
 	if resp.Position, err = a.roster.logPosition(); err != nil || resp.Self {
 		return resp, err
 	}
+
 	if err = a.decideJoin(ctx, from, req, &resp); err == nil {
 		resp.Final = !req.Probe
 		return resp, nil
 	}
+
 	resp.Error = rpcErrorf(cmp.Or(codeOf(err), codeUnavailable), "%v", err)
 	switch resp.Error.Code {
 	case codeRevoked, codeNameTaken, codeBadInvite, codeDenied:
@@ -128,11 +131,13 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 	case req.Cluster.exists() && req.Cluster.Incarnation != own.Incarnation:
 		return ErrNoLeader // the caller detects the generation mismatch from resp.Cluster
 	}
+
 	if from.Secret != "" && !a.gate.hasSecret(from) {
 		if resp.KeyFile, err = a.invites.redeem(ctx, from); err != nil {
 			return err
 		}
 	}
+
 	if a.leader.isLeader() {
 		resp.admission, err = a.admit(ctx, from, req)
 		return err
@@ -141,6 +146,7 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 		resp.LeaderAddr = addr
 		return ErrNoLeader
 	}
+
 	// No leader is known. Record the caller's address, because the caller may have moved and the election may need its vote.
 	if m, known := a.roster.gossip().Member(from.NodeID); (!known || m.State != gossip.Live) && a.gate.authorizeMember(from) == nil {
 		err = a.state.update(func(s *nodeState) { s.setPeerAddr(from.NodeID, req.NodeAddr, s.Peers[from.NodeID].Index+1) })
@@ -155,6 +161,7 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 	if err := a.roster.replica().Barrier(ctx); err != nil {
 		return admission{}, err
 	}
+
 	if err := a.leader.serversLock.Acquire(ctx, 1); err != nil {
 		return admission{}, err
 	}
@@ -162,6 +169,7 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 	if !a.leader.isLeader() || a.roster.replica().Term() != term {
 		return admission{}, ErrNoLeader
 	}
+
 	if err := a.checkJoin(from, req); err != nil || req.Probe {
 		return admission{}, err
 	}
@@ -169,6 +177,7 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 	if _, open := a.table.Lease(last.Lease); open && last.runID == req.RunID {
 		return last, nil
 	}
+
 	// Finish the join even if the caller times out, so that a retry gets the same server ID and lease.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), admitTimeout)
 	defer cancel()
@@ -176,6 +185,7 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 	if err != nil {
 		return admission{}, err
 	}
+
 	a.admissions[from.NodeID] = granted
 	a.joins.Add(1)
 	return granted, nil
@@ -188,6 +198,7 @@ func (a *admitter) checkJoin(from nodeport.Peer, req joinRequest) error {
 	if info.Revoked {
 		return nodeError(node, ErrRevoked)
 	}
+
 	if err := a.stale.compareLog(node, req.Position); err != nil {
 		a.stale.stopIfStale(err)
 		return err
@@ -195,6 +206,7 @@ func (a *admitter) checkJoin(from nodeport.Peer, req joinRequest) error {
 	if err := placement.CheckLevel(a.table.Level(), req.Level); err != nil {
 		return rpcErrorf(codeDenied, "%v", err)
 	}
+
 	hasLease := slices.ContainsFunc(a.table.Leases(), func(l placement.Lease) bool { return l.Node == node })
 	switch {
 	case !local && a.state.get().PinnedAt == 0: // the leader must finish its own join before a new replica can authenticate it
@@ -242,22 +254,26 @@ func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinR
 		}
 		return results[0].Node, outcomeError(results[0], nil)
 	}
+
 	if info, _ := a.table.NodeInfo(node); info.Key != from.KeyHash {
 		if _, err := commit(&placement.BindNode{NodeID: node, Key: from.KeyHash}); err != nil {
 			return granted, fmt.Errorf("pin node key: %w", err)
 		}
 	}
+
 	a.admitting.Store(node)
 	defer a.admitting.Store("")
 	if err := a.state.update(func(s *nodeState) { s.setPeerAddr(node, req.NodeAddr, a.table.Index()+1) }); err != nil {
 		return granted, err
 	}
+
 	granted = admission{Server: req.Server, runID: req.RunID}
 	if granted.Server == "" {
 		if granted.Server, err = a.addReplica(ctx, node); err != nil {
 			return granted, err
 		}
 	}
+
 	if err := a.leader.raiseLevelIfAlone(ctx, term); err != nil {
 		return granted, err
 	}
@@ -279,6 +295,7 @@ func (a *admitter) addReplica(ctx context.Context, node string) (server string, 
 			return "", err
 		}
 	}
+
 	server = serverID(node, r.LastIndex()+1)
 	a.log.Info("adding a replica for a joining node", "peer", node, "server", server, "address", a.roster.addrOf(node))
 	return server, r.AddNonvoter(ctx, server)

@@ -60,7 +60,7 @@ func (p *Proposer) fillKey(ctx context.Context, app wire.AppID, secret placement
 	if a, _ := p.table.App(app); !a.LacksKey(secret.Hash) || p.table.Level() < placement.FillKeyLevel {
 		return nil
 	}
-	_, err := p.commit(ctx, &placement.FillKey{App: app, Secret: secret}) // after any outcome, no key is missing
+	_, err := p.commit(ctx, &placement.FillKey{App: app, Secret: secret}) // no outcome leaves the key missing, so only the error matters
 	return wrapf(err, "store the public key of the app's secret")
 }
 
@@ -136,6 +136,7 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	if len(public) != ed25519.PublicKeySize {
 		return fmt.Errorf("publish key %q: public key has %d bytes, want %d", kid, len(public), ed25519.PublicKeySize)
 	}
+
 	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.leaseID()}
 	err := outcomeError(p.commit(ctx, put))
 	for errors.Is(err, placement.ErrFull) {
@@ -150,8 +151,8 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	return wrapf(err, "publish key %q", kid)
 }
 
-// keyToEvict returns the ID of a retired key: the oldest one if it retired before spent, because its tokens have expired.
-// Otherwise it prefers the newest key of the node with the most keys. Such a node restarts often, so each of its keys
+// keyToEvict returns the ID of a retired key. It chooses the oldest one if that key retired before the time spent, because its tokens
+// have expired. Otherwise it prefers the newest key of the node with the most keys. Such a node restarts often, so each of its keys
 // has probably signed few tokens.
 func keyToEvict(keys []placement.Key, spent time.Time) (kid string, ok bool) {
 	counts := map[string]int{}
@@ -162,6 +163,7 @@ func keyToEvict(keys []placement.Key, spent time.Time) (kid string, ok bool) {
 	if len(keys) == 0 {
 		return "", false
 	}
+
 	oldest := slices.MinFunc(keys, func(a, b placement.Key) int { return cmp.Compare(a.Retired, b.Retired) })
 	if oldest.Retired < spent.Unix() {
 		return oldest.ID, true

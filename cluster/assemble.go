@@ -25,6 +25,7 @@ func newNode(cfg Config) *Node {
 		dir: dataDir{root: cfg.DataDir}, holder: &leaseHolder{}, joined: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	n.holder.Clock = func() time.Time { return cfg.Now().Add(lease.Suspended()) }
+
 	n.state = &stateStore{dir: &n.dir, level: n.table.Level}
 	n.roster = &roster{self: cfg.NodeID, state: n.state, replica: n.replica.Load, gossip: n.gossip.Load}
 	n.stale = &staleGuard{state: n.state, roster: n.roster}
@@ -32,6 +33,7 @@ func newNode(cfg Config) *Node {
 		table: n.table, state: n.state, roster: n.roster, leaseID: n.holder.leaseID, now: cfg.Now, distances: newDistanceMeter(cfg.Region, n.table),
 		local: map[wire.BackendID]loadReport{}, remote: map[wire.BackendID]loadReport{}, forwarded: map[wire.BackendID]loadReport{},
 	}
+
 	p := &Proposer{
 		leaseID: n.holder.leaseID, roster: n.roster, table: n.table, log: n.log, stopping: n.handedOver.Load, stopped: n.stopped,
 		keyLifetime: n.cfg.KeyLifetime,
@@ -40,21 +42,25 @@ func newNode(cfg Config) *Node {
 		cfg: &n.cfg, log: n.log, state: n.state, roster: n.roster, loads: n.Loads, table: n.table, replica: n.replica.Load, proposer: p,
 		serversLock: semaphore.NewWeighted(1),
 	}
+
 	p.forwards = batcher{flush: p.startForward, eagerFlushes: eagerForwards, maxBytes: maxForwardBytes}
 	l.commits = batcher{flush: l.startCommit, eagerFlushes: 1, maxBytes: maxBatchBytes}
 	l.renewals = renewalWatch{replica: l.replica, transfer: l.transferLeadership, times: n.state.times, now: n.cfg.Now, log: n.log}
 	l.steering = newSteering(l, n.Members)
 	n.fit = &profileFit{profile: l.profile, table: n.table, log: n.log, peers: map[string]samples{}}
-	n.Proposer, n.leader, p.localLeader = p, l, l
+	n.Proposer = p
+	n.leader = l
+	p.localLeader = l
 	return n
 }
 
-// openMembership builds the parts that admit nodes and keep this one a member. They need the keys and the node's address.
+// openMembership builds the parts that admit other nodes and keep this node a member. They need the keys and the node's address.
 func (n *Node) openMembership() error {
 	identity, err := trust.OpenIdentity(n.dir.path(nodeDir, nodeKeyFile))
 	if err != nil {
 		return err
 	}
+
 	n.Proposer.keys = n.keys
 	n.gate = &gate{table: n.table, state: n.state, holder: n.holder, keys: n.keys, identity: identity, invited: n.cfg.Invite != nil}
 	n.Invites = &Invites{
@@ -62,6 +68,7 @@ func (n *Node) openMembership() error {
 		now: n.cfg.Now, log: n.log,
 	}
 	n.leader.invites = n.Invites
+
 	n.admitter = &admitter{
 		table: n.table, state: n.state, roster: n.roster, leader: n.leader, gate: n.gate, invites: n.Invites, stale: n.stale,
 		runID: rand.Text(), bootstrapExpect: n.cfg.BootstrapExpect, now: n.cfg.Now, log: n.log, limitedLog: n.limitedLog,
@@ -81,6 +88,7 @@ func (n *Node) openPort() error {
 		stopped: n.stopped, log: n.log,
 	}
 	n.relay = &relay{self: n.cfg.NodeID, network: n.cfg.Network, log: n.log}
+
 	n.port = nodeport.New(nodeport.Config{
 		Listener: n.cfg.Listener, Network: n.cfg.Network, Log: n.log,
 		Identity: n.gate.identity, Keys: n.keys, Invite: n.Invites.secret, Claims: n.gate.claims, Authorize: n.gate.authorize,
@@ -89,10 +97,15 @@ func (n *Node) openPort() error {
 		},
 	})
 	n.raftListener = n.port.Listener(nodeport.Raft)
+
 	n.roster.client = rpc.NewClient(n.port)
 	n.peers = peers.New(n.cfg.NodeID, n.table, n.roster.client, server)
-	n.Links.port, n.Links.nodes, n.relay.nodes, n.leader.peers = n.port, n.peers, n.peers, n.peers
+	n.Links.port = n.port
+	n.Links.nodes = n.peers
+	n.relay.nodes = n.peers
+	n.leader.peers = n.peers
 	n.Rotation = &Rotation{keys: n.keys, table: n.table, nodes: n.peers, proposer: n.Proposer, invites: n.Invites, leaseID: n.holder.leaseID}
+
 	server.Add(
 		methodJoin.Handler(n.admitter.handleJoin),
 		methodPropose.Handler(n.leader.handlePropose),
@@ -103,9 +116,10 @@ func (n *Node) openPort() error {
 		methodKeys.Handler(n.Rotation.handle),
 		methodStatus.Answer(func(context.Context, struct{}) NodeStatus { return n.OwnStatus() }),
 	)
-	server.Add(n.cfg.Handlers...) // they may replace the ones above
+	server.Add(n.cfg.Handlers...) // these handlers may replace the ones above
 	if n.cfg.Starting != nil {
 		server.ExpectMore(n.cfg.Starting)
 	}
+
 	return n.openGossip(n.cfg.GossipAddr)
 }

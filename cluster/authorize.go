@@ -40,6 +40,7 @@ func (g *gate) authorize(p nodeport.Peer) error {
 	if p.Kind != nodeport.Join {
 		return g.authorizeMember(p)
 	}
+
 	if p.Secret == "" && !g.hasMemberKey(p) {
 		if p.Inbound && g.keys.HasOnlyInvite() { // this node has no secret to check the peer against
 			return nodeport.ErrJoining
@@ -50,6 +51,7 @@ func (g *gate) authorize(p nodeport.Peer) error {
 		}
 		return nodeport.ErrNoSharedSecret
 	}
+
 	// Accept join calls from a revoked node, so that it learns why it must stop. Never call a revoked node, because its
 	// responses cannot be trusted.
 	if info, _ := g.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
@@ -64,7 +66,9 @@ func (g *gate) authorizeMember(p nodeport.Peer) error {
 	info, known := g.table.NodeInfo(p.NodeID)
 	held := g.holder.Left() > 0
 	joining := g.acceptorIsJoining(p) // check this before authenticating, because a concurrent join changes the keys and the incarnation
-	authenticated, sameIncarnation := g.hasSecret(p) || g.hasMemberKey(p), g.sameIncarnation(p)
+	authenticated := g.hasSecret(p) || g.hasMemberKey(p)
+	sameIncarnation := g.sameIncarnation(p)
+
 	switch pinned := info.Key == p.KeyHash; {
 	case !authenticated && joining && p.Inbound && g.invited: // an invited node has no cluster secret until it has joined
 		return nodeport.ErrJoining
@@ -83,6 +87,7 @@ func (g *gate) authorizeMember(p nodeport.Peer) error {
 	case info.Key != [32]byte{} && held && g.holder.leaseID() != 0:
 		return fmt.Errorf("node %q is pinned to another key; give each node its own --node-id", p.NodeID)
 	}
+
 	// The local table is too old to have the peer's key. Accept the peer, because it may be the leader, and only the leader
 	// can bring the table up to date.
 	return nil

@@ -38,6 +38,7 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 	if err := checkRegistration(r); err != nil {
 		return placement.Result{}, err
 	}
+
 	if r.Native {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, registerTimeout)
@@ -46,11 +47,14 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 	if err := p.fillKey(ctx, r.App, r.Secret); err != nil {
 		return placement.Result{}, err
 	}
+
 	cmd := placement.Register{
 		App: r.App, Key: r.Key, BackendName: r.BackendName, Native: r.Native, Incarnation: r.Incarnation, Region: r.Region,
 		Capacity: r.Capacity, Login: r.Login, Node: p.leaseID(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,
 	}
 	attempt := placement.RegisterAttempt{RegisterVersioned: placement.RegisterVersioned{Register: cmd, Version: r.Version}, Attempt: r.Attempt}
+
+	// Commit the newest form of the command that the request needs and the feature level allows.
 	if r.Store != 0 && p.table.Level() >= placement.MemosLevel {
 		return p.commitOnce(ctx, &placement.RegisterStored{RegisterAttempt: attempt, Store: r.Store})
 	}
@@ -99,6 +103,7 @@ func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest,
 			claims = append(claims, &placement.Claim{App: r.App, Room: h.Room, Held: h.Epoch, Backend: id})
 		}
 	}
+
 	for chunk := range slices.Chunk(claims, bulkSize) {
 		if _, err := p.submit(ctx, newProposal(chunk...)); err != nil {
 			return fmt.Errorf("claim rooms: %w", err)
@@ -140,7 +145,7 @@ func (p *Proposer) FillStore(ctx context.Context, id wire.BackendID, store wire.
 	return wrapf(outcomeError(p.commit(ctx, &placement.FillStore{Backend: id, Store: store})), "record the store of backend %d", id)
 }
 
-// AdoptStore makes a backend's store that of its app. It returns placement.ErrStale if the backend is gone.
+// AdoptStore makes a backend's store the app's store. It returns placement.ErrStale if the backend is gone.
 func (p *Proposer) AdoptStore(ctx context.Context, app wire.AppID, id wire.BackendID) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.AdoptStore{App: app, Backend: id})), "adopt the store of backend %d", id)
 }

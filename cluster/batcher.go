@@ -11,16 +11,16 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// outcomeWait is how long a caller whose context has ended still waits for a proposal that has left. A known outcome saves the
-// caller from repairing an unknown one.
+// outcomeWait is how long a caller whose context has ended still waits for a proposal that was already sent. If the outcome arrives in
+// that time, the caller need not recover from an unknown outcome.
 const outcomeWait = time.Second
 
 const (
-	// flushInterval is how long a batch waits for earlier ones. Among near nodes they usually end sooner, and the wait makes batches
-	// large. At a distance, waiting for their end would cost a round trip.
+	// flushInterval is how long a batch waits for earlier batches. Among near nodes, those usually end sooner, and the wait makes batches
+	// large. Among distant nodes, waiting for their end would cost a round trip.
 	flushInterval = 10 * time.Millisecond
-	// stalledFlush is the age at which a flush waits for more than distance. Later proposals then stay in the queue, where their
-	// callers can withdraw them.
+	// stalledFlush is the age at which a flush counts as stalled, because distance alone cannot explain it. Later proposals then stay in
+	// the queue, where their callers can withdraw them.
 	stalledFlush = time.Second
 )
 
@@ -33,7 +33,7 @@ var (
 // order of the queue. Another goroutine waits for each flush. All of them end when the queue is empty.
 type batcher struct {
 	flush        func([]*proposal) awaitResponses // starts a flush
-	eagerFlushes int                              // so many flushes run at once without waiting for flushInterval
+	eagerFlushes int                              // the number of flushes that may run at once without waiting for flushInterval
 	maxBytes     int
 
 	mu         sync.Mutex
@@ -63,6 +63,7 @@ func (b *batcher) submit(ctx context.Context, proposals ...*proposal) ([]respons
 		return call.responses, call.err
 	case <-ctx.Done():
 	}
+
 	if b.withdraw(call) {
 		return nil, errWithdrawn
 	}
@@ -142,7 +143,8 @@ func (b *batcher) takeBatch() (calls []*batchCall, batch []*proposal) {
 	defer b.mu.Unlock()
 	for size := 0; size < b.maxBytes && len(b.queue) > 0; b.queue = b.queue[1:] {
 		call := b.queue[0]
-		calls, batch = append(calls, call), append(batch, call.proposals...)
+		calls = append(calls, call)
+		batch = append(batch, call.proposals...)
 		for _, p := range call.proposals {
 			size += proposalOverhead + len(p.Commands)
 		}
@@ -168,6 +170,7 @@ func (b *batcher) finishFlush(began *time.Time, calls []*batchCall, wait awaitRe
 		}
 		close(call.done)
 	}
+
 	b.mu.Lock()
 	b.active = slices.DeleteFunc(b.active, func(t *time.Time) bool { return t == began })
 	b.mu.Unlock()

@@ -27,6 +27,7 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	if n.cfg.BootstrapExpect == 0 || n.cfg.Invite != nil || j.seenCluster {
 		return nil
 	}
+
 	for _, r := range results {
 		if !r.failed() && r.resp.Cluster.exists() {
 			j.seenCluster = true
@@ -36,11 +37,13 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 			return nil
 		}
 	}
+
 	status := chooseFounder(&n.cfg, results)
 	n.admitter.bootstrap.Store(&status)
 	if status.waitingFor != "" {
 		return nil
 	}
+
 	n.log.Info("all initial nodes have responded; this node forms the cluster", "cluster", n.keys.Name())
 	if err := n.createCluster(); err != nil {
 		return err
@@ -69,6 +72,7 @@ func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 			}
 		}
 	}
+
 	slices.Sort(names)
 	switch missing, founder := cfg.BootstrapExpect-len(names), names[0]; {
 	case len(problems) > 0:
@@ -84,13 +88,13 @@ func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 	return bootstrapStatus{founder: cfg.NodeID}
 }
 
-// firstVotersWait limits how long a first node waits for the others to vote, since one of them may have failed.
+// firstVotersWait limits how long one of the first nodes waits for the others to become voters, since one of them may have failed.
 const firstVotersWait = 15 * time.Second
 
 // ErrFirstVoters means that a new cluster could not yet survive the loss of the node that has formed it.
 var ErrFirstVoters = errors.New("the first nodes cannot vote yet; this takes a few seconds")
 
-// CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three of them vote.
+// CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three nodes are voters.
 func (n *Node) CheckFirstVoters() error {
 	lease, joinedAt := n.Lease(), n.joinedAt.Load()
 	isFirst := lease.Boot == 1 && int(lease.Number) <= n.cfg.BootstrapExpect
@@ -109,7 +113,9 @@ func (n *Node) createCluster() error {
 	id := randomID()
 	return n.state.update(func(s *nodeState) {
 		s.Cluster = clusterInfo{Name: n.keys.Name(), ID: id, Incarnation: id, Generation: generationAt(n.cfg.Now()), Profile: n.cfg.Profile}
-		s.Server, s.Forming, s.OnlyVoter = serverID(s.Node, 1), true, true
+		s.Server = serverID(s.Node, 1)
+		s.Forming = true
+		s.OnlyVoter = true
 	})
 }
 
@@ -125,6 +131,7 @@ func (n *Node) formTable(ctx context.Context) error {
 	if err := n.replica.Load().WaitForLeadership(ctx); err != nil {
 		return err
 	}
+
 	if c := n.state.get().Cluster; n.table.Generation() == 0 {
 		form := &placement.Form{Generation: c.Generation, Incarnation: c.Incarnation, Name: c.Name, Profile: c.Profile, Region: n.cfg.Region}
 		_, _ = rand.Read(form.MACKey[:]) // crypto/rand never fails
@@ -135,5 +142,6 @@ func (n *Node) formTable(ctx context.Context) error {
 			return errors.New("the table belongs to another cluster; check --data-dir, or use an empty data directory to form a new cluster")
 		}
 	}
+
 	return n.state.update(func(s *nodeState) { s.Forming = false })
 }

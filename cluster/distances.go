@@ -25,12 +25,12 @@ func (s samples) with(roundTrip time.Duration, limit int) samples {
 	return append(s, roundTrip)
 }
 
-// shortest is the best estimate of the round trip, since a queue or a busy machine only ever adds to a measurement.
+// shortest returns the best estimate of the round trip, since queueing or a busy machine can only lengthen a measurement.
 func (s samples) shortest() time.Duration { return slices.Min(s) }
 
 // distanceMeter learns the round trips between all regions from gossip's probes, and sends no packet of its own. A probe measures the
-// way to the peer's region, and its ack reports the round trips that the peer knows. Nothing expires, because the rooms of a region
-// need its distances most when all of its nodes are down.
+// round trip to the peer's region, and its ack reports the round trips that the peer knows. Nothing expires, because the rooms of a
+// region need its distances most when all of its nodes are down.
 type distanceMeter struct {
 	region string // of this node
 	table  *placement.Table
@@ -67,13 +67,14 @@ func (m *distanceMeter) record(peerRegion string, roundTrip time.Duration, repor
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, d := range reported {
-		// What the peer has only heard, or what this node measures itself, merely fills a gap. Otherwise, nodes would keep an outdated
-		// value alive by repeating it to each other.
+		// A round trip that the peer has only heard of, or that this node measures itself, is used only if the pair is unknown. Otherwise,
+		// nodes would keep an outdated value alive by repeating it to each other.
 		isFirstHand := d.pair.Has(peerRegion) && !d.pair.Has(m.region)
 		if isFirstHand || m.pairs[d.pair] == nil {
 			m.add(d.pair, d.roundTrip)
 		}
 	}
+
 	if peerRegion != m.region {
 		m.add(distance.PairOf(m.region, peerRegion), roundTrip)
 	}
@@ -84,11 +85,12 @@ func (m *distanceMeter) add(pair distance.Pair, roundTrip time.Duration) {
 	m.cached = nil
 }
 
-// report returns what this node adds to its acks. Its own region's round trips come first, in case not all fit. The order is otherwise
-// random, so that the rest arrives with later acks.
+// report returns the encoded round trips that this node adds to its acks. The round trips of its own region come first, in case not
+// all fit. The order is otherwise random, so that the rest arrives with later acks.
 func (m *distanceMeter) report() []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	var own, heard []pairDistance
 	for pair, measured := range m.pairs {
 		if pair.Has(m.region) {

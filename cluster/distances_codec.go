@@ -33,6 +33,7 @@ func encodeDistances(list []pairDistance) []byte {
 		if len(names)+len(trips)+2+len(d.pair[0])+len(d.pair[1])+pairDistanceSize > maxDistanceReport {
 			break
 		}
+
 		for _, region := range d.pair {
 			if !slices.Contains(regions, region) {
 				regions = append(regions, region)
@@ -42,6 +43,7 @@ func encodeDistances(list []pairDistance) []byte {
 		}
 		trips = binary.BigEndian.AppendUint16(trips, uint16(min(d.roundTrip/distanceUnit, math.MaxUint16)))
 	}
+
 	report = append(append(report, byte(len(regions))), names...)
 	return append(append(report, byte(len(trips)/pairDistanceSize)), trips...)
 }
@@ -51,6 +53,7 @@ func parseDistances(report []byte) (list []pairDistance) {
 	if len(report) == 0 {
 		return nil
 	}
+
 	regions, rest := make([]string, report[0]), report[1:]
 	for i := range regions {
 		if len(rest) == 0 || len(rest) <= int(rest[0]) {
@@ -59,6 +62,7 @@ func parseDistances(report []byte) (list []pairDistance) {
 		end := 1 + int(rest[0])
 		regions[i], rest = string(rest[1:end]), rest[end:]
 	}
+
 	if len(rest) == 0 || len(rest) <= int(rest[0])*pairDistanceSize {
 		return nil
 	}

@@ -16,8 +16,9 @@ const worthMoving = 5 * time.Millisecond
 // RegionCost says how well a region suits the leader.
 type RegionCost struct {
 	Region string
-	// NewRoom is what a new room would wait if this region led: one round trip to the leader, averaged over the regions with a live
-	// node, and one to its quorum. It is valid if Known is set, which needs a live node in the region and all those round trips.
+	// NewRoom is how long a new room would wait if this region led: one round trip to the leader, averaged over the regions with a live
+	// node, plus one from the leader to its quorum. It is valid if Known is set, which needs a live node in the region and a measurement
+	// of all those round trips.
 	NewRoom time.Duration
 	Known   bool
 }
@@ -29,6 +30,7 @@ func (r LeaderRegion) Costs() (costs []RegionCost, best string) {
 	model := costModel{distances: n.Loads.Distances(), peers: peersOf(members), maxVoters: n.cfg.MaxVoters}
 	model.leader, _ = n.Leader()
 	leading, _ := n.table.NodeInfo(model.leader)
+
 	lowest := time.Hour
 	for _, region := range regionsOf(members) {
 		cost, known := model.newRoom(region)
@@ -43,7 +45,7 @@ func (r LeaderRegion) Costs() (costs []RegionCost, best string) {
 	return costs, best
 }
 
-// peersOf returns one peer for each member with a replica. Its ID is the node's.
+// peersOf returns one peer for each member with a replica. Each peer has the node's ID in place of a server ID.
 func peersOf(members []Member) []consensus.Peer {
 	byNode := map[string]consensus.Peer{}
 	for _, m := range members { // a node's newest lease comes last
@@ -62,6 +64,7 @@ type costModel struct {
 	maxVoters int
 }
 
+// newRoom returns RegionCost.NewRoom for a leader in the given region.
 func (m costModel) newRoom(region string) (_ time.Duration, known bool) {
 	var successor consensus.Peer
 	toLeader := map[string]time.Duration{}
@@ -80,10 +83,12 @@ func (m costModel) newRoom(region string) (_ time.Duration, known bool) {
 	if successor.ID == "" {
 		return 0, false
 	}
+
 	var sum time.Duration
 	for _, roundTrip := range toLeader {
 		sum += roundTrip
 	}
+
 	voters := consensus.VotersUnder(m.peers, m.leader, successor, m.maxVoters)
 	var toVoters []time.Duration
 	for _, v := range voters {
@@ -94,6 +99,7 @@ func (m costModel) newRoom(region string) (_ time.Duration, known bool) {
 	if len(toVoters) <= len(voters)/2 {
 		return 0, false
 	}
+
 	slices.Sort(toVoters)
 	return sum/time.Duration(len(toLeader)) + toVoters[len(voters)/2], true
 }

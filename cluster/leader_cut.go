@@ -10,9 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// cutWatch hands the leadership over if the line to another region is cut, and another voter still reaches that region. Its nodes
-// would otherwise lose their leases, and its players would have to play abroad. A single node that loses the leader needs no such
-// help, because its region has other nodes.
+// cutWatch transfers the leadership if this leader is cut off from another region that another voter still reaches. That region's
+// nodes would otherwise lose their leases, and its players would have to use other regions. A single node that loses the leader needs
+// no such help, because its region has other nodes.
 type cutWatch struct{ leader *Leader }
 
 // run watches until the term's ctx ends.
@@ -23,15 +23,18 @@ func (w cutWatch) run(ctx context.Context) {
 		if len(cutOff) == 0 {
 			continue
 		}
+
 		successor, region := w.findSuccessor(ctx, heard, cutOff)
 		if successor == "" {
 			continue
 		}
+
 		// A region that has just returned from a pause or a partition may have answered the successor first.
 		chans.Sleep(ctx, l.state.times().RoundTrip)
 		if _, cutOff := w.survey(); cutOff[region] == nil || ctx.Err() != nil {
 			continue
 		}
+
 		l.log.Warn("this leader does not reach a region that another voter reaches; transferring leadership", "region", region, "peer", nodeOf(successor))
 		if err := l.replica().TransferLeadership(ctx, successor); err != nil && ctx.Err() == nil {
 			l.log.Warn("leadership transfer failed", "err", err)
@@ -40,13 +43,15 @@ func (w cutWatch) run(ctx context.Context) {
 	}
 }
 
-// survey returns the nodes that this leader hears, and the nodes of each region in which it hears none.
+// survey returns the nodes that this leader hears from. cutOff lists, by region, the nodes of the regions in which it hears from none.
 func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
-	l, cutOff := w.leader, map[string][]string{}
+	l := w.leader
+	cutOff = map[string][]string{}
 	serverOf := map[string]string{}
 	for _, s := range l.replica().Servers() {
 		serverOf[nodeOf(s.ID)] = s.ID
 	}
+
 	heardRegions := []string{l.cfg.Region}
 	for node, lease := range l.peers.Leases() {
 		switch {
@@ -58,13 +63,14 @@ func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
 			cutOff[lease.Region] = append(cutOff[lease.Region], node)
 		}
 	}
+
 	for _, region := range heardRegions {
 		delete(cutOff, region)
 	}
 	return heard, cutOff
 }
 
-// hears reports whether a node has lately answered Raft or renewed its lease. Lost packets seldom silence all those connections.
+// hears reports whether a node has recently answered Raft or renewed its lease. Packet loss seldom silences all those connections.
 func (w cutWatch) hears(lease placement.Lease, server string) bool {
 	l := w.leader
 	r, now := l.replica(), l.cfg.Now()
@@ -78,6 +84,7 @@ func (w cutWatch) findSuccessor(ctx context.Context, heard []string, cutOff map[
 	l := w.leader
 	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)
 	defer cancel()
+
 	var calls sync.WaitGroup
 	var first sync.Once
 	for _, voter := range slices.DeleteFunc(l.otherVoters(), w.cannotLead(heard)) {
@@ -100,7 +107,7 @@ func (w cutWatch) cannotLead(heard []string) func(consensus.Server) bool {
 	}
 }
 
-// regainedRegion returns a region of cutOff with a reached node, provided that all heard nodes are reached too.
+// regainedRegion returns a region of cutOff in which a voter has reached a node, provided that the voter has reached all heard nodes too.
 func regainedRegion(reached, heard []string, cutOff map[string][]string) (region string, found bool) {
 	isReached := func(node string) bool { return slices.Contains(reached, node) }
 	if slices.ContainsFunc(heard, func(node string) bool { return !isReached(node) }) {

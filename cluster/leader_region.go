@@ -11,7 +11,7 @@ import (
 // leaderRegionRecord names the record with the preferred region. It needs no feature level, because older nodes store it unread.
 const leaderRegionRecord = "leader-region"
 
-// ErrNoRegion is returned for a region that no node of the cluster has.
+// ErrNoRegion is returned for a region in which the cluster has no node.
 var ErrNoRegion = errors.New("no node is in the region")
 
 // LeaderRegion is a node's view of the region in which the operator prefers the leader.

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// renewalWatch hands the leadership over if most voters answer Raft's heartbeats, but cannot renew their leases. A lossy line can pass
-// the small heartbeats alone, and a firewall can block the connections in one direction. Raft sees no fault then, and all nodes but
+// renewalWatch transfers the leadership if most voters answer Raft's heartbeats, but cannot renew their leases. A lossy network may
+// deliver only the small heartbeats, and a firewall may block connections in one direction. Raft sees no fault then, and all nodes but
 // the leader would stop.
 type renewalWatch struct {
 	replica  func() *consensus.Replica
@@ -22,8 +22,8 @@ type renewalWatch struct {
 
 	mu    sync.Mutex
 	began time.Time // the start of the term
-	// renewedAt has each node's last granted renewal, as the node itself has reported it. It omits the nodes that this term has
-	// never renewed, so that a cluster that is too busy for any leader does not keep changing it. It is nil before the first term.
+	// renewedAt has each node's last granted renewal, as the node itself has reported it. It omits the nodes whose lease was never renewed
+	// in this term, so that a cluster that is too busy for any leader does not keep changing leaders. It is nil before the first term.
 	renewedAt map[string]time.Time
 }
 
@@ -33,6 +33,7 @@ func (w *renewalWatch) record(node string, req renewRequest) {
 	if age >= req.lease() { // a node without a lease reports this age, even if it was never renewed
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := w.now().Add(-age)
@@ -48,6 +49,7 @@ func (w *renewalWatch) run(ctx context.Context) {
 		if !w.mostVotersAreLate() {
 			continue
 		}
+
 		w.log.Warn("most voters cannot renew their leases at this leader; transferring leadership")
 		err := w.transfer(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -64,11 +66,12 @@ func (w *renewalWatch) startTerm() {
 	w.renewedAt = map[string]time.Time{}
 }
 
-// mostVotersAreLate counts the followers whose lease has just enough time left for a change of the leader. A follower counts as live
-// for a whole lease after its last answer, because a lossy line also silences the heartbeats for seconds.
+// mostVotersAreLate reports whether a majority of the voters are live followers whose lease has only enough time left for a change of
+// leader. A follower counts as live for a whole lease after its last answer, because packet loss also silences heartbeats for seconds.
 func (w *renewalWatch) mostVotersAreLate() bool {
 	r, times, now := w.replica(), w.times(), w.now()
 	leader, _ := r.Leader()
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	voters, late := 0, 0

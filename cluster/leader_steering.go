@@ -82,6 +82,7 @@ func (s *steering) steer(ctx context.Context) error {
 		s.healthySince = nil
 		return nil
 	}
+
 	if err := s.dropSecondVote(ctx); err != nil {
 		return err
 	}
@@ -89,12 +90,14 @@ func (s *steering) steer(ctx context.Context) error {
 		s.healthySince = nil
 		return nil
 	}
+
 	members := s.members()
 	s.observeHealth(members)
 	successor, found := s.chooseSuccessor(members, region)
 	if !found {
 		return nil
 	}
+
 	err := s.handOver(ctx, successor, members)
 	if err != nil && l.isLeader() {
 		s.wait.SetBack()
@@ -103,7 +106,8 @@ func (s *steering) steer(ctx context.Context) error {
 	return wrapf(err, "hand over to %s", successor.Node)
 }
 
-// dropSecondVote ends the handover of a cluster with a single voter, whether or not it has succeeded. Of two voters, neither may fail.
+// dropSecondVote demotes the other voter if the cluster has exactly two, because two voters tolerate no failure. This ends the handover
+// in a cluster with a single voter, whether or not the handover has succeeded.
 func (s *steering) dropSecondVote(ctx context.Context) error {
 	l := s.leader
 	if !l.serversLock.TryAcquire(1) { // another change may be passing through two voters
@@ -149,10 +153,12 @@ func (s *steering) handOver(ctx context.Context, to Member, members []Member) er
 	if err := s.checkReach(ctx, to, members); err != nil {
 		return err
 	}
+
 	if err := l.serversLock.Acquire(ctx, 1); err != nil { // keeps reconcileVoters from taking the new vote back
 		return err
 	}
 	defer l.serversLock.Release(1)
+
 	peers := l.observePeers("")
 	i := slices.IndexFunc(peers, func(p consensus.Peer) bool { return nodeOf(p.ID) == to.Node && p.CaughtUp })
 	if i < 0 || l.roster.isPeerDraining(to.Node) {
@@ -161,12 +167,13 @@ func (s *steering) handOver(ctx context.Context, to Member, members []Member) er
 	if err := l.changeVoters(ctx, consensus.PlanVote(peers, l.state.get().Server, peers[i].ID)); err != nil {
 		return err
 	}
+
 	l.log.Info("handing the leadership to the preferred region", "region", to.Region, "peer", to.Node)
 	return l.replica().TransferLeadership(ctx, peers[i].ID)
 }
 
-// checkReach returns an error unless the successor reaches every node that renews its lease here. A node that it does not reach would
-// lose that lease, and its rooms with it.
+// checkReach returns an error unless the successor reaches every node that renews its lease at this leader. A node that the successor
+// does not reach would lose its lease, and its rooms with it.
 func (s *steering) checkReach(ctx context.Context, to Member, members []Member) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)
 	defer cancel()
@@ -177,6 +184,7 @@ func (s *steering) checkReach(ctx context.Context, to Member, members []Member) 
 	case err != nil:
 		return fmt.Errorf("ask which nodes it reaches: %w", err)
 	}
+
 	for _, m := range members {
 		if m.Status == "live" && !slices.Contains(reached, m.Node) {
 			return fmt.Errorf("it does not reach %s", m.Node)

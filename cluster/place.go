@@ -25,6 +25,7 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 		resp.Status = statusTooManyRooms
 		return
 	}
+
 	if _, ok := b.candidates[p.App]; !ok { // rooms placed earlier in the batch count toward each backend's load
 		b.candidates[p.App] = l.uncommitted.candidates(l.loads, p.App)
 	}
@@ -32,11 +33,13 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	if p.Kind == proposeCreate { // no store has a room with a new random ID
 		needs.Store = 0
 	}
+
 	region, home := l.table.Destination(p.App, p.Room, placement.Ask{AskerRegion: p.Region, NamedHome: p.Home, Asker: p.Asker})
 	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{
 		Region: region, Fallback: p.Region, Distances: l.loads.Distances(), Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs,
 		RefusedBy: p.RefusedBy,
 	})
+
 	switch {
 	case resp.Backend == 0:
 		resp.Status = statusNoBackend
@@ -57,6 +60,7 @@ func (l *Leader) createCommand(p *proposal, backend wire.BackendID, home placeme
 	case isCreate:
 		create.Mode = placement.PendingRow
 	}
+
 	if level < placement.HomesLevel {
 		return &create
 	}
@@ -69,8 +73,8 @@ func (p *Proposer) Abandon(ctx context.Context, app wire.AppID, room wire.RoomID
 	return wrapf(outcomeError(p.commit(ctx, &placement.Abandon{App: app, Room: room, Epoch: epoch})), "remove new room %s", room)
 }
 
-// addHome adds the named home and the asker to a proposal. Below placement.HomesLevel the leader may know neither, and a named home
-// counts for this one placement.
+// addHome adds the named home and the asker to a proposal. Below placement.HomesLevel the leader may not understand these fields, so a
+// named home replaces the proposal's region, and affects only this one placement.
 func (p *Proposer) addHome(prop *proposal, home string, asker placement.Asker) {
 	if p.table.Level() < placement.HomesLevel {
 		prop.Region = cmp.Or(home, prop.Region)

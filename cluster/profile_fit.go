@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxOneRegionRoundTrip is more than the zones of a region are apart, and half of what the profile's renewals allow for.
+	// maxOneRegionRoundTrip exceeds the round trip between the zones of a region, and is half of what the profile's renewals allow for.
 	maxOneRegionRoundTrip = 25 * time.Millisecond
-	// A peer is too far if its last fitSamples probes were all slow, or all of them since the start and at least minFitSamples.
+	// A peer is too far if its last fitSamples probes were all slow. Until there are that many, all probes count, from minFitSamples on.
 	fitSamples    = 60
 	minFitSamples = 8
 )
@@ -44,6 +44,7 @@ func (f *profileFit) probed(peer string, roundTrip time.Duration) {
 		f.forgetDeparted()
 	}
 	f.peers[peer] = f.peers[peer].with(roundTrip, fitSamples)
+
 	switch {
 	case !f.isOneRegion():
 		f.warned = false
@@ -59,6 +60,7 @@ func (f *profileFit) farthest() (far *FarPeer) {
 	if !f.isOneRegion() {
 		return nil
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.forgetDeparted()

@@ -19,11 +19,13 @@ func codeProposal(c *codec, item **proposal) {
 	}
 	p := *item
 	codeKindAndOptions(c, p)
+
 	if c.decoding {
 		copy(p.App[:], c.read(uint64(len(p.App))))
 	} else {
 		c.buf = append(c.buf, p.App[:]...)
 	}
+
 	codeInt(c, &p.Room)
 	codeBytes(c, &p.Region)
 	codeInt(c, &p.Avoid)
@@ -32,7 +34,8 @@ func codeProposal(c *codec, item **proposal) {
 	codeInt(c, &p.Request.Counter)
 }
 
-// codeKindAndOptions omits empty options, so that nodes below their feature levels can decode the proposal.
+// codeKindAndOptions codes a proposal's kind, whose high bits say which optional fields follow. It omits empty fields, so that a node
+// below a field's feature level can decode the proposal.
 func codeKindAndOptions(c *codec, p *proposal) {
 	const versionFollows, homeFollows, refusalsFollow = 0x80, 0x40, 0x20
 	kind := p.Kind
@@ -45,9 +48,11 @@ func codeKindAndOptions(c *codec, p *proposal) {
 	if len(p.RefusedBy) > 0 {
 		kind |= refusalsFollow
 	}
+
 	if codeInt(c, &kind); c.decoding {
 		p.Kind = kind &^ (versionFollows | homeFollows | refusalsFollow)
 	}
+
 	if kind&versionFollows != 0 {
 		codeBytes(c, &p.Version)
 	}

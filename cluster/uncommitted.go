@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// uncommitted remembers what the batches on their way to the quorum will do to backends. The leader places more rooms meanwhile,
-// and its table does not show those batches yet. Everything else that they change is checked when a command is applied.
+// uncommitted records how the batches that still await a quorum will change backends. The leader places more rooms meanwhile, and its
+// table does not show those batches yet. All other effects of the batches are checked when a command is applied.
 type uncommitted struct {
 	mu      sync.Mutex
 	changes map[wire.BackendID]backendChange
@@ -32,6 +32,7 @@ func (u *uncommitted) add(proposals []*proposal, decisions []response) (remove f
 			}
 		}
 	}
+
 	u.merge(changes, 1)
 	return func() { u.merge(changes, -1) }
 }
@@ -56,7 +57,7 @@ func (u *uncommitted) merge(changes map[wire.BackendID]backendChange, sign int) 
 
 // candidates returns the backends of an app as they will be once all batches are committed.
 func (u *uncommitted) candidates(loads *Loads, app wire.AppID) Candidates {
-	u.mu.Lock() // held while the table is read, so that a batch that ends meanwhile is not missed in both
+	u.mu.Lock() // held while the table is read, so that a batch that ends meanwhile shows in the table or in u.changes
 	defer u.mu.Unlock()
 	list := loads.Candidates(app)
 	for i := range list {

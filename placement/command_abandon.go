@@ -2,7 +2,7 @@ package placement
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// FinalCreateLevel is the feature level from which a create commits a firm row at once, and Abandon if the room does not come about.
+// FinalCreateLevel is the feature level from which a create commits a firm row at once, and then commits Abandon if the create fails.
 const FinalCreateLevel = 5
 
 // Abandon removes the row of a room whose create has failed, together with its reminder. Unlike Release, it leaves no memo and no
@@ -24,7 +24,7 @@ func (a *Abandon) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: Refused}
 	}
 	e, row, known := c.findRow(a.App, a.Room)
-	// The reminder goes first, because it decides whether the app outlives its last row.
+	// Remove the reminder first, because it decides whether the app outlives its last row.
 	if known && row.epoch == a.Epoch && row.epoch != wire.MakeEpoch(c.cluster.Generation, index) {
 		c.removeReminder(e, a.Room)
 	}

@@ -32,21 +32,21 @@ func (h *Home) layout(c *codec) {
 // Asker says who waits for a room that needs a backend.
 type Asker uint8
 
-// A node with several kinds of askers names the one with the highest value.
+// These are the kinds of askers. If several kinds wait for a room, the node reports the highest value.
 const (
 	NoPlayer        Asker = iota // only requests, an alarm or a create
 	NewPlayer                    // a session that has not reached the room yet
 	ReturningPlayer              // a session that the room had on its last backend
 )
 
-// Ask is what the node that asks for a backend knows about the room's place.
+// Ask is what a node knows about where a room belongs, when it asks for a backend for that room.
 type Ask struct {
 	AskerRegion string
 	NamedHome   string // the region that the asker names as the room's home, or empty
 	Asker       Asker
 }
 
-// Home returns the home of a room, which may have a row or not.
+// Home returns the home of a room, whether or not the room has a row.
 func (t *Table) Home(app wire.AppID, room wire.RoomID) Home {
 	c, done := t.readLock()
 	defer done()
@@ -60,7 +60,7 @@ func (t *Table) Home(app wire.AppID, room wire.RoomID) Home {
 	return e.homes[room].folded()
 }
 
-// homeOf returns the home of a room with a row. Without a record, that is the region of its backend.
+// homeOf returns the home of a room with a row. If the room has no home record, its home is the region of its backend.
 func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
 	return cmp.Or(e.homes[row.room].Home, Home{Region: c.backends.get(row.backend).Region})
 }
@@ -78,6 +78,7 @@ func (c *tableState) destination(app wire.AppID, room wire.RoomID, ask Ask) (reg
 	if ask.NamedHome != "" {
 		asked = Home{Region: ask.NamedHome, Source: HomeNamed}
 	}
+
 	e, row, hasRow := c.findRow(app, room)
 	if e == nil {
 		return asked.Region, asked
@@ -86,14 +87,15 @@ func (c *tableState) destination(app wire.AppID, room wire.RoomID, ask Ask) (reg
 		home = cmp.Or(c.homeOf(e, row), asked)
 		return home.Region, home
 	}
+
 	last, remembered := e.homes[room]
 	hasState := e.reminders[room] != 0 || e.memos[room].store != 0
 	switch {
 	case !remembered:
 		return asked.Region, asked
-	case ask.Asker == ReturningPlayer: // a deploy or an exception has released the room under its players
+	case ask.Asker == ReturningPlayer: // a deploy or an exception has released the room while it had players
 		return last.Region, last.Home
-	case ask.NamedHome != "" && (last.Source == HomeOfPlayers || !hasState): // no chosen home of a stored room stands against the name
+	case ask.NamedHome != "" && (last.Source == HomeOfPlayers || !hasState): // the named home wins, unless a stored room has a chosen home
 		return asked.Region, asked
 	case last.Source == HomeNamed:
 		return last.Region, last.Home
@@ -154,24 +156,27 @@ func (n *CreateWithHome) apply(c *tableState, index uint64) Result {
 	if c.level < HomesLevel {
 		return Result{Outcome: Refused}
 	}
+
 	result := n.Create.apply(c, index)
 	if result.Outcome != Done {
 		return result
 	}
+
 	e, row, _ := c.findRow(n.App, n.Room)
 	c.setHome(e, row, n.Home)
 	if n.RequiresVersion {
 		row.flags |= flagVersionRequired
 		c.putRow(row)
 	}
+
 	if n.Mode == FirmRow {
 		c.recordChange(Change{Kind: RoomCreated, App: n.App, Room: n.Room, Backend: n.Backend, Gen: c.backends.get(row.backend).Gen})
 	}
 	return result
 }
 
-// SetHome changes the home of a room. Without a region, it makes the room's release drop the home, as is right for a deleted room. The
-// outcome is Stale unless the row has Epoch, and if the players' region would replace a home that someone has chosen.
+// SetHome changes the home of a room. If Home has no region, the room's release will drop its home, as is right for a deleted room. The
+// outcome is Stale if the row does not have Epoch, or if the players' region would replace a home that someone has chosen.
 type SetHome struct {
 	App   wire.AppID
 	Room  wire.RoomID

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// MaxHomes is for how many released rooms without a reminder the table remembers the home, in one app.
+	// MaxHomes is the number of homes that the table remembers in each app for released rooms without a reminder.
 	MaxHomes = 1 << 16
-	// homeEvictBatch is how many more records an eviction removes, so that the table rarely has to sort them.
+	// homeEvictBatch is how far below MaxHomes an eviction goes, so that the table rarely has to sort the records.
 	homeEvictBatch = MaxHomes / 4
 	// maxSectionHomes keeps a section of homes below 1 MiB.
 	maxSectionHomes = 1 << 12
 )
 
-// homeRecord is a room's home as the table stores it. A room with a row needs none while it runs where its players are.
+// homeRecord is a room's home as the table stores it. A room with a row needs no record while it runs in its players' region.
 type homeRecord struct {
 	Home
 	ranIn string // the region of the backend that has released the room last
@@ -37,14 +37,14 @@ func (c *tableState) setHome(e *appEntry, row storedRow, home Home) {
 	}
 }
 
-// keepHomeOnMove is called before a room gets another backend, whose region would otherwise pass for the room's home.
+// keepHomeOnMove records a room's home before the room moves to another region, which would otherwise be mistaken for its home.
 func (c *tableState) keepHomeOnMove(e *appEntry, row storedRow, to *Backend) {
 	if home := c.homeOf(e, row); home.Region != to.Region {
 		c.putHome(e, row, home)
 	}
 }
 
-// keepHomeOnRelease is called before the row of a room that has existed is removed.
+// keepHomeOnRelease records a room's home, or drops it if the room was deleted. Call it before removing the row of a room that has existed.
 func (c *tableState) keepHomeOnRelease(e *appEntry, row storedRow) {
 	switch {
 	case e.homes[row.room].ends:
@@ -68,7 +68,7 @@ func (c *tableState) endHome(e *appEntry, row storedRow) {
 	}
 }
 
-// dropUnusedHome is called before the row of a room that may never have existed is removed. It drops a record that came with that row.
+// dropUnusedHome drops a home record that was created with the row. Call it before removing the row of a room that may never have existed.
 func (e *appEntry) dropUnusedHome(row storedRow) {
 	_, hasMemo := e.memos[row.room]
 	record := e.homes[row.room]
@@ -90,7 +90,8 @@ func (c *tableState) putHome(e *appEntry, row storedRow, home Home) {
 	}
 }
 
-// evictOldestHomes spares the rooms with a row or a reminder, and takes the homes that nobody has chosen first.
+// evictOldestHomes removes an app's oldest home records, beginning with the homes that nobody has chosen. It keeps the records of rooms
+// with a row or a reminder.
 func (c *tableState) evictOldestHomes(e *appEntry) {
 	type aged struct {
 		source HomeSource
@@ -103,6 +104,7 @@ func (c *tableState) evictOldestHomes(e *appEntry) {
 			all = append(all, aged{min(h.Source, HomeNamed), h.index, room})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b aged) int {
 		return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.index, b.index), cmp.Compare(a.room, b.room))
 	})
@@ -136,10 +138,12 @@ func (s *restorer) readHomes(in *codec) error {
 	if s.c.level < HomesLevel || len(in.b) == 0 || int(app) >= len(s.apps) || s.apps[app].deleting {
 		return snapshotError("malformed homes of app %d", app)
 	}
+
 	e := s.apps[app]
 	if e.homes == nil {
 		e.homes = map[wire.RoomID]homeRecord{}
 	}
+
 	for len(in.b) > 0 {
 		var room wire.RoomID
 		var h homeRecord

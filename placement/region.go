@@ -1,8 +1,8 @@
 package placement
 
-// FoldRegion returns a region's name in lower case, as nodes have it. It changes only ASCII letters, so the length stays.
+// FoldRegion returns a region's name in lower case, the form that nodes use. It changes only ASCII letters, so the length is unchanged.
 //
-// Earlier releases have stored names as they came, and a command's effect must not change. The table therefore folds the regions of
+// Earlier releases stored names without folding them, and a command's effect must not change. The table therefore folds the regions of
 // backends and homes when it is read.
 func FoldRegion(name string) string {
 	var folded []byte
@@ -15,6 +15,7 @@ func FoldRegion(name string) string {
 		}
 		folded[i] += 'a' - 'A'
 	}
+
 	if folded == nil {
 		return name
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// RetriesLevel is the feature level at which a reminder tells the time of an alarm from that of a retry.
+// RetriesLevel is the feature level from which a reminder distinguishes the time of an alarm from the time of a retry.
 const RetriesLevel = 6
 
 // RestTimes says when a released room must be loaded again. Both times are Unix milliseconds, or 0 for none.
@@ -16,7 +16,7 @@ type RestTimes struct {
 	Retry int64 // of the next try of a failed post or alarm
 }
 
-// Earliest returns 0 if there is no time at all.
+// Earliest returns the earlier of the times that are set, or 0 if neither is set.
 func (t RestTimes) Earliest() int64 {
 	if t.Alarm == 0 || t.Retry == 0 {
 		return max(t.Alarm, t.Retry)
@@ -91,7 +91,7 @@ func (s *Snapshot) writeRetries(o *sectionWriter, apps []uint32) {
 	}
 }
 
-// readRetries needs the app's reminders.
+// readRetries restores a section that writeRetries has written. The app's reminders must have been restored first.
 func (s *restorer) readRetries(in *codec) error {
 	var app uint32
 	in.u32(&app)

@@ -7,14 +7,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// LastStoredRooms returns up to n of the rooms in an app's store. Rooms with a row come first, with their epoch. The table does not
-// know the epochs of the others, so those are 0. Within each group, the latest rooms come first. It visits all rows of the table.
+// LastStoredRooms returns up to n of the rooms in an app's store. Rooms with a row come first, with their epoch. Released rooms follow
+// with epoch 0, since the table does not know their epochs. Within each group, the latest rooms come first. It scans the whole table.
 func (t *Table) LastStoredRooms(app wire.AppID, n int) []wire.Held {
 	entry, _ := t.App(app)
 	hasStore := map[wire.BackendID]bool{}
 	for _, b := range slices.Concat(t.Backends(app), t.GoneBackends()) {
 		hasStore[b.ID] = b.App == app && b.Store == entry.Store
 	}
+
 	var rooms []wire.Held
 	hasRow := map[wire.RoomID]bool{}
 	for r := range t.All() {
@@ -24,6 +25,7 @@ func (t *Table) LastStoredRooms(app wire.AppID, n int) []wire.Held {
 		}
 	}
 	slices.SortFunc(rooms, func(a, b wire.Held) int { return cmp.Compare(b.Epoch, a.Epoch) })
+
 	for _, room := range t.releasedRooms(app) {
 		if !hasRow[room] {
 			rooms = append(rooms, wire.Held{Room: room})
@@ -40,6 +42,7 @@ func (t *Table) releasedRooms(app wire.AppID) (rooms []wire.RoomID) {
 	if e == nil {
 		return nil
 	}
+
 	for room, m := range e.memos {
 		if m.store == e.store {
 			rooms = append(rooms, room)

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// A candidacy times this replica's pre-votes, so that the voters, which give up a silent leader together, elect another in one round.
-// It only repeats and delays pre-votes. They change no state, so it cannot affect Raft's safety.
+// A candidacy times this replica's pre-votes, so that voters that give up on a silent leader at the same time elect a new one in a
+// single round. It only repeats and delays pre-votes. Pre-votes change no state, so it cannot affect Raft's safety.
 type candidacy struct {
 	isStanding func(term uint64) bool // whether this replica still wants pre-votes for the term
 	timeout    func() time.Duration   // raft's current election timeout
@@ -40,25 +40,26 @@ func (c *candidacy) noteRival(request raft.RequestPreVoteRequest) {
 	c.rivals[string(request.ID)] = rival{request, time.Now()}
 }
 
-// standBack lets the other voters try first.
+// standBack delays this replica's pre-votes by d, so that the other voters try first.
 func (c *candidacy) standBack(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.earliest = time.Now().Add(d)
 }
 
-// askForPreVote calls ask until one voter has granted the request, or the round is over. Raft asks once in a round, but a voter
-// refuses for as long as it has not given up the leader itself, and a pooled connection may be broken.
+// askForPreVote calls ask, which sends the request to one voter, until that voter grants it or the round is over. Raft asks only once
+// in a round, but a voter refuses until it has given up on the leader itself, and a pooled connection may be broken.
 func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse, ask func() error) error {
 	if !chans.Sleep(ctx, c.joinRound(request)) {
 		return ctx.Err()
 	}
+
 	var err error
 	firstPause := c.timeout() / 20
 	for pause := firstPause; c.isInRound(request); pause = backoff.Next(pause, firstPause, c.timeout()/4) {
 		err = ask()
 		if err == nil && response.Granted && c.hasBetterRival(request) {
-			chans.Sleep(ctx, c.timeout()) // if both stood now, each would vote for itself
+			chans.Sleep(ctx, c.timeout()) // if both replicas became candidates now, each would vote for itself
 		}
 		if err == nil && (response.Granted || response.Term > request.Term) {
 			return nil
@@ -70,7 +71,7 @@ func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreV
 	return err
 }
 
-// joinRound makes the request that of the current round, and returns how long it must wait.
+// joinRound records request as the current round's request, and returns how long to wait before sending it.
 func (c *candidacy) joinRound(request *raft.RequestPreVoteRequest) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +85,7 @@ func (c *candidacy) isInRound(request *raft.RequestPreVoteRequest) bool {
 	return c.round == request && c.isStanding(request.Term)
 }
 
-// hasBetterRival reports whether a voter has just asked that has a newer log than own, or the same log and a smaller ID.
+// hasBetterRival reports whether a recent rival has a newer log than this replica's request shows, or the same log and a smaller ID.
 func (c *candidacy) hasBetterRival(own *raft.RequestPreVoteRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,7 +100,7 @@ func (c *candidacy) hasBetterRival(own *raft.RequestPreVoteRequest) bool {
 	return false
 }
 
-// RequestPreVote leaves the timing to the candidacy.
+// RequestPreVote sends a pre-vote request, which the candidacy may delay and repeat.
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return t.candidacy.askForPreVote(t.stream.ctx, args, resp, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// LeaderContacts remembers when a replica last had a request of a leader, and of an earlier one. A leader's own confirmation counts
-// as such a request. It uses no clock and no goroutine, so that test/simulation can run it.
+// LeaderContacts remembers when a replica last received a leader's request, both in the highest term and in earlier terms. On a
+// leader, its own confirmation counts as such a request. The type uses no clock and no goroutine, so that test/simulation can run it.
 type LeaderContacts struct {
 	mu      sync.Mutex
 	term    uint64    // the highest term so far
@@ -16,13 +16,16 @@ type LeaderContacts struct {
 	earlier time.Time // the latest contact in any lower term
 }
 
-// Record notes a contact. A replica that starts must record one in term 0, since it has forgotten those before.
+// Record notes a contact with a leader. A starting replica must record a contact in term 0, since it has forgotten its earlier contacts.
 func (c *LeaderContacts) Record(term uint64, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch {
 	case term > c.term:
-		c.term, c.inTerm, c.earlier = term, now, later(c.earlier, c.inTerm)
+		c.earlier = later(c.earlier, c.inTerm)
+		c.term = term
+		c.inTerm = now
 	case term == c.term:
 		c.inTerm = later(c.inTerm, now)
 	default:
@@ -47,8 +50,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// SilenceBefore returns for how long this replica has not helped a leader of a lower term to confirm its leadership. It reports false
-// until the replica has reached the term, from when it helps no such leader again.
+// SilenceBefore returns how long this replica has not helped a leader of a lower term to confirm its leadership. final is false until
+// the replica has reached term. From then on, it never helps such a leader again.
 func (r *Replica) SilenceBefore(term uint64) (_ time.Duration, final bool) {
 	if r.Term() < term {
 		return 0, false
@@ -57,14 +60,15 @@ func (r *Replica) SilenceBefore(term uint64) (_ time.Duration, final bool) {
 	return max(0, now.Sub(r.leaders.Before(term))), true
 }
 
-// noteRequest must be called before raft answers a request. One of an earlier term is refused, and confirms nothing.
+// noteRequest records a leader's request as a contact, and must be called before raft answers the request. It skips a request of an
+// earlier term, which raft refuses and which therefore confirms no leadership.
 func (r *Replica) noteRequest(rpc raft.RPC) {
 	if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && request.Term >= r.Term() {
 		r.leaders.Record(request.Term, r.cfg.Now())
 	}
 }
 
-// SetHeartbeatHandler notes the heartbeats, which do not pass Consumer.
+// SetHeartbeatHandler wraps handle so that heartbeats are recorded as contacts too. They do not pass through Consumer.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		t.noteRequest(rpc)

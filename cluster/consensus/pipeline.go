@@ -66,6 +66,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err
 	}
+
 	p := &pipeline{
 		trans: t, follower: id, conn: conn, answers: make(chan raft.AppendFuture), answered: make(chan struct{}, 1),
 		writeTime: t.stream.cfg.Timing.Request, // the disk counts as slow until it has shown otherwise
@@ -75,11 +76,12 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	return p, nil
 }
 
-// AppendEntries sends a request, and returns when the next one may follow. Raft then builds that one from all entries that have
-// arrived meanwhile. The future is nil for a skipped request; raft takes its futures from Consumer alone.
+// AppendEntries sends a request, and returns when the next request may follow. Raft then builds that request from all entries that
+// have arrived meanwhile. The future is nil for a skipped request, which is safe because raft takes its futures only from Consumer.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	for p.isOverdue() && chans.Wait(p.ctx, p.answered) {
 	}
+
 	roundTrip := p.trans.roundTrips.to(p.follower)
 	if p.ctx.Err() != nil || roundTrip < farRoundTrip/2 { // a busy machine can make a near follower seem far for a while
 		return nil, errPipelineEnded
@@ -88,6 +90,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		p.skip()
 		return nil, nil
 	}
+
 	p.trans.extendBatch(req)
 	sent := sentRequest{time.Now(), p.trans.track(p.follower, req)}
 	p.mu.Lock()
@@ -97,6 +100,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if err != nil {
 		return nil, err
 	}
+
 	p.pause(sent.at, roundTrip)
 	return future, nil
 }
@@ -109,8 +113,8 @@ func (p *pipeline) isOverdue() bool {
 	return len(p.inFlight) > 0 && time.Since(p.inFlight[0].at) > limit
 }
 
-// isNeedless reports whether req has no entries, and would not be sent without a pipeline either. This keeps an idle cluster's
-// requests as few.
+// isNeedless reports whether req has no entries, and would not be sent without a pipeline either. Skipping such requests keeps a
+// pipeline from adding traffic to an idle cluster.
 func (p *pipeline) isNeedless(req *raft.AppendEntriesRequest) bool {
 	p.mu.Lock()
 	recent := len(p.inFlight) > 0 || time.Since(p.lastAnswer) < commitTimeout
@@ -126,15 +130,17 @@ func (p *pipeline) skip() {
 	p.lastSkip = time.Now()
 }
 
-// pause waits until the follower can take another request after the one that left at sent, or has answered all requests.
+// pause waits until the follower can take another request, or has answered all requests. sent is when the latest request was sent.
 func (p *pipeline) pause(sent time.Time, roundTrip time.Duration) {
 	for {
 		p.mu.Lock()
-		idle, left := len(p.inFlight) == 0, max(p.writeTime, roundTrip/requestsPerRoundTrip)-time.Since(sent)
+		idle := len(p.inFlight) == 0
+		left := max(p.writeTime, roundTrip/requestsPerRoundTrip) - time.Since(sent)
 		p.mu.Unlock()
 		if idle || left <= 0 {
 			return
 		}
+
 		select {
 		case <-p.answered:
 		case <-time.After(left):
@@ -155,17 +161,20 @@ func (p *pipeline) readAnswers() {
 		case <-p.ctx.Done():
 			return
 		}
+
 		request, backlog := p.takeOldest(answer.Request())
 		resp, err := answer.Response(), answer.Error()
 		request.record(resp, err)
 		if err != nil { // raft would count the failure as a contact with the follower
 			return
 		}
+
 		select {
 		case p.answers <- answer:
 		case <-p.ctx.Done():
 			return
 		}
+
 		if !resp.Success || resp.Term > answer.Request().Term {
 			return
 		}
@@ -176,14 +185,16 @@ func (p *pipeline) readAnswers() {
 	}
 }
 
-// takeOldest removes the request that has just been answered, and returns it with the number of those behind it.
+// takeOldest removes the request that has just been answered, and returns it with the number of requests that are still in flight.
 func (p *pipeline) takeOldest(req *raft.AppendEntriesRequest) (oldest sentRequest, backlog int) {
 	roundTrip := p.trans.roundTrips.to(p.follower)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	oldest = p.inFlight[0]
 	p.inFlight = slices.Delete(p.inFlight, 0, 1)
 	p.lastAnswer = time.Now()
+
 	if len(req.Entries) > 0 {
 		p.writeTime = time.Since(oldest.at) - roundTrip
 	}
@@ -213,7 +224,7 @@ func (r *roundTripTracker) record(id raft.ServerID, took time.Duration) {
 	r.latest[id] = [3]time.Duration{took, before[0], before[1]}
 }
 
-// to returns the shortest of the last three round trips, or 0 if there were fewer.
+// to returns the shortest of the last three round trips to a follower, or 0 if fewer than three have been measured.
 func (r *roundTripTracker) to(id raft.ServerID) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,6 +10,7 @@ func PlanVote(peers []Peer, leader, id string) []Change {
 	if !p.promote(func(q *Peer) bool { return q.ID == id }) {
 		return nil
 	}
+
 	region := peers[slices.IndexFunc(peers, func(q Peer) bool { return q.ID == id })].Region
 	other := func(q *Peer) bool { return q.ID != id }
 	neighbor := func(q *Peer) bool { return other(q) && q.Region == region }
@@ -19,8 +20,8 @@ func PlanVote(peers []Peer, leader, id string) []Change {
 	return p.steps
 }
 
-// VotersUnder predicts the voters of a cluster whose leadership has gone from one replica to another, and whose votes prefer the new
-// leader's region.
+// VotersUnder predicts the cluster's voters after the leadership has moved from leader to successor, and the votes have been
+// redistributed to prefer the successor's region.
 func VotersUnder(peers []Peer, leader string, successor Peer, maxVoters int) []Peer {
 	peers = slices.Clone(peers)
 	apply := func(steps []Change) {
@@ -28,8 +29,10 @@ func VotersUnder(peers []Peer, leader string, successor Peer, maxVoters int) []P
 			peers[slices.IndexFunc(peers, func(q Peer) bool { return q.ID == step.ID })].Voter = step.Promote
 		}
 	}
+
 	apply(PlanVote(peers, leader, successor.ID))
 	apply(PlanVoters(peers, successor.ID, successor.Region, maxVoters))
+
 	voters := slices.DeleteFunc(peers, func(q Peer) bool { return !q.Voter })
 	if len(voters) == 2 { // the old leader gives up its vote
 		return []Peer{successor}

@@ -1,5 +1,5 @@
-// Package distance has measured round trips between regions, and finds the nearest ones. It measures nothing itself, and starts no
-// goroutines.
+// Package distance stores measured round trips between regions, and finds the nearest regions. It measures nothing itself, and starts
+// no goroutines.
 package distance
 
 import (
@@ -19,10 +19,10 @@ type Pair [2]string
 // PairOf returns the same Pair for either order of the regions.
 func PairOf(a, b string) Pair { return Pair{min(a, b), max(a, b)} }
 
-// Has reports whether region is one of the two.
+// Has reports whether region is one of the pair's two regions.
 func (p Pair) Has(region string) bool { return p[0] == region || p[1] == region }
 
-// Add records a round trip between two regions. The shortest one counts, since a queue only ever adds to a measurement.
+// Add records a round trip between two regions. The map keeps the shortest one, since queueing can only lengthen a measurement.
 func (m Map) Add(a, b string, roundTrip time.Duration) {
 	known, ok := m[PairOf(a, b)]
 	if a != b && (!ok || roundTrip < known) {
@@ -36,18 +36,20 @@ func (m Map) Between(a, b string) (time.Duration, bool) {
 	return roundTrip, ok || a == b
 }
 
-// Nearest returns those of the regions that are nearest to from, which is from alone if it is among them. It returns none if it knows
-// no distance to any of them.
+// Nearest returns the members of regions that are nearest to the region from. If regions contains from, the result is only from. The
+// result is empty if no distance to any of the regions is known.
 func (m Map) Nearest(from string, regions []string) (nearest []string) {
 	if slices.Contains(regions, from) {
 		return []string{from}
 	}
+
 	shortest := time.Hour
 	for _, region := range regions {
 		if roundTrip, ok := m.Between(from, region); ok {
 			shortest = min(shortest, roundTrip)
 		}
 	}
+
 	for _, region := range regions {
 		if roundTrip, ok := m.Between(from, region); ok && roundTrip < shortest+sameDistance {
 			nearest = append(nearest, region)
