@@ -10,7 +10,7 @@ import { backendLink, count, formatNumber, formatValue, table, timestamp } from 
  * @typedef {{ handler?: string, time?: string, backendName: string, outcome: string }} RoomError
  */
 
-/** A rate below this share of the wanted one is marked. */
+/** A tick rate below this fraction of the requested rate is marked as bad. */
 const SLOW = 0.9;
 const MAX_ERRORS = 10;
 
@@ -27,6 +27,7 @@ function tickFigures(activity) {
     const reason = activity ? "no game loop (room.every)" : "no report from a backend";
     return [figure("Ticks a second", "–", reason), figure("Time per tick", "–", reason)];
   }
+
   const wanted = 1000 / intervalMillis;
   return [
     figure("Ticks a second", perSecond === undefined ? "–" : formatRate(perSecond), `the room asks for ${formatRate(wanted)}`, Number(perSecond) < SLOW * wanted),
@@ -60,6 +61,7 @@ export function errorSection(app, { room, activity }, assignments) {
     const outcome = `The room went on. It has survived ${count(activity.survivedErrors, "error")} since it was loaded.`;
     errors.unshift({ handler: activity.lastHandler, time: activity.lastErrorAt, backendName: room.backendName, outcome });
   }
+
   return errors.length > 0 && h("section.errors",
     h("h2", "Errors", h("span.note", " · their texts may hold game data, so only the backend's log has them")),
     table(errors.slice(0, MAX_ERRORS), {

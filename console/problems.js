@@ -42,7 +42,7 @@ function describe(room) {
 
 /** @param {Room[]} rooms */
 function ofRooms(rooms) {
-  // Any other empty room loads on its next use.
+  // An empty room that has neither crashed nor failed is no problem, because it loads on its next use.
   const matters = (/** @type {Room} */ room) => roomProblem(room) && (room.sessions > 0 || room.crash || room.failing);
   return [...Map.groupBy(rooms.filter(matters), describe)].map(([problem, group]) => [nameRooms(group), `: ${problem}.`]);
 }
@@ -65,6 +65,7 @@ export function problemSection() {
   const problems = [
     ...ofCluster(live), ...ofBackends(live.backends), ...ofRooms(live.rooms), ...ofHandlers(failures), ...processProblems(live.processProblems),
   ];
+
   if (!problems.length && live.backends.length) return h("section.problems", h("p.dot.good", "All backends are healthy, and no room with players has stopped."));
   if (!problems.length) return h("section.problems.advice", noBackendAdvice());
   return h("section.problems.alarming",

@@ -35,7 +35,7 @@ export function roomStatus(room) {
   return room.status === "firm" ? h("span.dot.good", "running") : h("span.dot", "starting");
 }
 
-/** A backend that stops calls itself degraded. @param {Backend} backend */
+/** Names a backend's problem, if it has one. A stopping backend reports itself as degraded, which is ignored. @param {Backend} backend */
 export function backendProblem({ nodeId, draining, health, otherStore }) {
   if (!nodeId) return "detached";
   if (health && !(draining && health === "degraded")) return `${health}, see its log`;

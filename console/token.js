@@ -3,7 +3,7 @@
 import { request } from "./state.js";
 
 /**
- * Returns a token that opens a room. It is for all rooms, unless the app refuses such tokens.
+ * Returns a token that opens a room. The token is valid for all rooms, unless the app requires tokens that name one room.
  * @param {string} app
  * @param {string} room
  * @param {{ user: string, name?: string }} identity

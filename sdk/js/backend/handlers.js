@@ -39,5 +39,5 @@ export const nameInLog = (handler) => isCallback(handler) ? `room.${handler}` : 
 /** Returns a handler's number in Trace frames, or 0 if it has none. @param {Handler} handler */
 export const handlerNumber = (handler) => NUMBERS[handler] ?? 0;
 
-/** Returns the name of the handler that has a number in Trace frames, if any has. @param {number} number */
+/** Returns the name of the handler with this number in Trace frames, or undefined if there is none. @param {number} number */
 export const handlerWithNumber = (number) => Object.entries(NUMBERS).find(([, own]) => own === number)?.[0];

@@ -1,9 +1,9 @@
 /** @import { RoomState } from "../room/room.js" */
 
-/** The open calls of `room.committed`. Each ends with a commit, or with the room. */
+/** The pending calls of `room.committed`. Each call resolves after a commit, or when the room ends. */
 export class Confirmations {
   #room;
-  /** It is undefined once the room has had its last commit. @type {Set<(isStored: boolean) => void> | undefined} */
+  /** The calls' resolvers, or undefined after the room's last commit. @type {Set<(isStored: boolean) => void> | undefined} */
   #open = new Set();
 
   /** @param {RoomState} room */
@@ -27,7 +27,7 @@ export class Confirmations {
     });
   }
 
-  /** Call it after the room's last commit. */
+  /** Resolves the pending calls with false. Call it after the room's last commit. */
   end() {
     this.#open?.forEach((resolve) => resolve(false));
     this.#open = undefined;

@@ -4,15 +4,18 @@
 
 /** @typedef {"create" | "read" | "list" | "delete"} CallKind */
 
-/** The loads with which a backend asks for no new rooms, and also gives up its rooms. */
+/** Special values of a backend's load. DEGRADED asks for no new rooms, and FAILED also gives up the current rooms. */
 export const DEGRADED = 2 ** 32 - 2, FAILED = 2 ** 32 - 1;
 
 /**
- * How long a failing store keeps its rooms, from the start of the check and from its end. If it fails for all backends, they all report
- * that meanwhile.
+ * How long a backend keeps its rooms after a failed check, counted from the check's start and from its end. If the store fails for all
+ * backends, this gives each of them time to report the failure.
  */
 const FAIL_AFTER_MS = 3000, FAIL_AFTER_HANG_MS = 2000;
-/** How long a store must work again before its backend takes rooms. If it has returned for all, none is still failed by then. */
+/**
+ * How long a store must work again before its backend takes rooms. If the store has recovered for all backends, none of them still
+ * reports FAILED by then.
+ */
 const RECOVER_AFTER_MS = 2000;
 /**
  * How long a backend without rooms stays healthy while it waits for the first check that its node has requested. If the store hangs for
@@ -28,13 +31,13 @@ export class HangError extends Error {
 }
 
 export class StoreHealth {
-  /** It never falls. */
+  /** The total number of failed checks. It is never reset. */
   failedChecks = 0;
   #log;
   #degraded = false;
-  /** It is undefined while the store works. @type {number | undefined} */
+  /** When the backend begins to report FAILED, or undefined while the store works. @type {number | undefined} */
   #failsAt;
-  /** What the last check could not do, or undefined if it has found another store. @type {CallKind | undefined} */
+  /** The kind of call that failed in the last check, or undefined if the check found another store. @type {CallKind | undefined} */
   #failedCall;
   #worksSince = 0;
   #doubtAt = Infinity;
@@ -67,12 +70,17 @@ export class StoreHealth {
   checkPassed() {
     if (this.#failsAt !== undefined) this.#worksSince = performance.now();
     this.#failsAt = undefined;
+
     if (!this.#degraded || performance.now() - this.#worksSince < RECOVER_AFTER_MS) return;
     this.#degraded = false;
     this.#log.info("trunkline: the store works again, so this backend takes new rooms");
   }
 
-  /** Ends a failure if a room has done what the check could not. The next check may wait long behind such calls. @param {CallKind} kind */
+  /**
+   * Counts a room's successful call as a passed check, if the last check failed on the same kind of call. The next check may be queued
+   * behind such calls for a long time.
+   * @param {CallKind} kind
+   */
   callSucceeded(kind) {
     if (kind === this.#failedCall) this.checkPassed();
   }

@@ -9,18 +9,18 @@ import { CLOSED_PREFIX, ID_FOLDER, ID_NAME, folderName, formatID, readRecord, re
 /** @typedef {{ id: string, epoch: bigint }} KnownRoom a room that the store should have, in this epoch or a later one */
 /** @typedef {Bucket & { hasThrown(error: unknown): boolean }} CheckedBucket a bucket that recognizes its own errors */
 
-/** The limit of the rooms in which a backend looks for a sign of its store. */
+/** The maximum number of rooms that a backend reads to recognize its store. */
 const MAX_SAMPLE_ROOMS = 32;
 const CHANGED = "the file store/id is missing or has changed, and the rooms are gone too; mount the store again, "
   + "or restart the backend and run `trunkline apps adopt-store`";
 
-/** The file store/id is the quick way to recognize the store. If that is missing or has changed, the rooms decide. */
+/** Recognizes the store by the file store/id. If that file is missing or has changed, it looks for known rooms instead. */
 export class StoreIdentity {
   #id;
   #log;
   /** The rooms that the backend has opened last, newest first. @type {KnownRoom[]} */
   #opened = [];
-  /** What another backend has written into this store's file. @type {string | undefined} */
+  /** A different ID that another backend has written to this store's file store/id. @type {string | undefined} */
   #laterID;
 
   /** @param {number} id @param {Log} log */
@@ -49,13 +49,14 @@ export class StoreIdentity {
   async #restoreID(bucket, wanted) {
     const isSameStore = await hasAnyRoom(bucket, [...wanted, ...this.#opened]) || await wasUsed(bucket);
     if (!isSameStore) throw new Error(CHANGED);
+
     const created = await bucket.create(ID_FOLDER, ID_NAME, formatID(this.#id)); // another backend may be faster
     if (created) this.#log.warn("trunkline: the file store/id was missing, so this backend has written it again; keep it out of the store's clean-up");
   }
 
   /**
-   * Accepts another ID if the store has a room as this backend has opened it. A wrong store may have rooms too, so the wanted room
-   * counts only for a backend that has opened none.
+   * Accepts a changed ID if the store contains a room that this backend has opened, in that epoch or a later one. A wrong store may
+   * contain rooms too, so the wanted room counts as evidence only if the backend has opened no room yet.
    * @param {CheckedBucket} bucket @param {string} found @param {KnownRoom[]} wanted
    */
   async #acceptID(bucket, found, wanted) {
@@ -63,14 +64,18 @@ export class StoreIdentity {
     if (!await hasAnyRoom(bucket, this.#opened.length ? this.#opened : wanted)) {
       throw new Error(found.startsWith(CLOSED_PREFIX) ? `the store is ${found.slice(0, 200)}` : CHANGED);
     }
-    if (found === this.#laterID) return; // another room has found that out meanwhile
+
+    if (found === this.#laterID) return; // a concurrent call has accepted the same ID meanwhile
     this.#laterID = found;
     this.#log.warn("trunkline: the file store/id has changed, but the store has its rooms, so this backend goes on; "
       + "restart it, so that it shares rooms with the backends that have started since");
   }
 }
 
-/** Looks for any room, or for the ID's folder, which a directory keeps when the file is deleted. @param {CheckedBucket} bucket */
+/**
+ * Reports whether the bucket contains an intact room or the ID's folder. A directory keeps that folder when the ID file is deleted.
+ * @param {CheckedBucket} bucket
+ */
 async function wasUsed(bucket) {
   const folders = await bucket.folders?.() ?? [];
   if (folders.includes(ID_FOLDER)) return true;
@@ -92,13 +97,15 @@ async function hasAnyRoom(bucket, rooms) {
  * missing or damaged. A single state does not count, because a commit leaves one in the empty directory below a mount that has just
  * been lost.
  * @param {CheckedBucket} bucket @param {string} id
- * @param {boolean} countsDeleted only for a room without a row. With one, its deletion may have failed below a lost mount
+ * @param {boolean} countsDeleted whether a deleted room counts too. Set it only for a room without a row in the cluster's table,
+ *   because the deletion of a room that still has a row may have failed below a lost mount
  */
 export async function intactEpoch(bucket, id, countsDeleted) {
   try {
     const folder = folderName(id), room = await readRoom(bucket, id);
     if (countsDeleted && room?.deleted) return room.epoch;
     if (!room?.content) return 0n;
+
     let states = 0;
     for (const number of recordNumbers(await bucket.list(folder))) {
       const record = await readRecord(bucket, folder, number);

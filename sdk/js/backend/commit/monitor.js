@@ -13,31 +13,31 @@ import { ID_FOLDER } from "../store/store.js";
 export { DEGRADED, FAILED } from "./health.js";
 
 /**
- * A call of a check that waits for its result. It makes progress when a room's call succeeds that is of the same kind, or has begun
- * earlier, and so was ahead in the queue for a connection.
+ * A pending call that a check has made. It counts as making progress when a room's call succeeds that is of the same kind, or that
+ * began earlier and was therefore ahead in the queue for a connection.
  * @typedef {{ kind: CallKind, start: number, progressAt: number, silentMs: number }} CheckCall
  */
 
 /** The pause between two checks, and the age at which a room's call counts as slow. */
 const CHECK_INTERVAL_MS = 1000;
-/** How long a check waits for a store that answers nobody. It counts in steps, so that a blocked event loop is no hang. */
+/** How long a check waits while no call makes progress. The time is counted in steps, so a blocked event loop does not look like a hang. */
 const HANG_AFTER_MS = 5500, HANG_STEP_MS = 250;
-/** The limits of a call after a check has failed, and while all checks pass. */
+/** The timeouts of a room's call: once a check has failed during the call, and while all checks pass. */
 const HUNG_CALL_MS = 10_000, MAX_CALL_MS = 60_000;
 
-/** The store serves the rooms, but not the check. */
+/** A check has failed or timed out, although the store still serves the rooms' calls. */
 class BusyError extends Error {}
 
 /**
- * The bucket of a backend's rooms. Only its own checks can fail the store, because a room's call may fail for a reason of that room.
- * A room's call that succeeds does count, in the store's favor.
+ * Wraps the bucket of a backend's rooms. Only the monitor's own checks can mark the store as failed, because a room's call may fail for
+ * a reason that is specific to that room. A room's successful call does count as evidence that the store works.
  *
  * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
  * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
  * @implements {Bucket}
  */
 export class StoreMonitor {
-  /** When a room has last committed after the bucket had rejected it. The rooms set it. */
+  /** The last time at which a room's commit succeeded after the bucket had rejected it. The rooms set this field. */
   retryWorkedAt = -Infinity;
   #bucket;
   #log;
@@ -46,13 +46,14 @@ export class StoreMonitor {
   #identity;
   /** Whether a room's call has failed or is slow, and no room has written since. */
   #mustWrite = false;
-  /** Whether the node wants a check even without rooms, and whether the last check was left out. */
+  /** Whether the node has requested a check, which then runs even without rooms. */
   #requested = false;
+  /** Whether the last check was skipped because the backend had no rooms. */
   #idle = false;
   #endPause = () => {};
-  /** The calls of checks that have not returned. */
+  /** The number of calls that checks have made and that have not returned. */
   #hungChecks = 0;
-  /** The last call of a room, for each kind. @type {Map<CallKind, number>} */
+  /** When a room's call last succeeded, for each kind of call. @type {Map<CallKind, number>} */
   #succeededAt = new Map();
   /** @type {CheckCall | undefined} */
   #waiting;
@@ -67,6 +68,7 @@ export class StoreMonitor {
     this.#log = log;
     this.#health = new StoreHealth(log);
     this.location = bucket.location;
+
     const forRooms = this.#watched((kind, call) => this.#watchRoomCall(kind, call));
     this.create = forRooms.create;
     this.read = forRooms.read;
@@ -87,13 +89,16 @@ export class StoreMonitor {
     for (let writes = false; ;) {
       await this.#pause(writes);
       if (signal.aborted) return;
+
       writes = this.#mustWrite || this.#requested || this.health !== 0;
       const wasIdle = this.#idle;
       this.#idle = !writes && !hasRooms();
       if (this.#idle) continue;
+
       this.#health.setDoubt(wasIdle && this.#requested);
       this.#mustWrite = false;
       this.#requested = false;
+
       const start = performance.now();
       try {
         await this.#check(writes);
@@ -111,7 +116,7 @@ export class StoreMonitor {
     return this.#errors.has(Object(error));
   }
 
-  /** Precedes the opening of a room, and throws if the bucket is no longer the store of the start. @param {string} room */
+  /** Throws if the bucket is no longer the store with which the backend started. Call it before opening a room. @param {string} room */
   async confirmID(room) {
     await this.#identity?.confirm(this, room).catch((error) => {
       this.#checkWithWrite();
@@ -125,7 +130,8 @@ export class StoreMonitor {
   }
 
   /**
-   * Precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
+   * Confirms the store's ID before a room's first state is written. Below a mount that was lost during the load, that state would look
+   * like an intact room.
    * @param {string} room
    */
   async confirmNewRoom(room) {
@@ -146,6 +152,7 @@ export class StoreMonitor {
       if (this.#idle) this.#endPause();
       return undefined;
     }
+
     const answer = Buffer.from(list), offsets = Array.from({ length: answer.length / 16 }, (_, i) => 16 * i);
     const fill = async (/** @type {number} */ at) => {
       const id = answer.readBigUInt64BE(at).toString(36), hasRow = answer.readBigUInt64BE(at + 8) !== 0n;
@@ -155,7 +162,7 @@ export class StoreMonitor {
   }
 
   /**
-   * A peek counts as a read, because the rooms of such a store make no other reads.
+   * Creates a file and peeks at another. The peek counts as a successful read, because rooms make no other reads in a store with peeks.
    * @param {string} folder @param {string} name @param {Buffer} data @param {string} other
    */
   async #createAndPeek(folder, name, data, other) {
@@ -179,8 +186,8 @@ export class StoreMonitor {
   }
 
   /**
-   * Ends early for the first check after a room's call has failed or is slow, and for the first one on request. It grows while checks
-   * hang, because each call to a hung mount keeps a thread.
+   * Waits until the next check is due. The pause ends early for the first check after a room's call has failed or is slow, and for the
+   * first check that the node requests. The pause grows while checks hang, because each call to a hung mount occupies a thread.
    * @param {boolean} wrote whether the last check has tried to write @returns {Promise<void>}
    */
   #pause(wrote) {
@@ -202,6 +209,7 @@ export class StoreMonitor {
     const bucket = this.#watched((kind, call) => this.#watchCheckCall(kind, call));
     await this.#identity?.confirm(bucket);
     if (!writes) return;
+
     await bucket.list(ID_FOLDER);
     this.#checkFile ??= `check-${randomUUID()}`;
     await bucket.create(ID_FOLDER, this.#checkFile, Buffer.from(this.#checkFile));
@@ -210,12 +218,14 @@ export class StoreMonitor {
   }
 
   /**
-   * Waits for as long as the rooms' calls make progress. It throws a BusyError if they disprove a failure.
+   * Runs a check's call, and waits for it as long as the rooms' calls make progress. It throws a BusyError instead of the call's error if
+   * the rooms' calls show that the store works.
    * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
    */
   async #watchCheckCall(kind, call) {
     const start = performance.now(), waiting = { kind, start, progressAt: start, silentMs: 0 };
     this.#waiting = waiting;
+
     let timer;
     /** @type {Promise<never>} */
     const hung = new Promise((_, reject) => {
@@ -225,6 +235,7 @@ export class StoreMonitor {
         else if (performance.now() - start >= MAX_CALL_MS) reject(new BusyError()); // its connection may be dead, while the others work
       }, HANG_STEP_MS).unref();
     });
+
     this.#hungChecks++;
     const result = Promise.resolve().then(call).finally(() => this.#hungChecks--);
     try {
@@ -238,17 +249,22 @@ export class StoreMonitor {
     }
   }
 
-  /** An error does not count if a room has just done the same, or if the call was in a queue, which may time out. @param {CheckCall} call */
+  /**
+   * Reports whether a check's error must be ignored: a room's call of the same kind has just succeeded, or the check's call was waiting
+   * in a queue, where it may time out.
+   * @param {CheckCall} call
+   */
   #isExcused({ kind, start, progressAt }) {
     return performance.now() - (this.#succeededAt.get(kind) ?? -Infinity) < CHECK_INTERVAL_MS || progressAt - start >= CHECK_INTERVAL_MS;
   }
 
   /**
-   * Gives up a call that hangs. A Writer expects that such a call may still take effect.
+   * Runs a room's call, and throws a HangError if the call hangs. A Writer expects that such a call may still take effect.
    * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
    */
   async #watchRoomCall(kind, call) {
     const start = performance.now(), { failedChecks } = this.#health;
+
     let timer;
     /** @type {Promise<never>} */
     const hung = new Promise((_, reject) => {
@@ -258,6 +274,7 @@ export class StoreMonitor {
         if (performance.now() - start >= limit) reject(new HangError());
       }, CHECK_INTERVAL_MS).unref();
     });
+
     try {
       const result = await Promise.race([call(), hung]);
       this.#recordSuccess(kind, start);
@@ -278,6 +295,7 @@ export class StoreMonitor {
     if (kind === "create") this.#mustWrite = false;
     this.#health.callSucceeded(kind);
     this.#succeededAt.set(kind, now);
+
     if (!waiting || waiting.kind !== kind && start > waiting.start) return;
     waiting.progressAt = now;
     waiting.silentMs = 0;

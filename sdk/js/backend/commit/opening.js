@@ -3,7 +3,7 @@ import { assumeChecked } from "../store/store.js";
 /** @import { Bucket } from "../store/store.js" */
 
 /**
- * The bucket with which a room is opened. It saves two calls in a row, each of which is a round trip to a distant store.
+ * The bucket with which a room is opened. It avoids two sequential calls, each of which would cost a round trip to a distant store.
  * @implements {Bucket}
  */
 export class OpeningBucket {
@@ -19,7 +19,7 @@ export class OpeningBucket {
   /** @param {Bucket} bucket one that has passed `checkStore` @param {() => Promise<void>} [confirm] */
   constructor(bucket, confirm) {
     this.#bucket = bucket;
-    /** Checks the store's ID beside each listing. */
+    /** Checks the store's ID concurrently with each listing. */
     this.confirm = confirm;
     this.create = bucket.create.bind(bucket);
     this.read = bucket.read.bind(bucket);
@@ -34,6 +34,7 @@ export class OpeningBucket {
       this.repeatsListing = false;
       return this.#listing;
     }
+
     const [confirmed, listed] = await Promise.allSettled([this.confirm?.(), this.#bucket.list(folder)]);
     if (confirmed.status === "rejected") throw confirmed.reason;
     if (listed.status === "rejected") throw listed.reason;

@@ -12,19 +12,19 @@ const SEARCH_MS = 10_000;
 const MEMORY_MS = 60_000;
 
 /**
- * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
- * calls `save` before and after each. One is the cause if `save` has worked just before it, and never again until the room gives up.
- * sdk/unsavable.go is its twin.
+ * Finds the input (a message, join or request) that makes `save` fail. A commit covers many inputs, so a room that was reloaded after
+ * such a failure calls `save` before and after each one. An input is the cause if `save` succeeded just before it, and never again until
+ * the room is abandoned. sdk/unsavable.go is the Go counterpart.
  */
 export class UnsavableSearch {
   #room;
   #router;
-  /** From the earlier failures. It is undefined unless the room searches. @type {Candidates | undefined} */
+  /** The candidates from earlier failures, or undefined unless the room searches. @type {Candidates | undefined} */
   #candidates;
-  /** For the reloaded room. It is undefined unless the last `save` has failed. @type {Candidates | undefined} */
+  /** The candidates for the room's next load, or undefined unless the last `save` has failed. @type {Candidates | undefined} */
   #next;
   #timing = false;
-  /** The input before which `save` has worked, while it has not worked since. @type {Input | undefined} */
+  /** The input that followed the last successful `save`. The next successful `save` clears it. @type {Input | undefined} */
   #cause;
 
   /** @param {RoomState} room @param {Router} router */
@@ -59,11 +59,14 @@ export class UnsavableSearch {
   async watch(task, input) {
     const room = this.#room;
     void this.#timeInbox();
+
     room.stored?.changed(); // an earlier checkpoint would not show that `save` works now
     const before = await room.stored?.tryCheckpoint();
     if (before) this.#cause = input;
+
     await room.awaitLease();
     await task();
+
     if (!this.#cause) return;
     const after = await room.stored?.tryCheckpoint();
     if (after) this.#cause = undefined;
@@ -77,7 +80,7 @@ export class UnsavableSearch {
     this.#timing = false;
   }
 
-  /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
+  /** Records that `save` has succeeded and returns its result, or throws if the result is too large for a store. @param {Buffer} content */
   checkContent(content) {
     if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
     this.#cause = undefined;
@@ -85,19 +88,20 @@ export class UnsavableSearch {
     return content;
   }
 
-  /** Notes the messages that precede the first failure in a row, and returns them. No later one can be its cause. */
+  /** Returns the candidates. The first of consecutive failures of `save` determines them, because no later message can be the cause. */
   saveFailed() {
     const handled = this.#room.stored?.lastHandled ?? [];
     this.#next ??= new Map(Array.from(handled, ([client, seq]) => [client, Math.max(seq, this.#candidates?.get(client) ?? 0)]));
     return this.#next;
   }
 
-  /** Call it when the room has been abandoned because it cannot be saved. */
+  /** Skips the cause, if one was found, and keeps the candidates for the next load. Call it after abandoning a room that cannot be saved. */
   gaveUp() {
     const { api } = this.#room, cause = this.#cause;
     this.#cause = undefined;
     if (cause) this.#router.log.error(`trunkline: skipping ${cause.name} in room ${this.#room.label}, because the room cannot be saved after it`);
     cause?.skip();
+
     const { unsavableRooms } = this.#router, { id } = api, candidates = this.saveFailed();
     unsavableRooms.set(id, candidates);
     setTimeout(() => {

@@ -7,18 +7,18 @@ import { nthPause } from "../util/backoff.js";
 export const NEAR_MS = 10;
 /** The time between two rounds of probes, and the timeout of a probe. */
 export const INTERVAL_MS = 2000;
-/** A node must have been ready for the first time and a random part of the second, so that backends do not return all at once. */
+/** A node must have been ready for STEADY_MS plus a random part of SPREAD_MS, so that backends do not return all at once. */
 const STEADY_MS = 7000, SPREAD_MS = 4000;
-/** A return that lasts for less than this doubles STEADY_MS, up to a number of times. */
+/** A return that lasts for less than LASTING_MS doubles STEADY_MS, at most MAX_DOUBLINGS times. */
 const LASTING_MS = 120_000, MAX_DOUBLINGS = 5;
 /** The number of probes whose shortest round trip counts, so that slow answers do not make a node look far. */
 const SAMPLES = 8;
-// A node that is no nearer, or not ready, is probed again after a share of the time for which that has been so. A busy node looks far
-// too, so the first pauses are short.
+// The pause before the next probe of a far or unready node is a fraction of the time that the node has been in that state. A busy node
+// looks far too, so the first pauses are short.
 const FAR_SHARE = 2, MAX_FAR_PAUSE_MS = 1_800_000;
 const FAILURE_SHARE = 16, MAX_FAILURE_PAUSE_MS = 30_000;
 
-/** Reports whether the first round trip is so much shorter than the second that a move pays. @param {number} a @param {number} b */
+/** Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
 export const isNearer = (a, b) => b - a > Math.max(NEAR_MS, b / 5);
 
 /** Returns the time from a tunnel's start to its first round. It is random, because backends lose a node together. */
@@ -30,7 +30,7 @@ export class Backoff {
   /** It is undefined unless the current tunnel is the result of a return. @type {number | undefined} */
   #returnedAt;
 
-  /** Draws the time for which a node must have been ready before the next return. */
+  /** Returns a randomized time for which a node must have been ready before the next return. */
   wait() {
     return nthPause(this.#doublings + 1, STEADY_MS) + SPREAD_MS * Math.random();
   }
@@ -61,7 +61,7 @@ class Candidate {
   ready;
   /** Whether the node is measured, and no nearer than the current one. */
   far = false;
-  /** The last change of `ready` or `far`. */
+  /** When `ready` or `far` last changed. */
   since = 0;
   probedAt = 0;
 
@@ -85,7 +85,10 @@ export class Survey {
     return addresses.filter((address) => this.#nodes.get(address)?.isDue(now));
   }
 
-  /** Takes the result of a probe that `due` has asked for. @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready */
+  /**
+   * Records the result of a probe that `due` has asked for.
+   * @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready
+   */
   record(now, address, roundTrip) {
     const node = /** @type {Candidate} */ (this.#nodes.get(address)), ready = roundTrip !== undefined;
     if (ready) node.roundTrips = [...node.roundTrips, roundTrip].slice(-SAMPLES);
@@ -99,7 +102,7 @@ export class Survey {
     return Math.min(...this.#nodes.get(address)?.roundTrips ?? []);
   }
 
-  /** Records that the cluster's nodes have changed, so that those that were not ready are probed at once. */
+  /** Records that the cluster's membership has changed, so that the nodes that were not ready are probed at once. */
   changed() {
     for (const node of this.#nodes.values()) if (!node.ready) node.since = node.probedAt;
   }

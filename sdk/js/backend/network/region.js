@@ -5,9 +5,9 @@ import { isNearer } from "./homing.js";
 /** The region of a backend: the configured one, or else that of the nearest node that the backend has used. */
 export class BackendRegion {
   #configured;
-  /** It is empty if the node has not told it. */
+  /** The region's name. It is empty if the node has not reported one. */
   #name;
-  /** The tunnel whose node has given the region. @type {{ remote: string, roundTrip: { least: number } } | undefined} */
+  /** The tunnel to the node whose region the backend has adopted. @type {{ remote: string, roundTrip: { least: number } } | undefined} */
   #source;
 
   /** @param {Buffer} configured */
@@ -16,7 +16,7 @@ export class BackendRegion {
     this.#name = configured;
   }
 
-  /** The round trip to the node that has given the region, or 0. */
+  /** The round trip to the node whose region the backend has adopted, or 0. */
   get distance() {
     return this.#source?.roundTrip.least ?? 0;
   }

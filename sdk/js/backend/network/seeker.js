@@ -16,9 +16,9 @@ import { waitAtMost } from "./nodes.js";
 /** @import { BackendRegion } from "./region.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
 
-/** It lets the end of a handshake pass. A probe right behind that would wait for the node's work, or for a proxy's delayed ACK. */
+/** The pause between a handshake and its probe. An immediate probe would also measure the node's work, or a proxy's delayed ACK. */
 const PROBE_DELAY_MS = 100;
-/** It exceeds the time within which a node answers a request for a pause. */
+/** How long to wait for a node to pause requests. It exceeds the time within which a node answers. */
 const PAUSE_MS = 7000;
 /** The time between two warnings that requests keep the backend at a far node. */
 const POSTPONED_LOG_INTERVAL_MS = 600_000;
@@ -90,6 +90,7 @@ export class Seeker {
       await waitUnlessAborted(roundAt - performance.now(), signal);
       if (signal.aborted || this.#context.stopped.aborted) return;
       roundAt = performance.now() + INTERVAL_MS;
+
       if (!this.#tunnel.heartbeatTime.least) continue;
       const candidates = this.#candidates();
       if (!candidates) return;
@@ -98,7 +99,7 @@ export class Seeker {
     }
   }
 
-  /** Records that the node from `find` has not taken the backend. @param {string} address @param {Error} error */
+  /** Records that the node from `find` has not accepted the backend, and backs off. @param {string} address @param {Error} error */
   failed(address, error) {
     const { backoff, log } = this.#context;
     backoff.failed();
@@ -112,17 +113,20 @@ export class Seeker {
     const { targets, region, stayAtNode, nodes: { origin, learned } } = this.#context;
     const own = this.#tunnel.heartbeatTime.least, dialed = /** @type {Dialed} */ (this.#dialed);
     /** @type {Map<string, NodeAddress>} */
+
     const nodes = new Map();
     if (isNearer(own, region.distance)) { // only another registration gives the backend this node's region
       nodes.set(this.#address, { origin: dialed.origin, at: dialed.learned ? dialed.remote : undefined });
       return { nodes, limit: region.distance };
     }
+
     if (stayAtNode || own <= NEAR_MS) return undefined;
     if (learned !== this.#learned) this.#survey.changed();
     this.#learned = learned;
     for (const at of learned) nodes.set(at, { origin: /** @type {Target} */ (origin), at });
     for (const target of targets) nodes.set(target.address, { origin: target });
-    // Any other current address may be a load balancer's, and lead to a nearer node by now.
+
+    // Skip the current node, but only if its address is a learned one. Any other may be a load balancer's, and lead to a nearer node by now.
     if (learned.includes(dialed.remote)) for (const address of [this.#address, dialed.remote]) nodes.delete(address);
     return { nodes, limit: own };
   }
@@ -131,20 +135,25 @@ export class Seeker {
   async #round(nodes, limit, signal) {
     const now = performance.now(), tunnel = this.#tunnel, { log, stopped } = this.#context;
     const probe = (/** @type {string} */ address) => this.#probe(/** @type {NodeAddress} */ (nodes.get(address)), signal);
+
     this.#hadRequests = tunnel.sawRequests;
     tunnel.sawRequests = [...tunnel.channels.values()].some((channel) => channel instanceof Exchange);
+
     await Promise.all(this.#survey.due(now, [...nodes.keys()], limit).map(async (address) => {
       const node = await probe(address);
       node?.socket.destroy();
       this.#survey.record(now, address, node?.roundTrip);
     }));
+
     const address = this.#survey.choice(limit, this.#wait);
     if (address === undefined || signal.aborted) return undefined;
     const node = await probe(address);
     if (!node) return undefined;
+
     const isSameNode = this.#context.nodes.learned.includes(node.remote); // any other address may be a load balancer's
     const paused = (isSameNode || isNearer(node.roundTrip, limit)) && await this.#pauseRequests(address, signal);
     if (!paused || stopped.aborted || node.socket.destroyed) return void node.socket.destroy();
+
     node.roundTrip = Math.min(node.roundTrip, this.#survey.roundTrip(address));
     log.info(`trunkline: moving to the nearer node ${address}, with a round trip of ${Math.round(node.roundTrip)} ms instead of ${Math.round(limit)}`);
     return node;
@@ -155,11 +164,14 @@ export class Seeker {
     const attempt = this.#context.nodes.attempt(origin, INTERVAL_MS, at), cancel = () => attempt.cancel();
     const timer = setTimeout(cancel, INTERVAL_MS);
     signal.addEventListener("abort", cancel);
+
     const dialed = await attempt.result;
     await waitUnlessAborted(PROBE_DELAY_MS, signal);
+
     const began = performance.now();
     const ready = !(dialed instanceof Error) && !dialed.socket.destroyed && await askIfReady(dialed.socket);
     const roundTrip = performance.now() - began;
+
     clearTimeout(timer);
     signal.removeEventListener("abort", cancel);
     await nextTurn(); // Node may crash if a TLS socket is destroyed inside one of its callbacks
@@ -167,7 +179,11 @@ export class Seeker {
     cancel();
   }
 
-  /** Reports whether the tunnel can end without cutting a request. At an older node, that takes a time without any. @param {string} nearer @param {AbortSignal} signal */
+  /**
+   * Reports whether the tunnel can end without interrupting a request. An older node cannot pause requests, so there the backend must
+   * have seen no request since before the previous round.
+   * @param {string} nearer @param {AbortSignal} signal
+   */
   async #pauseRequests(nearer, signal) {
     const tunnel = this.#tunnel;
     const paused = tunnel.canPause ? await waitUnlessAborted(PAUSE_MS, signal, tunnel.pauseRequests()) : !this.#hadRequests && !tunnel.sawRequests;
@@ -179,7 +195,7 @@ export class Seeker {
   }
 }
 
-/** Keeps Node from warning of a signal's listeners. @param {AbortSignal} signal */
+/** Suppresses Node's warning about too many listeners on a signal. @param {AbortSignal} signal */
 export function allowManyListeners(signal) {
   try {
     setMaxListeners(0, signal);
@@ -191,12 +207,14 @@ export function allowManyListeners(signal) {
 /** Resolves like `work`, or with undefined after a time or when the signal aborts. @param {number} ms @param {AbortSignal} signal @param {Promise<boolean>} [work] */
 async function waitUnlessAborted(ms, signal, work) {
   if (signal.aborted) return undefined;
+
   let abort = () => {};
   /** @type {Promise<boolean | undefined>} */
   const ended = new Promise((resolve) => {
     abort = () => resolve(undefined);
     work?.then(resolve);
   });
+
   signal.addEventListener("abort", abort);
   const result = await waitAtMost(Math.max(ms, 0), ended);
   signal.removeEventListener("abort", abort);

@@ -24,14 +24,14 @@ import { RETRY_TIME_MS } from "../room/retries.js";
  */
 /** @typedef {(areRemoved: boolean) => void} Done */
 
-/** How many bytes of a lost post the log shows, so that an operator can make up for it. */
+/** How many bytes of a lost post the log shows, so that an operator can repair the loss. */
 const MAX_LOGGED = 256;
 
 /** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
 export class PostFailures {
   #room;
   #router;
-  /** The failures that have found the room released. @type {FailedPost[]} */
+  /** The failures that occurred while the room was being released. @type {FailedPost[]} */
   #late = [];
 
   /** @param {RoomState} room @param {Router} router */
@@ -56,6 +56,7 @@ export class PostFailures {
       for (const failure of failures) this.#log(failure, stored);
       return done(true);
     }
+
     if (room.phase === "releasing") return void this.#late.push(...failures);
     if (failures.length) return room.enqueue(() => this.#reportFirst(failures, stored, done));
     room.commits?.hurry();
@@ -63,7 +64,7 @@ export class PostFailures {
   }
 
   /**
-   * Each failure is a task, so that ticks come between them.
+   * Reports the first failure, and enqueues the rest. Each failure is a task of its own, so that ticks can run between them.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {Promise<void>}
    */
   async #reportFirst(failures, stored, done) {
@@ -74,14 +75,19 @@ export class PostFailures {
       if (room.trace.on && room.runsHandlers) await room.trace.begin("postFailed");
       await room.awaitLease();
     }
+
     if (room.phase === "releasing") return this.report(failures, stored, done);
     if (!room.runsHandlers) return; // the next backend tries the posts again
+
     if (hasHandler) await this.#run(failures[0], stored);
     else this.#log(failures[0], stored);
     if (!stored.abandoned) this.report(failures.slice(1), stored, done);
   }
 
-  /** Reports failures to a released room, whose last commit follows. The next backend finds the rest again. @param {() => boolean} mayStay */
+  /**
+   * Reports failures to a released room, before its last commit. The next backend rediscovers any failures that remain unreported.
+   * @param {() => boolean} mayStay
+   */
   async reportLate(mayStay) {
     const { kind, stored, trace } = this.#room, hasHandler = kind.has("postFailed");
     for (const failure of this.#late.splice(0)) {
@@ -97,6 +103,7 @@ export class PostFailures {
     const room = this.#room, { failures, handlers } = room, { retries } = this.#router;
     stored.outbox.remove(post);
     stored.changed();
+
     try {
       try {
         await failures.call("postFailed", () => handlers.postFailed?.(room.api, { target: post.target, data: Buffer.from(post.data), reason, detail }));
@@ -104,6 +111,7 @@ export class PostFailures {
         const goesOn = await failures.report("postFailed", error);
         if (!goesOn) throw error;
       }
+
       room.trace.end();
       if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects make the handler fail too
       retries.forget(this.retryKey(targetID));

@@ -38,8 +38,9 @@ export class Inquiries {
   }
 
   /**
-   * Answers those whose result is known.
-   * @param {boolean} isLeaving the room will know no more, but the node repeats an unfinished give-up
+   * Answers the inquiries whose result is known.
+   * @param {boolean} isLeaving whether the room is leaving, and will learn nothing more. An unfinished give-up still gets no answer,
+   *   because the node repeats it
    */
   answer(isLeaving) {
     for (const [exchange, inquiry] of this.#open) {

@@ -5,13 +5,13 @@ const MAX_POSTS = 4096, MAX_BYTES = 1 << 20;
 
 /** A room's unsent posts, as its next checkpoint will have them. sdk/internal/posts/outbox.go is its twin. */
 export class Outbox {
-  /** In the order of their numbers. @type {Set<Post>} */
+  /** The unsent posts, in the order of their numbers. @type {Set<Post>} */
   #posts;
-  /** The total size of their data. */
+  /** The total size of the posts' data. */
   #bytes;
   /** The counter of the room's newest post, even if that was sent. */
   #lastCounter;
-  /** It is undefined after a change, and in a room that has never posted. @type {StoredOutbox | undefined} */
+  /** The cached result of `snapshot`. It is undefined after a change, and if the room has never posted. @type {StoredOutbox | undefined} */
   #snapshot;
 
   /** @param {StoredOutbox} [stored] */

@@ -8,7 +8,10 @@ import { encodeReason } from "../checks.js";
 /** @typedef {BatchedPost & { target: string }} Post a post that its target has yet to confirm */
 /** @typedef {{ sender: bigint, name: string, posts: BatchedPost[] }} Batch the body of the request that carries posts to their target */
 /** @typedef {{ kind: string, retries: boolean }} SenderInfo `retries` asks for another try of a post whose handler has thrown, and not for FAILED */
-/** @typedef {{ finished: number, outcome: number, detail: string }} Answer `outcome` is that of the last of the batch's `finished` first posts */
+/**
+ * @typedef {{ finished: number, outcome: number, detail: string }} Answer the target has finished the first `finished` posts of the
+ *   batch, and `outcome` belongs to the last of them
+ */
 /** @typedef {{ status: number, code: number, body: Buffer }} Result what a node reports of a try. Without a response, `status` is 0 */
 /** @typedef {{ lastCounter: number, name: string, posts: Post[] }} StoredOutbox `name` is the room's, which a deletion removes everywhere else */
 /** @typedef {PostNumber & { room: bigint, arrival: number, outcome: number }} Sender the last post that has arrived from one room */
@@ -16,7 +19,7 @@ import { encodeReason } from "../checks.js";
 
 /** The size limits of a post's data, and of a room's name. */
 export const MAX_POST = 32 << 10, MAX_TARGET = 64;
-/** What has become of a post at its target. After TOO_OLD it may have been handled, but the target has forgotten its sender since. */
+/** The outcomes of a post at its target. TOO_OLD means that the post may have been handled, but the target has forgotten its sender. */
 export const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
 /** The last millisecond of the year 9999. */
 const MAX_TIME = 253_402_300_799_999;
@@ -149,6 +152,7 @@ export function encodePostRequest(target, { sender, name, posts }, info) {
   out.name(target);
   out.u64(sender);
   out.name(name);
+
   for (const { epoch, counter, time, data } of posts) {
     out.u64(epoch, counter, time);
     out.data(data);

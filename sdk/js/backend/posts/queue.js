@@ -8,28 +8,28 @@ export const MAX_PAUSE_MS = 30_000;
 const MAX_BATCH = 32 << 10;
 /** An idle room stays loaded for a try that is due within this time. It exceeds the time by which a node wakes a room early. */
 const NEAR_MS = 3000;
-/** How long posts that have grown old behind another are tried, once that is given up. */
+/** After a post is given up, the posts that have grown old while waiting behind it are still tried for this long. */
 const TURN_MS = 600_000;
 
-/** The age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results. */
+/** The age from which an open try counts as stuck. A freshly loaded room waits this long for the results of its first tries. */
 export const SLOW_TRY_MS = 1000;
 
 /** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. sdk/post_queue.go is its twin. */
 export class PostQueue {
-  /** In the order of their numbers. @type {Post[]} */
+  /** The posts, in the order of their numbers. @type {Post[]} */
   posts = [];
   /** When the next try is due. It is undefined unless the last try has failed. @type {number | undefined} */
   retryAt;
-  /** Why the last try has failed. It is "" unless it has. */
+  /** Why the last try has failed, or "" if it has not failed. */
   problem = "";
   /** The milliseconds between the last try and the next. It is 0 unless the last has failed. */
   pause = 0;
   /** The counter of the last post that was in a try without a response. */
   #lastUnanswered = 0;
-  /** Until then, no post is given up for its age. */
+  /** Until this time, no post is given up because of its age. */
   #turnEnds = 0;
 
-  /** @param {string} id the target's */
+  /** @param {string} id the ID of the target room */
   constructor(id) {
     this.id = id;
   }
@@ -91,7 +91,10 @@ export class PostQueue {
     return this.retryAt !== undefined && this.retryAt - Date.now() >= NEAR_MS;
   }
 
-  /** When a resting room must be loaded for this target. A rest forgets the pause, so the age of the oldest post stands in for it. */
+  /**
+   * When a resting room must be loaded to retry this target. The pause is lost while the room rests, so the delay is derived from the
+   * age of the oldest post.
+   */
   get wakeTime() {
     const now = Date.now();
     if (this.retryAt === undefined || !this.posts.length) return now;

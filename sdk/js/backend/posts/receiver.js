@@ -24,20 +24,23 @@ import { FIRST_RETRY_MS } from "../room/retries.js";
 /** @typedef {{ outcome?: number, detail?: string, hasThrown?: boolean }} Verdict it has no outcome if the post must come again */
 
 /**
- * How long a room takes no failed post after one has failed again. Each failure reloads the room, so many failing senders would
- * otherwise keep it from serving anyone.
+ * After a post has failed repeatedly, the room retries none of its failed posts for this long. Each failure reloads the room, so many
+ * failing senders would otherwise keep the room from serving anyone.
  */
 const REST_MS = 4000;
-/** How long a room that does not load waits for the batches whose requests are open, and how often it looks. */
+/** How long a room that does not load waits for the bodies of open post requests, and the polling interval. */
 const BODY_WAIT_MS = 1000, CHECK_MS = 5;
 
-/** The details of outcomes that no handler has explained just now. */
+/** The default detail for each outcome, used when no handler has supplied one. */
 const DETAILS = ["", "the target has refused the post", "the target's handler post has failed; see its backend's log", "the target has forgotten the sender"];
 
 /** @type {Verdict} */
 const THROWN = { hasThrown: true, detail: DETAILS[FAILED] };
 
-/** Names a post in the list of failed messages, where its sender and epoch stand for a client. @param {Batch} batch @param {BatchedPost} post */
+/**
+ * Returns a post's origin for the list of failed messages. The sender and its epoch take the place of a client's key.
+ * @param {Batch} batch @param {BatchedPost} post
+ */
 const originOf = ({ sender }, { epoch }) => ({ key: [sender, epoch].map((id) => id.toString(16).padStart(16, "0")).join("") });
 
 /** Passes the posts that reach a room to its handler, each once. sdk/post_receiver.go is its twin. */
@@ -57,11 +60,15 @@ export class PostReceiver {
     if (!batch) return exchange.prepare(Reply.text(400, "the batch of posts is damaged")).send();
     if (!stored) return this.#reject(exchange, batch, "the backend has no store; set the option store");
     if (!kind.has("post")) return this.#reject(exchange, batch, "the room has no handler post; add it as an own property of the handlers");
+
     expiry.expectRequest(); // a room that cannot take the posts does not stay for their sake
     await this.#step({ batch, sender: this.#senderOf(exchange, batch), finished: 0, exchange, client, answer }, stored);
   }
 
-  /** The kind comes from the sender's name if its SDK or its node is too old to tell. @param {Exchange} exchange @param {Batch} batch */
+  /**
+   * Returns what a request says about its sender. If the sender's SDK or node is too old to send the kind, the sender's name selects it.
+   * @param {Exchange} exchange @param {Batch} batch
+   */
   #senderOf({ head }, { name }) {
     const headers = new Map(head.headers);
     return { kind: headers.get("trunkline-kind") ?? this.#router.kinds.selectedBy(name), retries: headers.has("trunkline-retries") };
@@ -86,7 +93,10 @@ export class PostReceiver {
     }
   }
 
-  /** The sender tries again, because a rollout may bring what is missing. @param {Exchange} exchange @param {Batch} batch @param {string} problem */
+  /**
+   * Rejects a batch with status 501. The sender retries, because a rollout may add the missing store or handler.
+   * @param {Exchange} exchange @param {Batch} batch @param {string} problem
+   */
   #reject(exchange, { name }, problem) {
     const { postWarnings, log } = this.#router, line = `trunkline: room ${this.#room.label} cannot take the posts of ${JSON.stringify(name)}: ${problem}`;
     postWarnings.write(() => log.warn(line), problem);
@@ -110,7 +120,10 @@ export class PostReceiver {
     delivery.answer(new Reply(200, undefined, encodeAnswer({ finished: delivery.finished, outcome: outcome ?? HANDLED, detail })));
   }
 
-  /** A post that makes `save` fail ends like one that throws. @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored */
+  /**
+   * Handles a post under the watch of the UnsavableSearch, if one runs. A post that makes `save` fail is treated like one that throws.
+   * @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored
+   */
   async #handleWatched(delivery, post, stored) {
     const { unsavable } = this.#room, { batch } = delivery;
     /** @type {Verdict} */
@@ -132,16 +145,19 @@ export class PostReceiver {
     const key = Buffer.from(client).toString("hex"), hasCrashed = trace.skips(key, post.counter);
     const { retries, log } = this.#router, retryKey = this.#retryKey(batch, post);
     const hasFailed = !hasCrashed && (retries.hasFailed(retryKey) || stored.hasFailed(originOf(batch, post), post.counter));
-    // The list of senders must not get this outcome, because the sender may yet be deleted, and retry.
+
+    // Do not record FAILED in the list of senders, because the sending room may still be deleted, and would then retry the post.
     if (hasFailed && !sender.retries) return { outcome: FAILED };
     if (hasFailed) {
       const mayRun = await this.#prepareRetry(delivery, post, stored);
       if (!mayRun) return THROWN;
     }
 
+
     if (trace.on && !hasCrashed) await trace.begin("post", { sender: key, index: post.counter }, true);
     if (!room.runsHandlers) return {};
     if (hasCrashed) log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.label}`);
+
     stored.changed();
     stored.checkpointDue ||= hasCrashed; // as for a message
     if (!room.expiry.mayBlockKind) room.expiry.acceptRequest();
@@ -158,17 +174,18 @@ export class PostReceiver {
   }
 
   /**
-   * Reports whether a post that has failed may run again. It must lead its batch, so that the earlier ones get confirmed.
+   * Reports whether a failed post may run again now. The post must be the first of its batch, so that earlier posts get confirmed first.
    * @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored
    */
   async #prepareRetry({ batch, finished }, post, stored) {
+
     const { retries } = this.#router;
     stored.senders.expect(batch.sender, post);
     stored.changed();
     const dueAt = Math.max(retries.dueAt(this.#retryKey(batch, post)), retries.dueAt(this.#restKey));
     if (finished || Date.now() < dueAt) return false;
 
-    await stored.tryCheckpoint(); // another failure must not take other changes with it
+    await stored.tryCheckpoint(); // if the post fails again, the room's earlier changes must not be lost
     await this.#room.awaitLease();
     return true;
   }
@@ -202,7 +219,7 @@ export class PostReceiver {
     return `${this.#restKey} ${sender} ${epoch} ${counter}`;
   }
 
-  /** It stands for all failed posts of the room. */
+  /** The retry key that pauses all failed posts of the room, for REST_MS. */
   get #restKey() {
     return `${this.#room.id} post`;
   }

@@ -20,14 +20,14 @@ import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, de
 /** @typedef {{ queue: PostQueue, batch: Post[], retries: boolean, began: number, timeout: NodeJS.Timeout }} Try one batch in flight */
 
 const MAX_TRIES = 64;
-/** It exceeds the time after which the node gives up. */
+/** The timeout of a try. It is longer than the node's own timeout. */
 const TIMEOUT_MS = 35_000;
 /** The age up to which a post waits for a backend that declares its target's kind, unless its sender retries. */
 const UNKNOWN_KIND_WAIT_MS = 600_000;
-/** How long a room that leaves waits for its tries, and how often it looks. */
+/** How long a leaving room waits for its open tries, and the polling interval. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
 const OLD_NODE = "the node does not support posts; upgrade it";
-/** The reason for each outcome but the first. @type {FailedPost["reason"][]} */
+/** The failure reason for each outcome after HANDLED. @type {FailedPost["reason"][]} */
 const REASONS = ["refused", "failed", "unreachable"];
 
 /** Each room's sender, for the test kit. @type {WeakMap<Room, PostSender>} */
@@ -69,11 +69,11 @@ export class PostSender {
   #room;
   #router;
   #failures;
-  /** By the target's ID. @type {Map<string, PostQueue>} */
+  /** The queues, by the target's ID. @type {Map<string, PostQueue>} */
   #queues = new Map();
-  /** In the order in which they get their turn. @type {Set<PostQueue>} */
+  /** The queues that can send now, in the order in which they get their turn. @type {Set<PostQueue>} */
   #ready = new Set();
-  /** By their ID. @type {Map<number, Try>} */
+  /** The open tries, by their ID. @type {Map<number, Try>} */
   #tries = new Map();
   /** The timers of the queues that pause. @type {Map<PostQueue, NodeJS.Timeout>} */
   #pauses = new Map();
@@ -100,7 +100,7 @@ export class PostSender {
     return Boolean(this.#room.stored?.committed.outbox?.posts.length);
   }
 
-  /** Whether the posts are those of a deleted room. */
+  /** Whether the room has been deleted, so that only its posts remain. */
   get outlivesRoom() {
     return Boolean(this.#room.deletion) || this.draining;
   }
@@ -121,7 +121,7 @@ export class PostSender {
     return awaitsCommit || [...this.#queues.values()].some((queue) => !queue.allowsRest);
   }
 
-  /** The kind that the targets learn. A deleted room has only the stored one. */
+  /** The room's kind, as reported to the targets. For a deleted room, only the stored kind is known. */
   get senderKind() {
     return this.#room.kind.name || (this.#room.stored?.committed.kind ?? "");
   }
@@ -192,7 +192,7 @@ export class PostSender {
     return stored;
   }
 
-  /** Lets the pin travel while the commit that will need it is not yet due. @param {StoredRoom} stored */
+  /** Requests the room's reminder right after the current handler, ahead of the commit that will need it. @param {StoredRoom} stored */
   #pinAfterHandler(stored) {
     const room = this.#room;
     if (room.reminder.asked || this.#pinQueued) return;
@@ -203,7 +203,7 @@ export class PostSender {
     });
   }
 
-  /** Commits the room at once if it has posts, and reports whether it has. */
+  /** Commits the room at once if it has unsent posts, and reports whether it has any. */
   hurry() {
     const { stored, commits, phase } = this.#room, hasPosts = phase !== "gone" && (this.hasCommitted || Boolean(stored?.outbox.size));
     if (hasPosts) commits?.hurry();
@@ -216,6 +216,7 @@ export class PostSender {
     if (!outbox?.posts.length) return;
     this.#room.reminder.require(); // the cluster may be new, and lack the reminder
     if (!app) return this.#warn(outbox.posts[0], OLD_NODE); // only a node says which names mean the same room
+
     for (const post of outbox.posts) if (post.counter > this.#lastQueued) this.#queueOf(roomOf(app, post.target)).posts.push(post);
     this.#lastQueued = outbox.lastCounter;
     this.#sendReady();
@@ -249,6 +250,7 @@ export class PostSender {
   receive({ seq, payload }) {
     const result = decodeResult(payload), attempt = this.#takeTry(seq);
     if (!attempt) return;
+
     const answer = result.status === 200 ? decodeAnswer(result.body) : undefined;
     if (answer && answer.finished <= attempt.batch.length) this.#answered(attempt, answer);
     else if (result.status === HANDLER_FAILED) this.#handlerFailed(attempt, result);
@@ -286,6 +288,7 @@ export class PostSender {
     if (this.#state !== "running") return;
     this.#state = "draining";
     this.advance();
+
     while ((this.#tries.size || this.#ready.size) && !mustLeave(this.#room, this.#router) && performance.now() < deadline) await sleep(CHECK_MS);
     if (performance.now() >= deadline) this.#abortAll(`no answer within ${DRAIN_MS / 1000} s`); // or the room would be woken at once, forever
     this.stop();
@@ -302,6 +305,7 @@ export class PostSender {
     const isRunning = this.#state !== "stopped" && (phase === "active" || this.lingers);
     if (!this.#ready.size || !isRunning || stored?.abandoned || uplink.ended || stopping) return;
     if (!lease.held) return void this.#sendUnderLease();
+
     for (const queue of this.#ready) {
       if (this.#tries.size >= MAX_TRIES) return;
       this.#ready.delete(queue);
@@ -324,11 +328,13 @@ export class PostSender {
 
     const retries = Boolean(this.#router.limits.retryPosts) || this.outlivesRoom || !kind.has("postFailed");
     const info = uplink.tunnel.moreFeatures & MORE_RETRIES ? { kind: this.senderKind, retries } : undefined;
+
     lastTry++;
     const id = lastTry, timeout = setTimeout(() => {
       this.#abort(id, `no answer within ${TIMEOUT_MS / 1000} s`);
       this.#sendReady();
     }, TIMEOUT_MS).unref();
+
     this.#tries.set(id, { queue, batch, retries, began: performance.now(), timeout });
     uplink.send({ type: POST, seq: id, room: sender, epoch, payload: encodePostRequest(batch[0].target, { sender, name, posts: batch }, info) });
   }
@@ -358,25 +364,29 @@ export class PostSender {
     for (const post of handled) stored?.outbox.remove(post);
     if (handled.length && (!stored?.closed || this.outlivesRoom)) stored?.changed();
     if (finished) queue.succeeded();
+
     if (outcome !== HANDLED) this.#reportFailures(queue, [{ post: queue.posts[0], reason: REASONS[outcome - 1], detail, mayRetry: outcome === FAILED && !retries }]);
     else if (finished < batch.length) this.#retry({ queue, batch: [batch[finished]] }, detail || "the target asks for a later try", true);
     else this.#continue(queue);
   }
 
-  /** Handles a batch that the target's load or a node has refused for good. @param {Try} attempt @param {Result} result */
+  /** Handles a batch that a node, or the target's load handler, has refused permanently. @param {Try} attempt @param {Result} result */
   #refused({ queue, batch }, result) {
     queue.succeeded();
     const detail = String(result.body) || explain(result);
     this.#reportFailures(queue, batch.map((post) => ({ post, reason: queue.mayBeHandled(post, this.#room.epoch) ? "unreachable" : "refused", detail })));
   }
 
-  /** No post of the batch has had an effect, and only the first was tried. @param {Try} attempt @param {Result} result */
+  /**
+   * Retries a batch after the target's handler has thrown. Only the first post was tried, and no post has had an effect.
+   * @param {Try} attempt @param {Result} result
+   */
   #handlerFailed({ queue, batch }, { body }) {
     this.#retry({ queue, batch: batch.slice(0, 1) }, String(body).trim() || "the handler post has failed", true, "failed");
   }
 
   /**
-   * Pauses a queue after a failed try. It gives up those of the tried posts that are too old, and all that an operator has given up.
+   * Pauses a queue after a failed try. It gives up the tried posts that are too old, and all posts that an operator has given up.
    * @param {Pick<Try, "queue" | "batch">} attempt @param {string} cause @param {boolean} hadResponse @param {FailedPost["reason"]} reason
    */
   #retry({ queue, batch }, cause, hadResponse, reason = "unreachable") {
@@ -390,7 +400,11 @@ export class PostSender {
     this.#continue(queue);
   }
 
-  /** The target remembers only its last outcome, so the next batch waits for the commit. @param {PostQueue} queue @param {FailedPost[]} failures its first posts */
+  /**
+   * Tells the room about failed posts. The target remembers only the last outcome of each sender, so the queue's next batch waits until
+   * the failures are committed.
+   * @param {PostQueue} queue @param {FailedPost[]} failures the queue's first posts
+   */
   #reportFailures(queue, failures) {
     const { stored } = this.#room, givenUpTo = this.#givenUp.get(queue.id) ?? 0;
     if (!stored) return;
@@ -409,7 +423,7 @@ export class PostSender {
     else this.#makeReady(queue);
   }
 
-  /** A deleted room makes no retries. @param {PostQueue} queue @param {number} ms */
+  /** Makes a queue ready after a pause, unless the room has been deleted and is draining. @param {PostQueue} queue @param {number} ms */
   #pause(queue, ms) {
     this.#pauses.set(queue, setTimeout(() => this.draining || this.#endPause(queue), ms).unref());
   }

@@ -6,13 +6,16 @@ const MAX_SENDERS = 4096, RECENT_MS = 600_000;
 /** How far a sender's clock may be ahead of its target's. */
 const CLOCK_SKEW_MS = 60_000;
 
-/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/internal/posts/senders.go is its twin. */
+/**
+ * The last post of each room that has posted to this one. The list ensures that no post is handled twice. sdk/internal/posts/senders.go
+ * is the Go counterpart.
+ */
 export class SenderList {
-  /** By room ID, with the oldest arrival first. An entry never changes. @type {Map<bigint, Sender>} */
+  /** The senders by room ID, with the oldest arrival first. Entries are replaced, and never modified. @type {Map<bigint, Sender>} */
   #byRoom;
-  /** No forgotten sender's post was made or has arrived later. It is 0 if none is forgotten. */
+  /** An upper bound on when the forgotten senders' posts were made or arrived, or 0 if no sender has been forgotten. */
   #horizon;
-  /** It is undefined after a change, and in a room that has received no post. @type {StoredSenders | undefined} */
+  /** The cached result of `snapshot`. It is undefined after a change, and before the first post. @type {StoredSenders | undefined} */
   #snapshot;
 
   /** @param {StoredSenders} [stored] */
@@ -35,13 +38,17 @@ export class SenderList {
     this.#renew({ room, epoch: post.epoch, counter: post.counter, outcome }, post);
   }
 
-  /** Keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile. @param {bigint} room @param {BatchedPost} post */
+  /**
+   * Refreshes the sender of a post that will be retried. Otherwise the horizon could move past that post in the meantime.
+   * @param {bigint} room @param {BatchedPost} post
+   */
   expect(room, post) {
     this.#renew(this.#byRoom.get(room) ?? { room, epoch: post.epoch, counter: post.counter - 1, outcome: HANDLED }, post);
   }
 
   /**
-   * Makes a sender the newest. If its clock is ahead, the post's own time counts as the arrival, so that the horizon will cover it.
+   * Moves a sender to the end of the list. If the sender's clock is ahead, the post's own time counts as the arrival, so that the horizon
+   * will cover the post.
    * @param {Omit<Sender, "arrival">} sender @param {BatchedPost} post
    */
   #renew(sender, { time }) {
