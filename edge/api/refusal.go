@@ -27,7 +27,7 @@ var refusalProblems = map[wire.Code]problem{
 	wire.CodeTryLater:     {http.StatusServiceUnavailable, "create_refused", "The app's backend has not accepted the room. Try again later, or see the backend's log.", 2},
 }
 
-// Error returns the text for the creator.
+// Error returns the message for the client that asked to create the room.
 func (e RefusedError) Error() string { return cmp.Or(e.Reason, refusalProblems[e.Code].message) }
 
 func (e RefusedError) problem() *problem {

@@ -11,13 +11,14 @@ import (
 // sharedPatterns are the routes that a site's page may use too. Without credentials, all but the first can only fail.
 var sharedPatterns = []string{"GET /users/{id}", "GET /{app}/users/{id}", "GET /connect/{app}", "GET /{segment}"}
 
-// SitePath returns the unescaped path of a GET or HEAD request without PathPrefix, for a site that shares the API's host. It returns false
-// if the node needs the request. At a shared path, the node answers whatever the site leaves. The caller keeps the requests for rooms that
-// have a token.
+// SitePath returns the unescaped path of a GET or HEAD request without PathPrefix, for a site that shares the API's host. ok is false if
+// the node itself must answer the request. If isShared is true, the node answers whenever the site does not. The caller must not pass
+// a request for a room to the site if that request has a token.
 func (a *API) SitePath(r *http.Request) (path string, isShared, ok bool) {
 	if prefix := a.PathPrefix(); prefix != "" && r.URL.EscapedPath() == prefix {
 		return "", false, true // the site's own folder, without a slash
 	}
+
 	r = a.withoutPrefix(r)
 	path = r.URL.Path
 	_, pattern := a.mux.Handler(r)
@@ -37,8 +38,8 @@ func (a *API) SitePath(r *http.Request) (path string, isShared, ok bool) {
 	return path, isShared, isShared
 }
 
-// isRouteFor reports whether the pattern that ServeMux has found applies to a path. It does only with an app's ID in place of {app}, so
-// /play/users/7 belongs to the site.
+// isRouteFor reports whether the pattern that ServeMux has matched really applies to path. A pattern with {app} or {segment} applies only
+// if the path has an app ID in that position, so /play/users/7 belongs to the site.
 func isRouteFor(pattern, path string) bool {
 	wildcard := slices.IndexFunc(strings.Split(pattern, "/"), func(s string) bool { return s == "{app}" || s == "{segment}" })
 	segments := strings.Split(path, "/")
@@ -49,5 +50,5 @@ func isRouteFor(pattern, path string) bool {
 	return err == nil
 }
 
-// CountSiteResponse counts a response of the site among those of the API.
+// CountSiteResponse adds a response of the site to the API's response counters.
 func (a *API) CountSiteResponse(status int) { a.counters.add("static", status) }

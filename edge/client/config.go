@@ -28,30 +28,30 @@ type Deps struct {
 	Handler http.Handler // serves all requests except WebSocket upgrades and those for rooms
 	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
-	// Files, if set, takes the requests for its site before Handler.
+	// Files, if set, serves the requests for a static site, and takes precedence over Handler.
 	Files request.Files
-	// Settings, if set, returns what applies to an app besides its Policy. It must not block.
+	// Settings, if set, returns the settings of an app that Policy does not cover. It must not block.
 	Settings func(wire.AppID) entrance.AppSettings
 	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host
 	// header and the encoded path and query.
 	Route func(host, path, query string) *hostroute.Route
-	// AppRoutes, if set, returns what an app's routes mean for all its clients. It must not block.
+	// AppRoutes, if set, returns the rules that an app's routes impose on all its clients. It must not block.
 	AppRoutes func(wire.AppID) hostroute.App
 	// ClusterHost is the value of [gateway.Sites.ClusterHost].
 	ClusterHost func(header string) string
 	// MayBeOtherSite, if set, reports whether a Host header may name another server that has the node's certificate.
 	MayBeOtherSite func(header string) bool
-	// UsesVersions, if set, reports whether the query parameter backendVersion counts in a request to a room.
+	// UsesVersions, if set, reports whether the query parameter backendVersion selects the backend for a request to a room.
 	UsesVersions func(wire.AppID, wire.RoomID) bool
-	// Draining, if set, reports whether the clients of requests should take their next one to another node.
+	// Draining, if set, reports whether HTTP clients should send their next request to another node.
 	Draining func() bool
 	// Memory limits the total buffer memory of all connections. Nil means unlimited.
 	Memory *memory.Budget
 	// Loops, if set, runs the readers of TCP and WebSocket clients. Otherwise each has a goroutine. Close it after Run has returned.
 	Loops *loop.Group
-	// Slots limits the handshakes that compute at a time. Nil means unlimited.
+	// Slots limits how many handshakes use the CPU at the same time. Nil means unlimited.
 	Slots *overload.Slots
-	// Load, if set, tells when to measure less, and when to refuse the clients that do not resume a session.
+	// Load, if set, tells the server when to measure round trips less often, and when to refuse clients that do not resume a session.
 	Load *overload.Monitor
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)
@@ -104,7 +104,7 @@ type Config struct {
 	RequestsPerRoom int
 	// RequestTimeout is how long a request or an upgrade waits for the head of its response.
 	RequestTimeout time.Duration
-	// FinishWithin is how long an upload or a download may continue after Redirect has sent it away.
+	// FinishWithin is how long an upload or a download may continue after Redirect has told its client to use another node.
 	FinishWithin time.Duration
 	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int

@@ -6,32 +6,34 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
-// connSet keeps count of a server's connections and goroutines, so that a stop misses none. The zero value is empty.
+// connSet tracks a server's connections and goroutines, so that a shutdown misses none of them. The zero value is empty.
 type connSet struct {
 	// halfOpen has the connections whose client has yet to send its request. It has its own lock.
 	halfOpen ratelimit.HalfOpen[*prelude]
 	// running counts the open connections, their preludes' goroutines, the HTTP server with its handlers, the probes and the late
-	// acknowledgements. After stop, only a goroutine that it counts may add to it.
+	// acknowledgements. After stop, only a goroutine that is already counted may increment it.
 	running sync.WaitGroup
 
 	mu       sync.Mutex            // guards the fields below; taken before timingWheel.mu
 	preludes map[*prelude]struct{} // the connections without a session, including those that serve requests
 	open     int                   // all connections, with and without a session
-	stopping bool                  // set by stop, for good
+	stopping bool                  // set by stop, and never cleared
 }
 
-// add registers p, which takes its connection over from old, or has a new one if old is nil. It returns false after stop.
+// add registers p, which takes over the connection of old. If old is nil, the connection is new. add returns false after stop.
 func (s *connSet) add(p, old *prelude) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
 		return false
 	}
+
 	if old == nil {
 		s.open++
 		s.running.Add(1) // until closed
 	}
 	s.running.Add(1) // until p.run returns
+
 	if s.preludes == nil {
 		s.preludes = make(map[*prelude]struct{})
 	}
@@ -47,7 +49,7 @@ func (s *connSet) remove(p *prelude) {
 	delete(s.preludes, p)
 }
 
-// promote replaces p with its client, which it adds to joined. It holds the lock throughout, so that a stop finds one of the two.
+// promote replaces p with its client c, and adds c to joined. It holds the lock throughout, so that a shutdown finds either p or c.
 func (s *connSet) promote(p *prelude, c *client, joined *timingWheel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +65,7 @@ func (s *connSet) closed() {
 	s.running.Done()
 }
 
-// stop refuses new connections and handlers. It closes the connections without a session, or asks their clients to.
+// stop refuses new connections and handlers. It closes the connections without a session, but sends GOAWAY on those that use HTTP/2.
 func (s *connSet) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +85,7 @@ func (s *connSet) isStopping() bool {
 	return s.stopping
 }
 
-// lent returns the connections that serve requests. Their field http is set.
+// lent returns the connections that serve HTTP requests. The field http of each result is set.
 func (s *connSet) lent() (conns []*prelude) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,6 +14,7 @@ func (n *native) sendDatagram(payload []byte) bool {
 	if n.writeDatagram == nil || len(payload) > wire.MaxDatagram {
 		return false
 	}
+
 	f := n.nextDataFrame(true)
 	f.Payload = payload
 	b := wire.AppendFrame(memory.TakeBuffer(2*wire.MaxDatagram), &f)
@@ -30,6 +31,7 @@ func (n *native) sendDatagram(payload []byte) bool {
 func (n *native) receiveDatagram(datagram []byte) entrance.Flusher {
 	c := n.c
 	defer c.closeOnPanic()
+
 	var f wire.Frame
 	size, err := f.DecodeFirst(datagram)
 	if err != nil || size == 0 || size != len(datagram) {
@@ -38,11 +40,13 @@ func (n *native) receiveDatagram(datagram []byte) entrance.Flusher {
 	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closed.Load() != nil {
 		return nil
 	}
+
 	isNewest := n.acceptUnreliableSeq(f.Seq)
 	if !isNewest {
 		return nil
 	}
 	c.live.noteDatagram()
+
 	if c.rateLimited {
 		allowed := n.datagramThrottle.AllowDatagram(c.srv.cfg.rates(), time.Now(), len(datagram))
 		if !allowed {
@@ -70,13 +74,14 @@ func (n *native) acceptUnreliableSeq(seq uint64) bool {
 	}
 }
 
-// delayDatagrams sends the client's datagrams of both directions across the last mile, if there is one. It returns the function
-// that takes those from the client. An unreliable message that travels in the stream is lost in read.go and write.go instead.
+// delayDatagrams routes the client's datagrams in both directions through the simulated last mile, if there is one. It returns the function
+// that receives the client's datagrams. For unreliable messages that travel on the stream, read.go and write.go simulate the loss instead.
 func (n *native) delayDatagrams() (receive func(datagram []byte) entrance.Flusher) {
 	simulated := n.c.pc.Simulated()
 	if simulated == nil || n.writeDatagram == nil {
 		return n.receiveDatagram
 	}
+
 	write := n.writeDatagram
 	writeLater := simulated.DelayDatagrams(func(datagram []byte) {
 		write(datagram)
@@ -91,6 +96,7 @@ func (n *native) delayDatagrams() (receive func(datagram []byte) entrance.Flushe
 			write(datagram)
 		}
 	}
+
 	receiveLater := simulated.DelayDatagrams(func(datagram []byte) {
 		backend := n.receiveDatagram(datagram)
 		if backend != nil {

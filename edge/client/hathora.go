@@ -16,7 +16,7 @@ import (
 // revisionDJoinAck is the empty binary message that confirms a join in revision D.
 var revisionDJoinAck = websocket.AppendHeader(nil, ws.OpBinary, 0)
 
-// joiner is what a Hathora client's first messages ask for. Each method that fails has closed the client.
+// joiner performs the steps that a Hathora client's first messages request. A method that fails has already closed the client.
 type joiner interface {
 	// authenticate verifies a token, and admits its client.
 	authenticate(token []byte) (_ entrance.Admission, ok bool)
@@ -34,19 +34,19 @@ type hathoraMessage uint8
 const (
 	connectMessage hathoraMessage = iota // revision D: a JSON object with a room ID and a token
 	firstMessage                         // revisions A, B and C, which share the path /{appID}
-	roomMessage                          // the second of revision A: a room ID as text, or the data for a new room
+	roomMessage                          // revision A's second message: a room ID as text, or the data for a new room
 )
 
 // hathoraJoin reads the token and the room from the first WebSocket messages of Hathora's revisions A to D. The client's reader owns it.
 type hathoraJoin struct {
 	joiner    joiner
-	ctx       context.Context    // ends the creation of a room
+	ctx       context.Context    // cancels the creation of a room
 	transport *legacyWS          // confirms the join with the ID of a created room
 	awaits    hathoraMessage     // changes only from firstMessage to roomMessage
 	admitted  entrance.Admission // zero unless awaits is roomMessage
 }
 
-// handleMessage reports whether the client has to send another message. Otherwise it has asked to join, or has been closed.
+// handleMessage reports whether the client must send another message. If not, the client has asked to join or has been closed.
 func (j *hathoraJoin) handleMessage(text bool, payload []byte) (needsMore bool) {
 	switch {
 	case j.awaits == connectMessage:
@@ -84,10 +84,12 @@ func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
 		j.rejectMalformed(err)
 		return false
 	}
+
 	admitted, ok := j.joiner.authenticate(first.Token)
 	if !ok {
 		return false
 	}
+
 	switch {
 	case first.Revision == 'A':
 		j.awaits = roomMessage

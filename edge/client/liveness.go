@@ -13,7 +13,7 @@ const (
 	maxMissedPings = 2
 	// minSilence is how long a ping must have been unanswered, without any other input, for its client to count as silent.
 	minSilence = 1500 * time.Millisecond
-	// minChangeMicros keeps the jitter of fast connections from the backend.
+	// minChangeMicros is the smallest change of a round trip that is reported, so the backend does not see the jitter of fast connections.
 	minChangeMicros = 2000
 )
 
@@ -34,7 +34,7 @@ const (
 	doClose                // the client has missed its pings
 )
 
-// roundTripObserver learns the round trip of a client, in microseconds, or wire.RoundTripSilent.
+// roundTripObserver is notified of a client's round-trip time in microseconds, or of wire.RoundTripSilent.
 type roundTripObserver interface{ RoundTripChanged(micros uint32) }
 
 // liveness decides when a client gets a ping and when it counts as gone, and measures its round trip from the answers, as the SDKs do.
@@ -44,13 +44,13 @@ type roundTripObserver interface{ RoundTripChanged(micros uint32) }
 type liveness struct {
 	pingedAt  atomic.Int64  // when the oldest unanswered ping was sent; 0 if there is none
 	current   atomic.Uint32 // the lower of the last two samples, so that one late answer does not count; 0 before the first
-	reader    atomic.Uint32 // readerSilent, readerActive or readerBusy; only sweep sets the first
+	reader    atomic.Uint32 // readerSilent, readerActive or readerBusy; only sweep sets readerSilent
 	heard     atomic.Bool   // input has arrived since the unanswered ping, or since the last probe
 	queueable atomic.Bool   // the client has joined, answers pings, and is not in the probeQueue
 
 	mu       sync.Mutex // guards the next two fields, and orders the reports to the observer
 	previous uint32     // the last sample; 0 before the first
-	reported uint32     // what the observer has last learned; 0 if nothing
+	reported uint32     // the last value passed to the observer; 0 before the first
 
 	keepAliveOnly bool  // TCP's keepalive replaces the pings; does not change once the client has joined
 	missedPings   uint8 // the sweeps in a row that have found the client silent; owned by the sweep
@@ -69,7 +69,7 @@ func (l *liveness) noteInput() {
 	}
 }
 
-// noteDatagram is called for input that does not pass the reader.
+// noteDatagram is called for input that bypasses the reader.
 func (l *liveness) noteDatagram() {
 	l.reader.CompareAndSwap(readerSilent, readerActive)
 	l.noteInput()
@@ -77,7 +77,7 @@ func (l *liveness) noteDatagram() {
 
 func (l *liveness) awaitsPong() bool { return l.pingedAt.Load() != 0 }
 
-// sweep is called once per ping interval. It pings a client that has sent nothing for a whole one, and gives up after maxMissedPings.
+// sweep is called once per ping interval. It pings a client that was silent for a whole interval, and gives up after maxMissedPings.
 // hasUnsent means that a ping would queue behind other bytes, in which case Config.WriteTimeout and Config.MaxDelay detect a dead client.
 func (l *liveness) sweep(hasUnsent bool) livenessStep {
 	wasActive := l.reader.CompareAndSwap(readerActive, readerSilent)
@@ -124,6 +124,7 @@ func (l *liveness) notePong(now time.Duration, to roundTripObserver) (measureAga
 	if pingedAt == 0 {
 		return false
 	}
+
 	sample := uint32(min(max((now-pingedAt).Microseconds(), 1), wire.RoundTripSilent-1))
 	before := l.current.Load()
 	changed := l.add(sample)
@@ -133,8 +134,8 @@ func (l *liveness) notePong(now time.Duration, to roundTripObserver) (measureAga
 	return sample/2 > before+minChangeMicros
 }
 
-// reportSilence tells of a client that has stopped answering. The connection stays, because the client may only be busy. A client that
-// has never answered counts only if its protocol says that it must.
+// reportSilence notifies the observer if the client has stopped answering pings. The connection stays open, because the client may only be
+// busy. A client that has never answered is reported only if mustAnswer is true, which means that its protocol requires an answer.
 func (l *liveness) reportSilence(now time.Duration, mustAnswer bool, to roundTripObserver) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -146,8 +147,8 @@ func (l *liveness) reportSilence(now time.Duration, mustAnswer bool, to roundTri
 	}
 }
 
-// add records a sample, and reports whether the backend must learn the result: the first, or one that differs by a tenth. The
-// caller holds the lock.
+// add records a sample, and reports whether the backend must be told the new round trip. That is the case for the first sample, after a
+// silence, and for a change of at least a tenth and at least minChangeMicros. The caller holds the lock.
 func (l *liveness) add(sample uint32) (changed bool) {
 	current := sample
 	if l.previous != 0 {
@@ -155,6 +156,7 @@ func (l *liveness) add(sample uint32) (changed bool) {
 	}
 	l.previous = sample
 	l.current.Store(current)
+
 	if l.reported != 0 && l.reported != wire.RoundTripSilent && max(current, l.reported)-min(current, l.reported) < max(minChangeMicros, l.reported/10) {
 		return false
 	}

@@ -20,9 +20,9 @@ const (
 	sessionBufferSize   = 16 << 10 // read buffer size during the session
 )
 
-// prelude takes a connection from its accept to the first bytes of its protocol: the PROXY header, the limit of its address, and TLS.
-// It then passes the connection to a handshake, to the server for requests or to the tunnels. The goroutine of run owns its fields,
-// and none changes once the connection is handed over.
+// prelude handles a connection from its accept to the first bytes of its protocol: the PROXY header, the per-address limit, and TLS.
+// It then passes the connection to a handshake, to the HTTP server or to the tunnels. The goroutine that calls run owns the fields,
+// and none of them changes once the connection is handed over.
 type prelude struct {
 	srv        *Server
 	pc         *pipe.Conn   // never changes, so any goroutine may close it
@@ -30,13 +30,13 @@ type prelude struct {
 	rd         *pipe.Reader // nil until TLS is decided; closed when a client takes its bytes over
 	acceptedAt time.Time    // for a connection that comes back from net/http, the time of its return
 	sourceAddr netip.Addr   // address of the client, or of the HTTP proxy in front of the client; set by resolveAddr
-	addr       netip.Addr   // the address whose place the connection uses; invalid until countAddr has succeeded
-	handedOver bool         // a client, the server for requests or the tunnels have to close the connection
+	addr       netip.Addr   // the address that the connection is counted against; invalid until countAddr has succeeded
+	handedOver bool         // a client, the HTTP server or the tunnels are now responsible for closing the connection
 
 	http atomic.Pointer[request.Conn] // nil unless the connection serves requests; any goroutine may read it
 }
 
-// run expects that the connection has a slot, and releases it.
+// run calls serve and then cleans up. The connection must hold a handshake slot, which run releases.
 func (p *prelude) run(ctx context.Context, serve func(*prelude, context.Context)) {
 	defer p.srv.conns.Done()
 	defer p.finish()
@@ -49,6 +49,7 @@ func (p *prelude) finish() {
 		p.srv.LogPanic(r)
 		p.countFailure(labelPanic)
 	}
+
 	if !p.handedOver { // otherwise the slot is free, and the connection has another reader
 		p.pc.ReleaseSlot()
 	}
@@ -59,6 +60,7 @@ func (p *prelude) finish() {
 	if p.http.Load() == nil {
 		p.srv.conns.remove(p)
 	}
+
 	if !p.handedOver {
 		_ = p.pc.Close()
 		p.srv.connClosed(p.addr)
@@ -79,12 +81,14 @@ func (p *prelude) serveTCP(ctx context.Context) {
 	if !negotiated {
 		return
 	}
+
 	p.enterLastMile()
 	b, err := p.rd.Fill(len(wire.Magic))
 	if err != nil {
 		p.countFailure("silent")
 		return
 	}
+
 	if beginsWithProxyHeader(b) {
 		p.countFailure("proxy_header")
 		return
@@ -93,6 +97,7 @@ func (p *prelude) serveTCP(ctx context.Context) {
 	if start == "GET " || start == "POST" || start == "OPTI" || start[:2] == `{"` {
 		p.reportWrongPort() // an HTTP request or a legacy backend's registration
 	}
+
 	hs := &handshake{prelude: p}
 	c := hs.newClient("tcp", sessionBufferSize)
 	if start == wire.Magic {
@@ -111,8 +116,10 @@ func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive fun
 	if !withinLimit {
 		return nil
 	}
+
 	p.enterLastMile()
 	p.rd = pipe.NewReader(p.nc, handshakeBufferSize)
+
 	hs := &handshake{prelude: p}
 	c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller size, because a WebTransport client keeps its read buffer even while idle
 	c.app = info.App
@@ -121,6 +128,7 @@ func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive fun
 	n.flushDatagrams = info.Flush
 	c.transport = n
 	receive = n.delayDatagrams()
+
 	joined := hs.join(ctx)
 	if !joined {
 		return nil
@@ -137,6 +145,7 @@ func (p *prelude) resolveAddr(expectProxyHeader bool) bool {
 	if !expectProxyHeader || !p.srv.addresses.IsProxy(p.sourceAddr) {
 		return true
 	}
+
 	client, err := readProxyHeader(p.pc)
 	if err != nil {
 		p.countFailure("no_proxy_header")
@@ -181,6 +190,7 @@ func (p *prelude) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 			ok = true
 		}
 	}
+
 	p.rd = pipe.NewReader(p.nc, handshakeBufferSize)
 	if !ok {
 		p.countFailure("plain")
@@ -188,8 +198,8 @@ func (p *prelude) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 	return ok
 }
 
-// enterLastMile puts the connection behind the simulated network of 'trunkline dev', whose streams package pipe delays. It is called once
-// the connection is known to be a client's, and so after its TLS handshake. It reports whether the connection has entered just now.
+// enterLastMile puts the connection behind the simulated network of 'trunkline dev', in which package pipe delays the stream. It is called
+// once the connection is known to belong to a client, and so after the TLS handshake. It reports whether this call made the change.
 func (p *prelude) enterLastMile() bool {
 	network := p.srv.deps.LastMile
 	if network == nil || p.pc.Simulated() != nil {
@@ -200,7 +210,8 @@ func (p *prelude) enterLastMile() bool {
 	return true
 }
 
-// enterLastMileWithRequest also delays the first request, whose head had to be read to tell a client from a tunnel.
+// enterLastMileWithRequest is like enterLastMile, but also delays the first request. That request's head has been read without a delay,
+// because it was needed to tell a client from a tunnel.
 func (p *prelude) enterLastMileWithRequest() {
 	entered := p.enterLastMile()
 	if !entered || !p.pc.Simulated().IsActive() {

@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	// probeStep is the time between two batches of pings, and probeDelaySteps the number of steps for which a client waits.
+	// probeStep is the time between two batches of pings, and probeDelaySteps is the number of steps that a client waits in the queue.
 	probeStep       = 125 * time.Millisecond
 	probeDelaySteps = 16
 	// probesPerStep bounds the cost of measuring. With more active clients, each is measured less often.
 	probesPerStep = 250
 	// busyProbesPerStep applies instead while the node is busy, because a ping costs as much as a message and its reply.
 	busyProbesPerStep = 10
-	// maxIdleProbes is the length of the queue from which it takes no idle clients.
+	// maxIdleProbes is the queue length at which the queue stops accepting idle clients.
 	maxIdleProbes = 200
 )
 
-// probeQueue lists the clients that get a ping for their round trip soon, oldest first. Traffic adds a client, so idle ones cost no work. The
-// clients are linked to each other, because the message path must not allocate.
+// probeQueue lists the clients that will soon be pinged to measure their round trip, oldest first. Traffic adds a client, so idle clients
+// cost no work. The queue is a linked list through the clients themselves, because the message path must not allocate.
 type probeQueue struct {
 	length atomic.Int32 // changes under mu
 
@@ -37,6 +37,7 @@ func (q *probeQueue) add(c *client) {
 	if !wasQueueable {
 		return
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c.probeDue = q.step + probeDelaySteps
@@ -49,11 +50,12 @@ func (q *probeQueue) add(c *client) {
 	q.length.Add(1)
 }
 
-// advance ends a step, and appends up to limit open clients that are due to due.
+// advance ends a step. It removes the clients whose turn has come, and appends the open ones to due until due has limit elements.
 func (q *probeQueue) advance(due []*client, limit int) []*client {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.step++
+
 	for q.head != nil && int32(q.step-q.head.probeDue) >= 0 && len(due) < limit {
 		c := q.head
 		q.head = c.nextProbe
@@ -63,6 +65,7 @@ func (q *probeQueue) advance(due []*client, limit int) []*client {
 			due = append(due, c)
 		}
 	}
+
 	if q.head == nil {
 		q.tail = nil
 	}

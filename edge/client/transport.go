@@ -40,7 +40,8 @@ type transport interface {
 	release()
 }
 
-// nativeControl is what only the native protocol can do. Any goroutine may call its methods, without the Writer's lock unless they say so.
+// nativeControl has the operations that only the native protocol supports. Any goroutine may call them. The caller does not hold the
+// Writer's lock, unless a method says otherwise.
 type nativeControl interface {
 	// isNative reports whether the client speaks the native protocol.
 	isNative() bool
@@ -67,7 +68,7 @@ type nativeControl interface {
 	appendSignOfLife(b []byte) []byte
 }
 
-// noControl is the nativeControl of all other protocols. It has no size, if it is not the last field.
+// noControl is the nativeControl of all other protocols, and does nothing. It takes no space unless it is a struct's last field.
 type noControl struct{}
 
 func (noControl) isNative() bool                   { return false }

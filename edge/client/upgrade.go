@@ -21,21 +21,22 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// upgradeRouter chooses the protocol of a WebSocket from its upgrade, and starts that protocol's handshake. It lives on the goroutine
-// of its prelude, for one upgrade.
+// upgradeRouter chooses the protocol of a WebSocket from its upgrade request, and starts that protocol's handshake. It serves one
+// upgrade, and only its prelude's goroutine uses it.
 type upgradeRouter struct {
 	*prelude
 	raw  []byte        // the head of the upgrade, at the start of the input; invalid after discardHead
 	head http1.Request // points into raw
 }
 
-// serve returns when the client has joined, the connection has become a tunnel, or either has been refused.
+// serve routes the upgrade. It returns when the client has joined, the connection has become a tunnel, or the upgrade is refused.
 func (u *upgradeRouter) serve(ctx context.Context) {
 	h := &u.head
 	site, forRoom := u.srv.sites.Find(string(h.Host), string(h.Path), string(h.Query))
 	if forRoom || !u.isTunnelPath() {
 		u.enterLastMileWithRequest()
 	}
+
 	if h.HasBody {
 		u.countFailure("bad_request")
 		u.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
@@ -47,6 +48,7 @@ func (u *upgradeRouter) serve(ctx context.Context) {
 		u.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", message)
 		return
 	}
+
 	if forRoom {
 		u.serveRoom(ctx, site)
 		return
@@ -55,6 +57,7 @@ func (u *upgradeRouter) serve(ctx context.Context) {
 		u.rejectNotFound()
 		return
 	}
+
 	r, app, room := findRoute(h.Path)
 	if path, ok := bytes.CutPrefix(h.Path, []byte(u.srv.cfg.PathPrefix)); ok && r == routeNone {
 		r, app, room = findRoute(path)
@@ -77,7 +80,7 @@ func (u *upgradeRouter) serve(ctx context.Context) {
 	}
 }
 
-// countForwardedAddr counts a proxy's connection against the address of its client. Any other connection already counts.
+// countForwardedAddr counts a proxy's connection against the address of its client. Any other connection has already been counted.
 func (u *upgradeRouter) countForwardedAddr() bool {
 	addr := u.srv.addresses.Client(u.sourceAddr, u.head.Values("X-Forwarded-For"), u.head.Values("Forwarded"))
 	if !u.srv.addresses.IsProxy(u.sourceAddr) {
@@ -137,7 +140,7 @@ func (u *upgradeRouter) serveEcho(ctx context.Context) {
 }
 
 // serveWebSocket completes the upgrade, and adds the client to its room. A client that offers nativeProtocol, unless that is empty,
-// speaks native frames. For any other, prepareLegacy says how it names its token and its room.
+// speaks native frames. For any other client, prepareLegacy sets up how the handshake learns the token and the room.
 func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nativeProtocol string, prepareLegacy func(*handshake, *legacyWS)) {
 	extension := u.acceptDeflate(u.srv.settingsOf(app))
 	isNative, ok := u.switchProtocols(nativeProtocol, extension)
@@ -145,6 +148,7 @@ func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nati
 		return
 	}
 	u.discardHead()
+
 	hs := &handshake{prelude: u.prelude}
 	c := hs.newClient("websocket", sessionBufferSize)
 	c.app = app
@@ -157,6 +161,7 @@ func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nati
 		n.ws = &t.webSocket
 		c.transport = n
 	}
+
 	if u.srv.apps.IsFull(app) { // browsers hide the status of a rejected upgrade, so send a close code
 		hs.rejectAppFull(u.srv.apps.ReasonFull())
 	} else if !isNative {
@@ -173,6 +178,7 @@ func (u *upgradeRouter) verifyURLToken() (claims entrance.Claims, ok bool) {
 		u.rejectURLToken("The URL has no token, or URL tokens are disabled.")
 		return claims, false
 	}
+
 	claims, err := u.srv.admitter.Verify([]byte(token))
 	switch {
 	case errors.Is(err, entrance.ErrKeysOutdated):
@@ -197,12 +203,14 @@ func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 	params, _ := url.ParseQuery(string(u.head.Query)) // malformed parameters are skipped
 	token := params.Get("token")
 	home, regionErr := gateway.ParseRegion(string(u.head.Get(gateway.RegionHeader)))
+
 	hs := &handshake{prelude: u.prelude}
 	var claims entrance.Claims
 	var loginErr error
 	if token != "" && u.srv.cfg.URLTokens {
 		claims, loginErr = hs.login([]byte(token))
 	}
+
 	settings := u.srv.settingsOf(claims.App)
 	pending := u.offerSubprotocols(ctx)
 	var extension string
@@ -214,6 +222,7 @@ func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 		}
 	}
 	u.discardHead()
+
 	t := hs.newAgentClient()
 	t.decoder.deflate = extension != ""
 	t.maxAgentMessage = int32(settings.MaxAgentMessage)
@@ -222,6 +231,7 @@ func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 		defer pending.upgrade.Close()
 		pending.attach(t)
 	}
+
 	switch version := params.Get("backendVersion"); {
 	case !u.srv.cfg.URLTokens:
 		c.Close(wire.CodeBadToken, "URL tokens are disabled; start the node with --url-tokens")
@@ -243,7 +253,8 @@ func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 	hs.join(ctx)
 }
 
-// offerSubprotocols prepares the join of a client at /agent/, so that its server chooses among the subprotocols.
+// offerSubprotocols prepares the join of a client at /agent/, so that the server behind the agent chooses among the offered subprotocols.
+// It returns nil if the first offer is missing or invalid, or if the upgrade request is malformed.
 func (u *upgradeRouter) offerSubprotocols(ctx context.Context) *pendingSocket {
 	offers := u.head.List("Sec-WebSocket-Protocol")
 	first, _, _ := strings.Cut(offers, ",")
@@ -251,10 +262,12 @@ func (u *upgradeRouter) offerSubprotocols(ctx context.Context) *pendingSocket {
 	if !wire.IsHTTPToken([]byte(first)) {
 		return nil
 	}
+
 	p, problem := u.newPendingSocket(ctx)
 	if problem != nil {
 		return nil
 	}
+
 	head := wire.RequestHead{Flags: wire.RequestAgentPath, Method: []byte(http.MethodGet), Headers: wire.AppendHeader(nil, "Sec-WebSocket-Protocol", offers)}
 	if p.extensions != "" {
 		head.Headers = wire.AppendHeader(head.Headers, "Sec-WebSocket-Extensions", p.extensions)
@@ -274,12 +287,14 @@ func (u *upgradeRouter) serveRoom(ctx context.Context, site gateway.Site) {
 		return
 	}
 	defer p.upgrade.Close()
+
 	admitted, problem := p.upgrade.Admit(site, u.srv.addresses.Peer(u.nc, u.sourceAddr, p.upgrade.Header()))
 	if problem != nil {
 		u.reject(problem)
 		return
 	}
 	p.head = admitted.Head
+
 	hs := &handshake{prelude: u.prelude}
 	t := hs.newAgentClient()
 	p.attach(t)
@@ -301,7 +316,7 @@ func (u *upgradeRouter) newPendingSocket(ctx context.Context) (*pendingSocket, *
 	return p, nil
 }
 
-// acceptDeflate returns the answer to the extensions of an upgrade that no backend sees, or "" for no compression.
+// acceptDeflate negotiates compression for an upgrade that no backend sees. It returns the accepted extension, or "" for none.
 func (u *upgradeRouter) acceptDeflate(settings entrance.AppSettings) string {
 	if !settings.Compression {
 		return ""
@@ -319,6 +334,7 @@ func (u *upgradeRouter) switchProtocols(protocol, extension string) (negotiated,
 	if protocol != "" {
 		up.Protocol = func(p []byte) bool { return string(p) == protocol }
 	}
+
 	result, err := up.Upgrade(struct {
 		io.Reader
 		io.Writer
@@ -352,6 +368,7 @@ func findRoute(path []byte) (r route, app wire.AppID, room string) {
 	if !ok {
 		return routeNone, app, ""
 	}
+
 	if id, ok := bytes.CutPrefix(segment, []byte("connect/")); ok {
 		app, err := wire.ParseAppID(string(id))
 		if err != nil {
@@ -362,6 +379,7 @@ func findRoute(path []byte) (r route, app wire.AppID, room string) {
 	if name, ok := bytes.CutPrefix(segment, []byte("agent/")); ok {
 		return routeAgent, app, string(name)
 	}
+
 	if bytes.IndexByte(segment, '/') >= 0 {
 		return routeNone, app, ""
 	}

@@ -14,24 +14,24 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/forwarded"
 )
 
-// proxyWarningInterval is long, because any client can send the header.
+// proxyWarningInterval is long, because any client can trigger the warning by sending a forwarding header.
 const proxyWarningInterval = 10 * time.Minute
 
 // AddressConfig has the rules for the addresses of clients.
 type AddressConfig struct {
 	ProxyFrom      []netip.Prefix // the networks that are trusted to report the addresses of clients
-	ConnsPerIP     int            // the places of one IPv4 address or IPv6 /64; zero means unlimited
+	ConnsPerIP     int            // the maximum connections and requests of one IPv4 address or IPv6 /64; zero means unlimited
 	ExemptLoopback bool           // loopback addresses have no limits
 }
 
-// Addresses finds the address of a client, and counts the connections and requests of each. It is safe for concurrent use.
+// Addresses finds the address of a client, and counts the connections and requests of each address. It is safe for concurrent use.
 type Addresses struct {
 	cfg          AddressConfig       // never changes
-	places       ratelimit.AddrQuota // has no exempt address
+	places       ratelimit.AddrQuota // exempt addresses are never added
 	proxyWarning *loglimit.Logger    // never nil
 }
 
-// NewAddresses returns Addresses without a taken place.
+// NewAddresses returns an Addresses in which all counts are zero.
 func NewAddresses(cfg AddressConfig, log *slog.Logger) *Addresses {
 	return &Addresses{cfg: cfg, proxyWarning: loglimit.New(log, proxyWarningInterval)}
 }
@@ -44,7 +44,7 @@ func (a *Addresses) IsExempt(addr netip.Addr) bool {
 	return !addr.IsValid() || a.cfg.ExemptLoopback && addr.IsLoopback()
 }
 
-// Acquire takes a place of addr, and returns false if it has none left. An exempt address needs none.
+// Acquire counts a connection or request against addr, and returns false if addr is at its limit. An exempt address is not counted.
 func (a *Addresses) Acquire(addr netip.Addr) bool {
 	if a.IsExempt(addr) {
 		return true
@@ -52,17 +52,17 @@ func (a *Addresses) Acquire(addr netip.Addr) bool {
 	return a.places.Acquire(addr, a.cfg.ConnsPerIP)
 }
 
-// Release frees the place that Acquire has taken, if any.
+// Release undoes a successful Acquire. It does nothing for an address that was not counted.
 func (a *Addresses) Release(addr netip.Addr) { a.places.Release(addr) }
 
-// Limit returns the number of places of each address.
+// Limit returns the maximum number of connections and requests per address.
 func (a *Addresses) Limit() int { return a.cfg.ConnsPerIP }
 
-// Len returns the number of addresses and subnets that use a place.
+// Len returns the number of addresses and subnets that have a counted connection or request.
 func (a *Addresses) Len() int { return a.places.Len() }
 
-// Client returns the address that a trusted proxy reports in these headers, or else source. The warning about another peer omits the
-// header's value, which that peer controls.
+// Client returns the address that a trusted proxy reports in these headers, or else source. If an untrusted peer sends the headers,
+// Client logs a warning. The warning omits their values, because that peer controls them.
 func (a *Addresses) Client(source netip.Addr, xForwardedFor, forwardedLines []string) netip.Addr {
 	if len(xForwardedFor)+len(forwardedLines) > 0 && !a.IsProxy(source) {
 		a.proxyWarning.Warn("ignoring X-Forwarded-For or Forwarded from a peer outside --proxy-from, so its users share the limits of one address; "+
@@ -71,8 +71,8 @@ func (a *Addresses) Client(source netip.Addr, xForwardedFor, forwardedLines []st
 	return forwarded.ClientAddr(source, a.IsProxy, xForwardedFor, forwardedLines)
 }
 
-// Peer describes the client of a request on conn, and believes the headers of a trusted proxy. source is the address from the
-// connection's PROXY header, or else that of its other end.
+// Peer describes the client of a request on conn, using the forwarding headers if they come from a trusted proxy. source is the address
+// from the connection's PROXY header, or else the connection's remote address.
 func (a *Addresses) Peer(conn net.Conn, source netip.Addr, header http.Header) gateway.Peer {
 	_, isTLS := conn.(*tls.Conn)
 	peer := gateway.Peer{

@@ -15,13 +15,13 @@ import (
 // This file admits a client in three steps, each of which needs the result of the one before:
 //
 //	Admitter.Verify    the token is valid
-//	Admitter.Admit     the node serves its app, and the app takes such a token (AdmitAt, on an app's own host)
+//	Admitter.Admit     the node serves the token's app, and the app accepts such a token (AdmitAt, on an app's own host)
 //	Admission.Join     the token opens the room, which yields the JoinRequest
 //
 // The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
 // already applies to that message.
 //
-// A new entrance must make these three calls, and each of the following whose condition it meets. No step makes them for it:
+// A new entrance must make these three calls. It must also make each of the following that applies, because no step includes them:
 //
 //	Claims.CheckApp             after Verify, if the client's URL, host or first message has named an app
 //	Admitter.CheckSharedPath    before Join, if the client has come to /room/ or /agent/
@@ -98,7 +98,7 @@ type AppSettings struct {
 type Admitter struct {
 	Auth   Authenticator // never nil
 	Policy AppPolicy     // never nil
-	// AppRoutes returns what an app's routes mean for all its clients. It must not block, and is nil if no app has routes.
+	// AppRoutes returns the rules that an app's routes impose on all its clients. It must not block, and is nil if no app has routes.
 	AppRoutes func(wire.AppID) hostroute.App
 }
 
@@ -110,8 +110,8 @@ func (a *Admitter) Verify(token []byte) (Claims, error) {
 	return a.authenticate(token)
 }
 
-// VerifyForApp returns the claims of a token that is valid for the app, and not only for one of its rooms. It leaves a token's size
-// to the Authenticator, which counts the tokens that it refuses.
+// VerifyForApp returns the claims of a token that is valid for the app, and not only for one of its rooms. It leaves the check of the
+// token's size to the Authenticator, which counts the tokens that it refuses.
 func (a *Admitter) VerifyForApp(token []byte, app wire.AppID) (Claims, error) {
 	claims, err := a.authenticate(token)
 	if err != nil {
@@ -180,7 +180,7 @@ func (a *Admitter) VerifyRenewal(token []byte, app wire.AppID, user string, room
 	return claims.Expires, nil
 }
 
-// CheckApp rejects a token of another app than the one that the client's URL, host or first message has named.
+// CheckApp returns an error unless the token is for the app that the client's URL, host or first message has named.
 func (c *Claims) CheckApp(named wire.AppID) error {
 	if c.App != named {
 		return errOtherApp
@@ -216,7 +216,7 @@ func (a *Admitter) CheckSharedPath(claims *Claims) *Refusal {
 	return nil
 }
 
-// routesFor exempts the app's own servers from its routes, because they have the secret with which they could sign any token.
+// routesFor returns the rules of the app's routes. The app's own servers are exempt, because their secret could sign any token.
 func (a *Admitter) routesFor(claims *Claims) hostroute.App {
 	if a.AppRoutes == nil || claims.Server {
 		return hostroute.App{}
@@ -244,8 +244,8 @@ func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal
 // Admit applies the app's policy and routes to the verified claims of a client at one of the node's own entrances.
 func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) { return a.AdmitAt(nil, claims) }
 
-// AdmitAt is like Admit for a client that has come by a route, which may be nil. The hosts of rooms do not change whom the app's
-// other routes admit.
+// AdmitAt is like Admit for a client that has come by a route, which may be nil. If one route of an app needs tokens for a single room,
+// that requirement does not extend to the app's other routes.
 func (a *Admitter) AdmitAt(route *hostroute.Route, claims Claims) (Admission, *Refusal) {
 	maxMessage, refusal := a.CheckPolicy(claims.App)
 	if refusal != nil {
@@ -257,13 +257,13 @@ func (a *Admitter) AdmitAt(route *hostroute.Route, claims Claims) (Admission, *R
 	return Admission{Claims: claims, MaxMessage: maxMessage, admitter: a}, nil
 }
 
-// lacksRoom reports whether a client's token is for all rooms, while its app needs tokens for one.
+// lacksRoom reports whether a client's token is valid for all rooms, although its app requires tokens for a single room.
 func (a *Admitter) lacksRoom(claims *Claims) bool {
 	return !claims.isForOneRoom() && a.routesFor(claims).NeedsRoomTokens
 }
 
-// FindRoom returns the app's room with the given name or ID. If the app's rooms have hosts of their own, an ID takes its name from the
-// token, because many names cannot be part of a host.
+// FindRoom returns the app's room with the given name or ID. If the app's rooms have hosts of their own and text is an ID, the room's name
+// is taken from the token, because many names cannot be part of a host name.
 func (a *Admission) FindRoom(text string) (Room, *Refusal) {
 	room, err := ParseRoom(a.App, text)
 	if err != nil {
@@ -287,7 +287,7 @@ func (a *Admission) CheckCreate() *Refusal {
 	return nil
 }
 
-// Join returns the request to enter a room, unless the token is for another one. The entrance adds what it knows of the connection.
+// Join returns the request to enter a room, unless the token is for another room. The entrance then adds the connection's details.
 func (a *Admission) Join(room Room, from netip.Addr, transport string) (JoinRequest, *Refusal) {
 	if !a.allowsRoom(room.id) {
 		return JoinRequest{}, &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}

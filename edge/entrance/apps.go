@@ -9,18 +9,18 @@ import (
 
 // AppLimits counts sessions and requests against the limits of their apps. Its settings never change, and it is safe for concurrent use.
 type AppLimits struct {
-	PerApp   int                   // the places of each app; zero means unlimited
-	Unlisted int                   // the places of all unlisted apps together; zero means unlimited
+	PerApp   int                   // the maximum sessions and requests of each app; zero means unlimited
+	Unlisted int                   // the maximum for all unlisted apps together; zero means unlimited
 	IsListed func(wire.AppID) bool // whether an operator has created the app; if nil, all apps count as listed
 
-	perApp   ratelimit.Places[wire.AppID] // has only the apps with a taken place
-	unlisted ratelimit.Places[struct{}]   // each of its places has one in perApp as well
+	perApp   ratelimit.Places[wire.AppID] // has only the apps with a session or a request
+	unlisted ratelimit.Places[struct{}]   // whatever is counted here is also counted in perApp
 }
 
-// AppPlaces is what a session or a request uses of AppLimits. The zero value uses nothing.
+// AppPlaces is the share of AppLimits that one session or request holds. The zero value holds nothing.
 type AppPlaces struct{ ofApp, ofUnlisted ratelimit.Place }
 
-// ConsumerOf returns whom a session or a request counts against in all that it shares with others.
+// ConsumerOf returns the consumer that a session or a request counts against in all shared budgets.
 func (l *AppLimits) ConsumerOf(q *JoinRequest) ratelimit.Consumer {
 	isListed := l.IsListed == nil || l.IsListed(q.App)
 	return ratelimit.AppConsumer(q.App, isListed).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
@@ -49,15 +49,15 @@ func (l *AppLimits) Release(app wire.AppID, places AppPlaces) {
 	l.perApp.Release(app, places.ofApp)
 }
 
-// IsFull reports whether the app has no place for anyone.
+// IsFull reports whether the app has reached PerApp, so that no further client can be admitted.
 func (l *AppLimits) IsFull(app wire.AppID) bool {
 	return l.PerApp > 0 && l.perApp.Used(app) >= l.PerApp
 }
 
-// ReasonFull is the reason for a refusal at PerApp.
+// ReasonFull returns the reason for refusing a client whose app has reached PerApp.
 func (l *AppLimits) ReasonFull() string {
 	return fmt.Sprintf("Too many connections for this app; the limit is %d (--limit-conns-per-app)", l.PerApp)
 }
 
-// Len returns the number of apps that use a place.
+// Len returns the number of apps that have a session or a request.
 func (l *AppLimits) Len() int { return l.perApp.Len() }

@@ -8,5 +8,5 @@
 //	throttle.go   Throttle       the rate of one client's input
 //	router.go     Router         the way from an entrance to the rooms, and back
 //
-// The package decides, and each entrance tells its client in its own protocol. It has no I/O and no goroutine.
+// The package only makes the decisions, and each entrance reports them in its own protocol. It has no I/O and no goroutine.
 package entrance

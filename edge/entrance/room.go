@@ -9,8 +9,8 @@ type Room struct {
 	name string // empty exactly if the caller has used the ID
 }
 
-// ParseRoom returns the room that a caller means by text, or wire.ErrRoomName. The text of an ID is no name, even if it reads like
-// one, as "lobby" does.
+// ParseRoom returns the room that text names, or wire.ErrRoomName. Text in the form of a room ID is treated as an ID and not as a name,
+// even if it looks like a name, as "lobby" does.
 func ParseRoom(app wire.AppID, text string) (Room, error) {
 	id, err := wire.RoomOf(app, text)
 	if err != nil {

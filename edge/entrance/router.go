@@ -37,8 +37,8 @@ type JoinRequest struct {
 	Out     Out
 
 	BackendVersion string // version that the room's backend must have, or empty for any version
-	// VersionInQuery means that BackendVersion comes from a query that the backend gets too. It then counts only if the app uses
-	// versions, which may be unknown until the app has a backend.
+	// VersionInQuery means that BackendVersion comes from a query that is also passed to the backend. BackendVersion then applies only
+	// if the app uses versions, which may be unknown until the app has a backend.
 	VersionInQuery bool
 
 	Home string // the region that the client names as the room's home, or empty
@@ -105,8 +105,8 @@ type Session interface {
 	// AwaitAgent reports whether the backend of a plain WebSocket client is an agent. It blocks like Down until that is known, or the
 	// session has ended. For any other client it returns false.
 	AwaitAgent() bool
-	// PassClose queues the payload of a plain WebSocket client's close frame for the server behind an agent, behind the client's
-	// messages, and reports whether it has. It does not block. Only the client's reader may call it.
+	// PassClose queues the payload of a plain WebSocket client's close frame for the server behind an agent, after the client's
+	// messages. It reports whether the payload was queued, and does not block. Only the client's reader may call it.
 	PassClose(payload []byte) bool
 	// Sweep is called once per ping interval unless the node is busy, from another goroutine. It must not block.
 	Sweep()
@@ -196,7 +196,7 @@ type Attempt interface {
 	Cancel(code wire.Code, reason string)
 }
 
-// Responder takes what the backend sends in an Attempt. Its methods never block, and are safe for concurrent use.
+// Responder receives what the backend sends in an Attempt. Its methods never block, and are safe for concurrent use.
 type Responder interface {
 	// Deliver queues a copy of the response's next message.
 	Deliver(message []byte)

@@ -2,7 +2,7 @@ package entrance
 
 import "time"
 
-// Rates are the limits of one client's input, for each second. Zero means unlimited.
+// Rates are the per-second limits of one client's input. Zero means unlimited.
 type Rates struct{ Messages, Bytes int }
 
 // Throttle limits a client's input with two token buckets, for messages and for bytes. Each bucket takes one second's worth

@@ -10,7 +10,7 @@ import (
 
 // This file applies the rules of /room/ to a fetch, which is a request from one room to another through the tunnel.
 
-// HeadOfFetch returns the head that the target's backend gets for a valid request.
+// HeadOfFetch returns the request head that the target room's backend receives for a valid fetch request.
 func HeadOfFetch(q *wire.FetchRequest) (wire.RequestHead, *Problem) {
 	path, _, _ := bytes.Cut(q.Target, []byte("?"))
 	if !isPlainPath(string(path), false) {
@@ -32,16 +32,17 @@ func HeadOfFetch(q *wire.FetchRequest) (wire.RequestHead, *Problem) {
 	if len(q.Body) > 0 {
 		headers = wire.AppendHeader(headers, "Content-Length", strconv.Itoa(len(q.Body)))
 	}
+
 	return wire.RequestHead{Flags: wire.RequestServer, Method: q.Method, Target: q.Target, Headers: headers}, nil
 }
 
-// ResponseToFetch encodes a valid response for the backend that has asked.
+// ResponseToFetch encodes a valid response for the backend that sent the fetch.
 func ResponseToFetch(head *wire.ResponseHead, body []byte) []byte {
 	whole := wire.ResponseHead{Flags: wire.ResponseWhole, Status: head.Status, Headers: Site{}.AppendFields(nil, head.Headers)}
 	return append(whole.Append(nil), body...)
 }
 
-// ResponseToFetch encodes p for the backend that has asked.
+// ResponseToFetch encodes p as the response for the backend that sent the fetch.
 func (p *Problem) ResponseToFetch() []byte {
 	header := http.Header{}
 	body := p.Encode(header, "")

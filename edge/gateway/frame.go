@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// This file decides which pages may show a room's host in a frame. Two checks are needed. The browser compares all pages around the
-// frame with the response's policy, but only after the request has had its effect. So the node also checks which page has asked.
+// This file decides which pages may show a room's host in a frame. Two checks are needed. The browser compares all ancestor pages with the
+// response's policy, but only after the request has had its effect. So the node also checks which page has sent the request.
 
 // These are the refusals of a frame at a route that names origins.
 var (
@@ -24,14 +24,14 @@ func (v visit) opensFrame() bool {
 	return v.Method == http.MethodGet && v.navigates() && isFrame && v.Header["Sec-Purpose"] == nil
 }
 
-// comesFrom reports whether a page of one of the origins has begun a navigation. A page can hide its Referer, but cannot forge it.
+// comesFrom reports whether a page from one of the origins started the navigation. A page can hide its Referer, but cannot forge it.
 func (v visit) comesFrom(origins []string) bool {
 	referer := v.Header.Get("Referer")
 	return slices.ContainsFunc(origins, func(origin string) bool { return strings.HasPrefix(referer, origin+"/") })
 }
 
-// redirectPolicy returns the Referrer-Policy of a redirect. A frame's next request must still name the page around it, but a room must
-// not lend that name to a request for another room.
+// redirectPolicy returns the Referrer-Policy of a redirect. A frame's next request must still have the parent page as its Referer, but a
+// room must not be able to pass that Referer on to a request for another room.
 func redirectPolicy(keepsParent bool) string {
 	if keepsParent {
 		return "origin"
@@ -39,14 +39,14 @@ func redirectPolicy(keepsParent bool) string {
 	return "no-referrer"
 }
 
-// framingPolicy returns the node's policy for a response. It repeats a server's X-Frame-Options, because browsers ignore that header
-// beside any frame-ancestors.
+// framingPolicy returns the node's Content-Security-Policy for a response. The policy restates the server's X-Frame-Options, because
+// browsers ignore that header if any policy has frame-ancestors.
 func framingPolicy(header http.Header, origins []string) string {
 	const ownPages = "frame-ancestors 'self'"
 
 	options := strings.ToLower(list(header, "X-Frame-Options"))
 	if strings.Contains(strings.ToLower(list(header, "Content-Security-Policy")), "frame-ancestors") {
-		options = "" // the server's own policy already replaces them
+		options = "" // the server's own frame-ancestors already overrides X-Frame-Options
 	}
 
 	switch {

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// This file keeps the responses of a room's host from other rooms. Browsers take all those hosts for one site, and a room's server
-// may run its user's code.
+// This file isolates the responses of a room's host from other rooms. Browsers treat the hosts of all rooms as one site, and a room's
+// server may run its user's code.
 
-// confineField returns what a room's host may send of a header or a trailer.
+// confineField returns the value that a room's host may send for a header or a trailer. ok is false if the field must be dropped.
 func confineField(folded []byte, value string) (_ string, ok bool) {
 	switch string(folded) {
 	case "set-cookie":
@@ -19,7 +19,7 @@ func confineField(folded []byte, value string) (_ string, ok bool) {
 	case "clear-site-data":
 		value = withoutClearingCookies(value)
 		return value, value != ""
-	case "set-cookie2", "secure-session-registration": // other ways to the site's cookies
+	case "set-cookie2", "secure-session-registration": // other ways to set cookies for the whole site
 		return "", false
 	case "nel": // the browser would report the URLs of later links to the server
 		return "", false
@@ -51,7 +51,7 @@ func withoutClearingCookies(types string) string {
 
 // isolate adds the node's headers to a final response of a room's host.
 func (c *Call) isolate(header http.Header, status uint16) {
-	// A header of a 304 replaces the stored one, so adding it alone would erase the server's.
+	// A header in a 304 response replaces the cached header, so sending only the node's value would erase the server's value.
 	mayAdd := func(name string) bool { return status != http.StatusNotModified || header[name] != nil }
 	if mayAdd("Content-Security-Policy") {
 		header.Add("Content-Security-Policy", framingPolicy(header, c.Route.FrameAncestors)) // browsers enforce each policy by itself
@@ -59,12 +59,14 @@ func (c *Call) isolate(header http.Header, status uint16) {
 	if location := header.Get("Location"); c.inNamedFrame && location != "" && status/100 == 3 {
 		header.Set("Referrer-Policy", redirectPolicy(c.staysOnSite(location)))
 	}
+
 	if mayAdd("Cache-Control") {
 		header.Set("Cache-Control", privately(list(header, "Cache-Control")))
 	}
 	if mayAdd("Vary") {
 		addShared(header, "Vary", byAuthorization)
 	}
+
 	if c.TokenInCookie { // another room's page could get the response from the browser's cache, without asking the node
 		header.Del(allowOrigin)
 		header.Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -74,7 +76,7 @@ func (c *Call) isolate(header http.Header, status uint16) {
 // fieldNames matches the argument with which private and no-cache apply only to some headers.
 var fieldNames = regexp.MustCompile(`="[^"]*[^"\d][^"]*"`)
 
-// privately returns a Cache-Control with which only the browser stores the response.
+// privately rewrites a Cache-Control value so that only the browser may store the response.
 func privately(cacheControl string) string {
 	directives := []string{"private"}
 	for directive := range strings.SplitSeq(fieldNames.ReplaceAllString(cacheControl, ""), ",") {
