@@ -45,6 +45,7 @@ func (s *Server) authorize(r *http.Request) (*http.Request, error) {
 	case isPlainHealthCheck(r), s.publicRoutes[route]:
 		return r, nil
 	}
+
 	caller, err := s.authenticate(r)
 	if err != nil {
 		return nil, err
@@ -52,6 +53,7 @@ func (s *Server) authorize(r *http.Request) (*http.Request, error) {
 	if err := s.checkRoute(caller, route); err != nil {
 		return nil, err
 	}
+
 	r = r.Clone(context.WithValue(r.Context(), callerKey{}, caller))
 	if caller.App != "" {
 		return r, limitToApp(r, route, caller.App)
@@ -75,6 +77,7 @@ func (s *Server) routeOf(r *http.Request) string {
 
 func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	token, bearer := *s.token.Load(), bearerToken(r)
+
 	// A script may send the bytes of the token file, with their byte order mark.
 	if token != "" && (secretsEqual(bearer, token) || secretsEqual(wire.Secret(usertext.Trim(string(bearer))), token)) {
 		return Caller{}, nil
@@ -88,6 +91,7 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	if caller, ok := s.callerByCookie(r); ok {
 		return caller, nil
 	}
+
 	if strings.Contains(string(bearer), "."+sharePrefix) {
 		return Caller{}, errShareEnded
 	}
@@ -110,10 +114,8 @@ func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
 	return Caller{App: app.String(), fingerprint: fingerprint.String()}, ok
 }
 
-// checkRoute denies by default, so a new route is closed to apps until Config.AppRoutes lists it.
-//
-// Browsers send a cookie to every port of a host, so a cookie leaks more easily than the admin token. An operator's cookie
-// therefore cannot create secrets or invites, or change the cluster.
+// checkRoute returns an error unless the caller may use the route. It denies by default, so a new route is closed to apps until
+// Config.AppRoutes lists it.
 func (s *Server) checkRoute(caller Caller, route string) error {
 	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
 	switch {
@@ -124,6 +126,8 @@ func (s *Server) checkRoute(caller Caller, route string) error {
 	case caller.App != "":
 		return forbidden.Errorf("authorize request: an app's secret does not grant access to this endpoint; use the admin token")
 	case caller.LoggedIn && route != "" && !isRead && !strings.HasPrefix(route, "POST /v1/dev/"):
+		// Browsers send a cookie to every port of a host, so a cookie leaks more easily than the admin token. An operator's cookie
+		// therefore cannot create secrets or invites, or change the cluster.
 		return forbidden.Errorf("authorize request: a console login does not grant access to this endpoint; use the admin token")
 	}
 	return nil
@@ -137,6 +141,7 @@ func limitToApp(r *http.Request, route, app string) error {
 	if otherInQuery || otherInPath {
 		return forbidden.Errorf("authorize request: the secret grants access only to app %s; use the other app's secret or the admin token", app)
 	}
+
 	query.Del("node") // a forwarded request would lose its Caller
 	query.Set("app", app)
 	r.URL.RawQuery = query.Encode()

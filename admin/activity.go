@@ -5,8 +5,8 @@ import "time"
 // RoomActivity is what a backend has measured in one of its rooms.
 type RoomActivity struct {
 	Ticks *RoomTicks `json:"ticks,omitempty"` // nil without a game loop
-	// SurvivedErrors counts the failures of handlers after which the room has gone on, since the backend loaded it. Any other failure
-	// is in an [Assignment].
+	// SurvivedErrors counts the handler failures after which the room kept running, since the backend loaded the room. Any other
+	// failure is recorded in an [Assignment].
 	SurvivedErrors uint64    `json:"survivedErrors"`
 	LastHandler    string    `json:"lastHandler,omitempty"` // of the last such failure, like Assignment.FailedHandler
 	LastErrorAt    time.Time `json:"lastErrorAt,omitzero"`

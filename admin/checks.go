@@ -18,7 +18,7 @@ type CheckRequest struct {
 	// Room is the name or ID of a room. If the backend has the room, it saves and commits it. Otherwise it runs load, some ticks and
 	// save on a copy of the stored room, and commits nothing. Without Room, the backend lists some stored rooms of each kind.
 	Room string `json:"room,omitempty"`
-	// ID is any number. After CheckPending, an equal request waits for the same check.
+	// ID is any number. After the outcome CheckPending, a repeat of the request with the same ID waits for the same check.
 	ID uint64 `json:"id,omitempty"`
 }
 
@@ -39,7 +39,7 @@ const (
 	CheckUnreadable = "unreadable" // the backend has failed to read the store
 	CheckRefused    = "refused"    // the load of the room's copy has failed with a close code, perhaps on purpose
 	CheckHindered   = "hindered"   // the room's copy has failed after a fetch that no copy may make, perhaps for that reason
-	CheckNothing    = "nothing"    // the backend has no store, or that lacks the room
+	CheckNothing    = "nothing"    // the backend has no store, or its store lacks the room
 )
 
 // BackendAbilities returns what a backend can do in a rollout.

@@ -8,7 +8,7 @@ import (
 // Region has the measured round trips of one of a cluster's regions.
 type Region struct {
 	Name            string           `json:"name"`
-	RoundTripMillis map[string]int64 `json:"roundTripMillis"` // by other region; lacks those that are not measured yet
+	RoundTripMillis map[string]int64 `json:"roundTripMillis"` // by the name of the other region; omits unmeasured regions
 	// NewRoomMillis is what a new room would wait if this region led: one round trip to the leader, averaged over the regions, and one
 	// to its quorum. It is -1 if unknown.
 	NewRoomMillis int64 `json:"newRoomMillis"`

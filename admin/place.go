@@ -41,11 +41,11 @@ type Obstacle string
 const (
 	ObstacleUnknownRegion Obstacle = "unknown-region" // no node and no backend has the home's name as its region
 	ObstacleNoBackend     Obstacle = "no-backend"     // the app has no backend there
-	ObstacleLegacy        Obstacle = "legacy"         // it has only legacy backends there
-	ObstacleVersion       Obstacle = "version"        // none of them has the version that the room requires
-	ObstacleStore         Obstacle = "store"          // none of them has the room's store
-	ObstacleDraining      Obstacle = "draining"       // the others are draining
-	ObstacleUnhealthy     Obstacle = "unhealthy"      // the others are degraded or have failed
-	ObstacleFull          Obstacle = "full"           // the others have no spare capacity
+	ObstacleLegacy        Obstacle = "legacy"         // the app has only legacy backends there
+	ObstacleVersion       Obstacle = "version"        // no backend there has the version that the room requires
+	ObstacleStore         Obstacle = "store"          // no backend there has the room's store
+	ObstacleDraining      Obstacle = "draining"       // the suitable backends there are draining
+	ObstacleUnhealthy     Obstacle = "unhealthy"      // the suitable backends there are degraded or have failed
+	ObstacleFull          Obstacle = "full"           // the suitable backends there have no spare capacity
 	ObstacleCannotSave    Obstacle = "cannot-save"    // the room's backend cannot save it
 )

@@ -10,8 +10,8 @@ type RoomProcess struct {
 	State       string    `json:"state"`         // ProcessStarting, ProcessRunning, ProcessEnded or ProcessUnknown
 	PID         uint64    `json:"pid,omitempty"` // on the agent's machine; 0 if the command could not be run
 	StartedAt   time.Time `json:"startedAt"`
-	ReportedAt  time.Time `json:"reportedAt"` // when a node has last heard of it
-	// MemoryBytes includes its descendants, and is the last measurement of a process that has ended. It is 0 if there is none.
+	ReportedAt  time.Time `json:"reportedAt"` // when a node last received a report about the process
+	// MemoryBytes includes the process's descendants. For an ended process, it is the last measurement. It is 0 if never measured.
 	MemoryBytes uint64      `json:"memoryBytes,omitempty"`
 	Restarts    uint64      `json:"restarts"`      // how many of the room's processes have failed in a row before it
 	End         *ProcessEnd `json:"end,omitempty"` // nil unless State is ProcessEnded
@@ -39,7 +39,7 @@ type ProcessEnd struct {
 	Output []string `json:"output,omitempty"`
 }
 
-// AgentRefusal describes an agent's last refusal of a room for which it had no place.
+// AgentRefusal describes the last time that an agent refused a room because the agent was full.
 type AgentRefusal struct {
 	Time        time.Time `json:"time"`
 	Epoch       uint64    `json:"epoch,string"`

@@ -14,7 +14,7 @@ type RoomRetries struct {
 	Error string `json:"error,omitempty"`
 }
 
-// StuckPosts describes a room's unsent posts to a target that has not taken the first of them.
+// StuckPosts describes a room's unsent posts to one target, which has not accepted the first of these posts.
 type StuckPosts struct {
 	Target string    `json:"target"` // a name or an ID
 	Count  int       `json:"count"`
@@ -40,8 +40,8 @@ type GivenUp struct {
 	Retries RoomRetries `json:"retries"` // what still waits
 }
 
-// ExplainRoomWithRetries is like ExplainRoom, and also fills in RoomExplanation.Retries. That loads a room that rests with a retry, and
-// may take some seconds.
+// ExplainRoomWithRetries is like ExplainRoom, and also fills in RoomExplanation.Retries. If the room is unloaded and has a pending
+// retry, the call loads the room, which may take some seconds.
 func (c *Client) ExplainRoomWithRetries(ctx context.Context, filter Filter) (e RoomExplanation, err error) {
 	query := filter.query()
 	query.Set("retries", "true")

@@ -26,7 +26,7 @@ func (s *Config) checkDeclaredApp() error {
 	return nil
 }
 
-// loadDeclaredApp returns nil without --declare-app.
+// loadDeclaredApp reads the secret and validates the declaration. It returns nil without --declare-app.
 func (s *Config) loadDeclaredApp() (*declared.App, error) {
 	if s.DeclareApp == "" {
 		return nil, nil

@@ -5,7 +5,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// newProcessRegistry returns the records of rooms' processes, which end with their app.
+// newProcessRegistry creates the registry of the rooms' processes. An app's records are dropped together with the app.
 func (n *node) newProcessRegistry() *processes.Registry {
 	table := n.cluster.Table()
 	registry := processes.New(processes.Config{

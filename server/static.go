@@ -19,6 +19,7 @@ func (s *Config) checkStatic() error {
 	case err != nil:
 		return fmt.Errorf("invalid --static: %w; build the site first, and name its folder, such as dist/web", err)
 	}
+
 	for _, private := range []struct {
 		flag  string
 		paths []string
@@ -40,8 +41,8 @@ func (s *Config) checkStatic() error {
 	return nil
 }
 
-// staticWarnings has the faults of a site that do not stop the node. A bad line in _headers is one, because a build can bring it while
-// the node runs, and the node's next start must not fail for it.
+// staticWarnings returns the faults of a site that do not stop the node. A bad line in _headers is only a warning, because a build can
+// add such a line while the node runs, and the node's next start must not fail because of it.
 func (s *Config) staticWarnings() (warnings []string) {
 	if s.Static == "" || static.Check(s.Static) != nil {
 		return nil

@@ -8,11 +8,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// describeActivity returns nil for nil.
+// describeActivity converts a backend's measurements of a room to their API form. It returns nil if a is nil.
 func describeActivity(a *wire.Activity, now time.Time) *admin.RoomActivity {
 	if a == nil {
 		return nil
 	}
+
 	out := &admin.RoomActivity{SurvivedErrors: a.Errors}
 	if a.Errors > 0 {
 		out.LastHandler = a.LastHandler.String()
@@ -21,6 +22,7 @@ func describeActivity(a *wire.Activity, now time.Time) *admin.RoomActivity {
 	if a.IntervalMicros == 0 {
 		return out
 	}
+
 	round := func(value float64) *float64 { return new(math.Round(1000*value) / 1000) }
 	out.Ticks = &admin.RoomTicks{IntervalMillis: float64(a.IntervalMicros) / 1000}
 	if a.SpanMicros > 0 {

@@ -41,6 +41,7 @@ func (h *roomHandler) getAbilities(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	can, err := askOwner(r.Context(), h.cluster.Nodes(), backend, methodAbilities, backend.ID)
 	out := admin.BackendAbilities{Saves: can.Saves, Checks: can.Checks}
 	if backend.Store != 0 {
@@ -58,6 +59,7 @@ func (h *roomHandler) checkBackend(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	q := owner.CheckQuestion{Check: wire.CheckSample, ID: req.ID}
 	if req.Room != "" {
 		q.Check = wire.CheckRoom

@@ -39,6 +39,7 @@ func describeRegions(n *cluster.Node) (regions []admin.Region, best string) {
 	if len(costs) < 2 {
 		return nil, ""
 	}
+
 	distances := n.Loads.Distances()
 	for _, from := range costs {
 		region := admin.Region{Name: from.Region, RoundTripMillis: map[string]int64{}, NewRoomMillis: -1}

@@ -35,7 +35,7 @@ var obstacleClauses = map[admin.Obstacle]string{
 	admin.ObstacleCannotSave:    "its backend cannot save it",
 }
 
-// describeHome returns the zero value if the room's home is unknown, or if it is the only region in sight.
+// describeHome returns a room's home. It returns the zero value if the home is unknown, or if no other region is involved.
 func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.Row) admin.RoomHome {
 	table := h.cluster.Table()
 	home := table.Home(app, id)
@@ -49,12 +49,13 @@ func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.R
 	return admin.RoomHome{Region: home.Region, Source: homeSources[home.Source]}
 }
 
-// explainPlace returns nil if there is nothing to say, as in a cluster with one region.
+// explainPlace says why a room is in its region. It returns nil if there is nothing to say, as in a cluster with one region.
 func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, reports map[string]roomReport) *admin.RoomPlace {
 	home, isRunning := e.Room.Home, e.Room.NodeID != ""
 	if home.Region == "" && (!isRunning || !h.cluster.Table().SpansRegions()) {
 		return nil
 	}
+
 	place := &admin.RoomPlace{Region: e.Room.Region, Players: []admin.PlayerCost{}}
 	if home.Region != "" {
 		place.Text = append(place.Text, fmt.Sprintf(homeSentences[home.Source], home.Region))
@@ -63,6 +64,7 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 		h.explainNextPlace(r, place)
 		return place
 	}
+
 	owner := reports[e.Room.NodeID]
 	switch {
 	case home.Region == "":
@@ -73,6 +75,7 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 		place.Obstacle = h.findObstacle(r, home.Region, owner)
 		place.Text = append(place.Text, h.explainAbsence(r, e, place.Obstacle), explainReturn(home.Source, place.Obstacle, owner))
 	}
+
 	if region := h.regionOfNode(e.Room.NodeID); region != place.Region {
 		place.Text = append(place.Text, fmt.Sprintf("Its backend is attached to a node in %q, so all its messages pass through there.", region))
 	}
@@ -80,7 +83,7 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 	return place
 }
 
-// explainNextPlace makes the leader's choice for a room without a backend.
+// explainNextPlace predicts where a room without a backend would wake, by making the same choice as the leader.
 func (h *roomHandler) explainNextPlace(r placement.Room, place *admin.RoomPlace) {
 	table, loads := h.cluster.Table(), h.cluster.Loads
 	wanted, home := table.Destination(r.App, r.Room, placement.Ask{})
@@ -88,9 +91,11 @@ func (h *roomHandler) explainNextPlace(r placement.Room, place *admin.RoomPlace)
 		place.Text = append(place.Text, "It has ended, so a new room of that name starts near whoever asks for it.")
 		return
 	}
+
 	in := placement.Inputs{Region: wanted, Distances: loads.Distances(), Needs: table.Needs(r.App, r.Room)}
 	next, found := table.Backend(loads.Candidates(r.App).Choose(in))
 	place.Region = next.Region
+
 	text := fmt.Sprintf("It will wake in %q.", wanted)
 	switch {
 	case !found:
@@ -128,7 +133,8 @@ func (h *roomHandler) regionOfNode(node string) string {
 	return info.Region
 }
 
-// explainAbsence says why a room runs outside its home. The table keeps no reason for a past choice, so it is what holds now.
+// explainAbsence says why a room runs outside its home. The table keeps no reason for a past choice, so the explanation is based on
+// the current state.
 func (h *roomHandler) explainAbsence(r placement.Room, e *admin.RoomExplanation, obstacle admin.Obstacle) string {
 	region, home := e.Room.Region, e.Room.Home
 	switch {
@@ -161,7 +167,7 @@ func (h *roomHandler) hasWokenInPlace(e *admin.RoomExplanation) bool {
 	return previous.Cause == admin.CauseReleased && h.regionOfAssignment(previous) == e.Room.Region
 }
 
-// regionOfAssignment returns "" if the table has forgotten the backend.
+// regionOfAssignment returns the region of an assignment's backend, or "" if the table has forgotten the backend.
 func (h *roomHandler) regionOfAssignment(a admin.Assignment) string {
 	backend, _ := h.cluster.Table().Backend(wire.BackendID(a.Backend))
 	return backend.Region
@@ -192,12 +198,14 @@ func (h *roomHandler) playerCosts(e *admin.RoomExplanation, reports map[string]r
 	for _, s := range e.Sessions {
 		listed[s.NodeID]++
 	}
+
 	byRegion := map[string]admin.PlayerCost{}
 	for node, report := range reports {
 		sessions := max(report.Sessions, listed[node])
 		if sessions == 0 {
 			continue
 		}
+
 		region := h.regionOfNode(node)
 		cost := byRegion[region]
 		cost.Region = region
@@ -208,6 +216,7 @@ func (h *roomHandler) playerCosts(e *admin.RoomExplanation, reports map[string]r
 		}
 		byRegion[region] = cost
 	}
+
 	return emptyIfNil(slices.SortedFunc(maps.Values(byRegion), func(a, b admin.PlayerCost) int { return cmp.Compare(a.Region, b.Region) }))
 }
 
@@ -215,6 +224,7 @@ func (h *roomHandler) playerCosts(e *admin.RoomExplanation, reports map[string]r
 func (h *roomHandler) addedMillis(node string, room admin.Room, reports map[string]roomReport) (added float64, isMeasured bool) {
 	path := pathOf(admin.Session{NodeID: node}, room, reports)
 	ownerRegion := h.regionOfNode(room.NodeID)
+
 	var hops []float64
 	if h.regionOfNode(node) != ownerRegion {
 		between, _ := h.cluster.Loads.Distances().Between(h.regionOfNode(node), ownerRegion)

@@ -14,12 +14,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file shows and gives up a room's stuck posts. Only the room knows them, so each request asks it.
+// This file shows and gives up a room's stuck posts. Only the room knows its posts, so each request queries the room.
 
 const (
 	// retriesTimeout leaves time for a load, after which a room may wait two seconds for the first try of its posts.
 	retriesTimeout = 4 * time.Second
-	// giveUpTimeout exceeds the time of an open try, which the room lets end first.
+	// giveUpTimeout exceeds the duration of a delivery attempt, because the room first waits for an attempt that is in progress.
 	giveUpTimeout = 45 * time.Second
 )
 
@@ -37,7 +37,8 @@ func timeOrZero(unixMillis int64) time.Time {
 	return time.UnixMilli(unixMillis).UTC()
 }
 
-// explainRetries returns nil unless the caller has asked for them, and the room may have some. It loads no room that only has an alarm.
+// explainRetries asks a room for its failed posts and its failed alarm. It returns nil unless the caller has requested retries and the
+// room may have some. It does not load a room that only has an alarm.
 func (h *roomHandler) explainRetries(r *http.Request, app wire.AppID, id wire.RoomID) *admin.RoomRetries {
 	if r.URL.Query().Get("retries") != "true" || admin.CallerOf(r).ReadOnly { // a share link loads no room, and shows no game data
 		return nil
@@ -58,7 +59,8 @@ func (h *roomHandler) explainRetries(r *http.Request, app wire.AppID, id wire.Ro
 	return &retries
 }
 
-// giveUpPosts first asks for the numbers of the posts, so that a repeated request to the room gives up no further one.
+// giveUpPosts makes a room abandon its stuck posts to one target. It first asks the room for the numbers of these posts, so that a
+// repeated request to the room abandons no additional post.
 func (h *roomHandler) giveUpPosts(r *http.Request) (any, error) {
 	f, err := h.findRoomWithHistory(r)
 	if err != nil {
@@ -71,6 +73,7 @@ func (h *roomHandler) giveUpPosts(r *http.Request) (any, error) {
 	if _, err := wire.RoomOf(f.App, req.Target); err != nil {
 		return nil, admin.BadRequest.Errorf("parse target: %v", err)
 	}
+
 	id := roomID(f.App, f.Room)
 	if _, hasReminder := h.cluster.Table().Reminder(f.App, id); !hasReminder {
 		return nil, admin.NotFound.Errorf("room %.64q has no reminder, so the cluster knows of no post that waits there", f.Room)
@@ -142,7 +145,7 @@ func describeWaiting(waiting wire.Waiting) admin.RoomRetries {
 	return out
 }
 
-// pastTime limits a time from a backend, because JSON cannot show every year.
+// pastTime clamps a time from a backend to the range from 1970 to now, because JSON cannot represent every year.
 func pastTime(unixMillis int64) time.Time {
 	return timeOrZero(min(max(unixMillis, 0), time.Now().UnixMilli()))
 }

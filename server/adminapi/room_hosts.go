@@ -9,13 +9,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// roomHosts are the hosts at which only a token for one room opens an app's rooms.
+// roomHosts describes an app's per-room hosts. At these hosts, a client needs a token that is limited to one room.
 type roomHosts struct {
 	wildcards []string
 	routes    []placement.Route // of all apps
 }
 
-// roomHostsOf finds an app's wildcards among the routes. devWildcard is one more, or empty.
+// roomHostsOf finds an app's wildcard hosts among the routes. devWildcard is an additional wildcard host, or empty.
 func roomHostsOf(routes []placement.Route, app wire.AppID, devWildcard string) roomHosts {
 	h := roomHosts{routes: routes}
 	if devWildcard != "" {
@@ -63,6 +63,7 @@ func (h roomHosts) warningFor(route placement.Route) string {
 	if !h.exist() || slices.Contains(h.wildcards, route.Host) {
 		return ""
 	}
+
 	who := "any token for all rooms, such as a guest's,"
 	if route.ServerLogin {
 		who = "any visitor"

@@ -39,7 +39,7 @@ type roomNote struct {
 	Waiting *admin.RoomWait    `json:"waiting,omitempty"`
 }
 
-// localNotes leaves out the rooms of which this node knows nothing.
+// localNotes returns this node's notes about the given rooms. It omits the rooms of which the node knows nothing.
 func (h *describer) localNotes(_ context.Context, rooms []roomRef) (notes []roomNote) {
 	for _, ref := range rooms {
 		app, appErr := wire.ParseAppID(ref.App)
@@ -61,7 +61,8 @@ func (h *describer) localNote(app wire.AppID, id wire.RoomID) roomNote {
 	return roomNote{Name: h.router.RoomName(app, id), Failing: h.describeFault(app, id), Waiting: h.describeWait(app, id)}
 }
 
-// describeFault returns nil unless a backend of this node is the last one that has tried the room, and cannot load or commit it.
+// describeFault returns a room's failure to load or commit. It returns nil unless the backend that failed is attached to this node,
+// and the room has not since recovered on another backend.
 func (h *describer) describeFault(app wire.AppID, id wire.RoomID) *admin.RoomFailure {
 	fault, ok := h.router.Owner().Faults.Of(room.Key{App: app, ID: id})
 	if !ok {

@@ -21,6 +21,7 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 	if err := checkTokenRoom(h.cluster.Table(), app, req.Room); err != nil {
 		return nil, err
 	}
+
 	id := auth.Identity{Type: auth.TypeNickname, ID: req.User, Name: cmp.Or(req.Name, req.User)}
 	if req.User == "" {
 		if id, err = h.providers.Login(r.Context(), auth.LoginRequest{Method: auth.TypeAnonymous}); err != nil {
@@ -28,6 +29,7 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 		}
 	}
 	id.Room = req.Room
+
 	var token string
 	if h.dev != nil && app == h.devApp {
 		token, err = h.dev.Mint(id)
@@ -37,10 +39,12 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 	if err != nil {
 		return nil, apiError(err)
 	}
+
 	claims, err := h.tokens.Verify([]byte(token))
 	if err != nil {
 		return nil, fmt.Errorf("verify new token: %w", err)
 	}
+
 	out := admin.Token{Token: token, AppID: app.String(), User: id.ID, Expires: claims.Expires}
 	hosts := roomHostsOf(h.cluster.Table().Routes().All, app, h.dev.roomHostsOf(app, h.devApp))
 	out.NeedsRoom = req.Room == "" && hosts.exist()
@@ -50,7 +54,8 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 	return admin.Created{Result: out}, nil
 }
 
-// checkTokenRoom refuses a room while the cluster may have a node that would take the token for all rooms.
+// checkTokenRoom validates the room to which a token is limited. It refuses such a limit while the cluster may have an older node,
+// which would accept the token for all rooms.
 func checkTokenRoom(table *placement.Table, app wire.AppID, room string) error {
 	if room == "" {
 		return nil
@@ -71,6 +76,7 @@ func loginLink(clientURL, host, token string) string {
 	if err != nil {
 		return link.String()
 	}
+
 	if strings.HasSuffix(host, ".localhost") {
 		link.Scheme = client.Scheme
 	}

@@ -6,15 +6,15 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 )
 
-// The pause between two rounds doubles, until the app's backends have stayed as they are for maxRoundPause.
+// The pause between two rounds doubles. It is reset once the app's backends have not changed for maxRoundPause.
 const (
 	minRoundPause = time.Second
 	maxRoundPause = 2 * time.Minute
 )
 
-// rounds decides when a change of an app's backends makes all its retries due. The first change does so at once. Further ones share
-// later rounds, so that a backend that flaps or crashes in a loop does not keep all waiting rooms loading. A round always follows the
-// last change.
+// rounds decides when a change of an app's backends makes all of the app's retries due, which is called a round. The first change
+// starts a round at once. Further changes are batched into later rounds, so that a backend that flaps or crashes in a loop does not
+// load all waiting rooms again and again. A round always follows the last change.
 type rounds struct {
 	isWanted  bool // the backends have changed since the last round
 	changedAt time.Time

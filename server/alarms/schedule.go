@@ -16,7 +16,7 @@ type entry struct {
 // schedule is a heap of entries, ordered by their times.
 type schedule []*entry
 
-// put adds or moves an entry, or removes it for the time never.
+// put schedules an entry for the time at, even if the entry is already scheduled. If at is never, put removes the entry.
 func (s *schedule) put(e *entry, at int64) {
 	if e.isScheduled {
 		heap.Remove(s, e.index)

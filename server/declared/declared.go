@@ -110,8 +110,8 @@ func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slo
 	return a.record(ctx, c, app.ID, log)
 }
 
-// find returns the listed app that the declaration means. Without a declared ID, the operator may have changed the app's name, its
-// secrets or both. recorded is the ID that an earlier start has found, or empty.
+// find returns the listed app to which the declaration refers. Without a declared ID, find also searches by secret and by name,
+// because the operator may have changed either or both. recorded is the ID that an earlier start has found, or empty.
 func (a *App) find(table *placement.Table, recorded string) (placement.App, bool) {
 	candidates := []wire.AppID{a.id}
 	if !a.namesID {
@@ -142,7 +142,7 @@ func (a *App) record(ctx context.Context, c Cluster, id wire.AppID, log *slog.Lo
 	return err
 }
 
-// recordName depends on the ID and the secret, so a change of either is a new declaration.
+// recordName returns the name of the declaration's record. It depends on the ID and the secret, so a change of either declares anew.
 func (a *App) recordName() string {
 	hash := a.secretHash()
 	return fmt.Sprintf("declared-apps/%x", sha256.Sum256(slices.Concat(a.id[:], hash[:])))

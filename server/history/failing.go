@@ -11,17 +11,18 @@ import (
 const (
 	// settleTime is how long a room that has failed must last on its next backend before it counts as working.
 	settleTime = 3 * time.Second
-	// maxTimeToFailure tells a failure that follows each load from one that happens now and then.
+	// maxTimeToFailure distinguishes a failure that follows each load from an occasional failure.
 	maxTimeToFailure = 2 * time.Minute
 )
 
-// unprompted has the handlers that run without a client's doing. Any other fails for one client's input, and the room then goes on.
+// unprompted lists the handlers that no client triggers. Any other handler fails because of one client's input, and the room then
+// continues to work.
 var unprompted = []string{
 	wire.HandlerEvery.String(), wire.HandlerDo.String(), wire.HandlerAlarm.String(), wire.HandlerSave.String(), wire.HandlerRejoined.String(),
 }
 
-// RepeatedFailure returns nil unless a handler has ended the room's last two loads. The room counts as working again once it has lasted
-// twice as long as it did the last time, plus settleTime. assignments are the room's, oldest first.
+// RepeatedFailure returns a room's failure if a failed handler has ended each of its last two loads, and otherwise nil. The room counts
+// as working again once it has run twice as long as before the last failure, plus settleTime. assignments are sorted oldest first.
 func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomFailure {
 	hasFailed := func(a admin.Assignment) bool {
 		return slices.Contains(unprompted, a.FailedHandler) && !a.FailedAt.IsZero()
@@ -43,13 +44,13 @@ func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomF
 	return &admin.RoomFailure{Step: last.FailedHandler, Time: last.FailedAt}
 }
 
-// IsSuperseded reports whether a room has gone on elsewhere since a failure in the given epoch.
+// IsSuperseded reports whether a room has worked under a later assignment since a failure in the given epoch.
 func IsSuperseded(assignments []admin.Assignment, epoch wire.Epoch, now time.Time) bool {
 	next, _ := findEpoch(assignments, uint64(epoch)+1)
 	return hasLasted(assignments[next:], settleTime, now)
 }
 
-// hasLasted reports whether the room has had the assignments for the given time, or has left one of them in order.
+// hasLasted reports whether the first assignment began at least needed ago, or any assignment was released without a failure.
 func hasLasted(assignments []admin.Assignment, needed time.Duration, now time.Time) bool {
 	if len(assignments) == 0 {
 		return false

@@ -24,7 +24,7 @@ func (l *recentFailures) add(failure admin.LiveFailure) {
 	*l = recent.Append(*l, failure, admin.MaxLiveFailures)
 }
 
-// learnNames keeps the names for the time when the rooms are gone.
+// learnNames copies the rooms' names into the failures, so that the names are still known after the rooms are gone.
 func (l recentFailures) learnNames(names roomNames) {
 	for i, failure := range l {
 		l[i].Name = cmp.Or(failure.Name, names[roomKey{failure.App, failure.Room}])

@@ -8,7 +8,7 @@ import (
 
 type roomKey struct{ app, room string }
 
-// roomNames has the names of the rooms of some observations. A name must not vanish while its node is silent.
+// roomNames collects room names from several observations, so that a name does not vanish while the node that knows it is silent.
 type roomNames map[roomKey]string
 
 func namesOf(observations ...[]admin.Room) roomNames {

@@ -20,6 +20,7 @@ func (a *awayRooms) update(node wire.LeaseID) map[wire.BackendID][]awayRoom {
 	if len(a.keys) == 0 {
 		return nil
 	}
+
 	away := map[wire.BackendID][]awayRoom{}
 	for key := range a.keys {
 		row, _ := a.table.Lookup(key.App, key.ID)
@@ -38,6 +39,7 @@ func (a *awayRooms) followChanges(node wire.LeaseID) {
 	if a.index == since || a.table.Level() < placement.HomesLevel {
 		return
 	}
+
 	changes, isComplete := a.table.Changes(since, nil)
 	for _, c := range changes {
 		switch c.Kind {
@@ -50,6 +52,7 @@ func (a *awayRooms) followChanges(node wire.LeaseID) {
 			}
 		}
 	}
+
 	if !isComplete {
 		for r := range a.table.All() {
 			a.addIfAway(room.Key{App: r.App, ID: r.Room}, r.Row, node)

@@ -35,7 +35,8 @@ type settleRequest struct {
 	Stay stay              // begins with this request
 }
 
-// ownerCalls asks the owner node of a backend for a step of a move. That may be this node. [Dispatcher.Handlers] answers.
+// ownerCalls asks the owner node of a backend, which may be this node, to perform a step of a move. [Dispatcher.Handlers] serves the
+// calls.
 type ownerCalls struct{ cluster *cluster.Node }
 
 // Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],

@@ -15,18 +15,20 @@ import (
 
 const (
 	evacuateInterval = 500 * time.Millisecond
-	// maxWindow limits the rooms of one backend that are on their way. Each of them occupies a call between nodes.
+	// maxWindow limits how many rooms of one backend move at the same time. Each moving room occupies a call between nodes.
 	maxWindow = 100
 	// A room that its target loads within quickLoad widens the window by quickGain, and a slower one by 1. So each step has four
 	// or two times the rooms of the last.
 	quickLoad = 2 * time.Second
 	quickGain = 3
-	// A slow load shows a congested target if it takes this many times as long as one without a queue. It narrows the window.
+	// A slow load indicates a congested target if it takes congestionFactor times as long as a load without a queue. Such a load
+	// narrows the window.
 	congestionFactor = 1.25
-	// stuckAfter is how long a full window delays the next room, because a load may hang for a reason of its room. A target
-	// whose store hangs has reported that by then.
+	// stuckAfter is how long a full window delays the next room. The delay is limited because a load may hang through the fault of
+	// its own room. A target whose store hangs has reported that within this time.
 	stuckAfter = 6 * time.Second
-	// A target that has closed the window gets no room for firstPause, and for pauseFactor times longer after each further failure.
+	// A target whose failures have shrunk the window to 0 gets no room for firstPause. Each further time, the pause is pauseFactor
+	// times longer.
 	firstPause  = time.Second
 	pauseFactor = 4
 	maxPause    = 2 * time.Minute
@@ -55,7 +57,7 @@ type source interface {
 }
 
 // An evacuation moves the rooms off one backend. A target's health proves little, because the fault may be in a store that all
-// backends share, and may show only under load. So the rooms on their way are limited to a window, which only loaded rooms widen.
+// backends share, and may show only under load. So a window limits the moves in flight, and only successful loads widen it.
 // Only the goroutine of run uses the fields that change.
 type evacuation struct {
 	source      source       // constant, like the next two
@@ -68,7 +70,7 @@ type evacuation struct {
 	startedAt time.Time                // of the latest move
 	slowLoad  time.Duration            // the first load above quickLoad, or the longest that began alone; or 0
 	unfit     []wire.BackendID         // targets that have declined a room before it paused; nil whenever no room is on its way
-	pauses    map[wire.BackendID]pause // each target's last, until it loads a room
+	pauses    map[wire.BackendID]pause // the last pause of each target, until that target loads a room
 	outcomes  chan outcome             // has space for all rooms in moving, so no worker blocks
 	workers   sync.WaitGroup           // one for each move
 
@@ -77,7 +79,7 @@ type evacuation struct {
 	loggedReason string // that line's reason
 }
 
-// pause keeps rooms from a target that has done no better.
+// pause excludes a target for a while, because the target has failed to load rooms.
 type pause struct {
 	length time.Duration // from firstPause to maxPause
 	until  time.Time     // the target gets no room earlier
@@ -105,6 +107,7 @@ func newEvacuation(s source, firstWindow int, log *slog.Logger) *evacuation {
 func (e *evacuation) run(ctx context.Context) {
 	defer e.workers.Wait()
 	e.refill(ctx)
+
 	for tick := time.Tick(evacuateInterval); ; {
 		e.startMoves(ctx)
 		if len(e.moving) == 0 {
@@ -113,6 +116,7 @@ func (e *evacuation) run(ctx context.Context) {
 				return
 			}
 		}
+
 		select {
 		case o := <-e.outcomes:
 			e.handleOutcome(o)
@@ -143,6 +147,7 @@ func (e *evacuation) startMoves(ctx context.Context) {
 		e.queue = nil
 		e.obstacle = errRecovered
 	}
+
 	except, obstacle := e.excludedTargets()
 	for len(e.queue) > 0 && len(e.moving) < e.window {
 		id := e.queue[0]
@@ -150,11 +155,13 @@ func (e *evacuation) startMoves(ctx context.Context) {
 		if e.moving[id] {
 			continue
 		}
+
 		to := e.source.target(id, except)
 		if to == 0 {
 			e.obstacle = obstacle
 			continue
 		}
+
 		isAlone := len(e.moving) == 0
 		e.moving[id] = true
 		e.startedAt = time.Now()
@@ -162,10 +169,11 @@ func (e *evacuation) startMoves(ctx context.Context) {
 	}
 }
 
-// excludedTargets also returns the explanation for a room that has no other target.
+// excludedTargets returns the targets that get no room now, and the error to report for a room that has no other target.
 func (e *evacuation) excludedTargets() (targets []wire.BackendID, obstacle error) {
 	targets = slices.Clone(e.unfit)
 	obstacle = errNoTarget
+
 	var latest time.Time
 	for id, p := range e.pauses {
 		if !time.Now().Before(p.until) {
@@ -177,10 +185,11 @@ func (e *evacuation) excludedTargets() (targets []wire.BackendID, obstacle error
 			obstacle = p.cause
 		}
 	}
+
 	return targets, obstacle
 }
 
-// moveRoom runs on its own goroutine.
+// moveRoom moves one room, and waits until the target has loaded it. It runs on its own goroutine.
 func (e *evacuation) moveRoom(ctx context.Context, id wire.RoomID, to wire.BackendID, isAlone bool) outcome {
 	awaitLoad, err := e.source.move(ctx, id, to)
 	if err != nil {
@@ -196,6 +205,7 @@ func (e *evacuation) handleOutcome(o outcome) {
 	if o.hasMoved {
 		e.moved++
 	}
+
 	switch {
 	case o.err == nil:
 		e.adaptWindow(o.loadTime, o.wasAlone)
@@ -210,15 +220,18 @@ func (e *evacuation) handleOutcome(o outcome) {
 	}
 }
 
-// adaptWindow tells a slow handler from a slow store, whose loads take longer with each room that the target gets.
+// adaptWindow resizes the window after a successful load. It distinguishes a slow handler from a slow store: with a slow store, the
+// loads take longer with each room that the target gets.
 func (e *evacuation) adaptWindow(loadTime time.Duration, wasAlone bool) {
 	if loadTime <= quickLoad {
 		e.window = min(e.window+quickGain, maxWindow)
 		return
 	}
+
 	if e.slowLoad == 0 || wasAlone {
 		e.slowLoad = max(e.slowLoad, loadTime)
 	}
+
 	if loadTime.Seconds() <= congestionFactor*e.slowLoad.Seconds() {
 		e.window = min(e.window+1, maxWindow)
 	} else {
@@ -226,12 +239,14 @@ func (e *evacuation) adaptWindow(loadTime time.Duration, wasAlone bool) {
 	}
 }
 
-// narrow blames the target only if no room that it has loaded makes up for the failure, which may be the room's own.
+// narrow shrinks the window after a failed load, and pauses the target once the window is 0. A failure may be the room's own fault, so
+// the target is blamed only if successful loads do not make up for the failures.
 func (e *evacuation) narrow(o outcome) {
 	e.window--
 	if e.window > 0 {
 		return
 	}
+
 	length := min(max(firstPause, pauseFactor*e.pauses[o.to].length), maxPause)
 	cause := fmt.Errorf("%w, so backend %d gets no room for %v: %w", errNoBetter, o.to, length, &roomError{o.room, o.err})
 	e.pauses[o.to] = pause{length: length, until: time.Now().Add(length), cause: cause}
@@ -248,10 +263,11 @@ func (e *roomError) Error() string { return fmt.Sprintf("room %v: %v", e.room, e
 
 func (e *roomError) Unwrap() error { return e.err }
 
-// stop logs why no room is on its way, unless that is no news, and lets the next moves begin with a small step.
+// stop resets the window, so that the next moves begin with a small step. It logs why no room is moving, unless nothing has changed.
 func (e *evacuation) stop() {
 	e.window = e.firstWindow
 	e.unfit = nil
+
 	reason := cmp.Or(e.obstacle, errEmptied)
 	if e.moved > 0 || reason.Error() != e.loggedReason {
 		log := e.log
@@ -260,6 +276,7 @@ func (e *evacuation) stop() {
 		}
 		log.Warn("no more rooms leave a backend that has failed", "moved", e.moved, "reason", reason)
 	}
+
 	e.moved = 0
 	e.loggedReason = reason.Error()
 }

@@ -22,7 +22,7 @@ type evacuator struct {
 	log *slog.Logger // never nil
 
 	running ratelimit.Quota[wire.BackendID] // the backends that have an evacuation, each at most once
-	workers sync.WaitGroup                  // one for each of those
+	workers sync.WaitGroup                  // one for each backend in running
 }
 
 // run returns when ctx and all evacuations have ended.
@@ -41,6 +41,7 @@ func (e *evacuator) startIfFailed(ctx context.Context, id wire.BackendID) {
 	if t == nil || e.targets.load(id) != wire.LoadFailed {
 		return
 	}
+
 	isFirst := e.running.Acquire(id, 1)
 	if !isFirst {
 		return
@@ -57,6 +58,7 @@ func (e *evacuator) evacuate(ctx context.Context, t *owner.Tunnel) {
 	if t.Conn.Features()&wire.FeatureProxy != 0 { // an agent loads a room without its server, so a step would prove nothing
 		firstWindow = maxWindow
 	}
+
 	log := e.log.With("app", from.App.String(), "backend", uint64(from.ID), "name", from.BackendName)
 	newEvacuation(failedBackend{localNode: e.localNode, app: from.App, id: from.ID, hasStore: t.HasStore()}, firstWindow, log).run(ctx)
 }
@@ -69,7 +71,7 @@ type failedBackend struct {
 	hasStore bool           // as its tunnel said when the evacuation began; without one, a move discards the room's state
 }
 
-// load is 0 for a backend that has left this node, which ends its evacuation.
+// load returns the backend's reported load. It returns 0 once the backend has left this node, which ends the evacuation.
 func (b failedBackend) load() uint32 {
 	if b.owner.Tunnel(b.id) == nil {
 		return 0
@@ -83,12 +85,14 @@ func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
 	if entry, _ := b.cluster.Table().Backend(b.id); entry.Rows == 0 {
 		return nil, nil
 	}
+
 	hasTarget := slices.ContainsFunc(b.cluster.Loads.Candidates(b.app), func(c placement.Candidate) bool {
 		return !c.Draining && c.ReportedLoad < wire.LoadDegraded
 	})
 	if !hasTarget || b.cluster.Table().Level() < placement.TransferLevel {
 		return nil, errNoTarget
 	}
+
 	rooms := b.usedThenEmpty()
 	if len(rooms) == 0 {
 		return nil, nil
@@ -106,6 +110,7 @@ func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
 		isUsed[r.ID] = true
 		rooms = append(rooms, r.ID)
 	}
+
 	if !b.hasStore {
 		return rooms
 	}
@@ -121,8 +126,8 @@ func (b failedBackend) target(id wire.RoomID, except []wire.BackendID) wire.Back
 	return b.targets.HealthyTarget(b.key(id), slices.Concat(except, b.barred(id)))
 }
 
-// barred returns the backends that a room's stay excludes. A backend without a store, such as an agent, has not failed from a slow
-// store. It is down, so any healthy backend is better.
+// barred returns the backends that a room's stay excludes. It excludes none if the failed backend has no store, as with an agent. A slow
+// store cannot have caused such a failure, so the backend is down, and any healthy backend is better.
 func (b failedBackend) barred(id wire.RoomID) []wire.BackendID {
 	if !b.hasStore {
 		return nil
@@ -135,6 +140,7 @@ func (b failedBackend) move(ctx context.Context, id wire.RoomID, to wire.Backend
 	if row.Backend != b.id || row.Pending {
 		return nil, errRoomGone
 	}
+
 	moveCtx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if row.Tentative { // only a firm row can be transferred
@@ -142,6 +148,7 @@ func (b failedBackend) move(ctx context.Context, id wire.RoomID, to wire.Backend
 			return nil, err
 		}
 	}
+
 	q := owner.MoveRequest{Key: b.key(id), Epoch: row.Epoch, To: to, Cause: "failed", Force: true, DiscardState: !b.hasStore}
 	if err := b.owner.Move(moveCtx, q, b.handOver); err != nil {
 		return nil, err
@@ -149,7 +156,7 @@ func (b failedBackend) move(ctx context.Context, id wire.RoomID, to wire.Backend
 	return func() error { return b.calls.settle(ctx, settleRequest{Move: q, Stay: b.stays.next(q.Key, b.id)}) }, nil
 }
 
-// handOver marks the errors after which the room can try another target.
+// handOver hands a room over to its target. It wraps errUnfitTarget around an error after which the room can try another target.
 func (b failedBackend) handOver(ctx context.Context, q owner.Handover) error {
 	err := b.calls.HandOver(ctx, q)
 	if err != nil && q.Probe {

@@ -19,9 +19,9 @@ const (
 	returnInterval = 500 * time.Millisecond
 	maxStarts      = 40
 	maxReturns     = 100
-	// busyDelay is how long a room waits after a return that has ended before it paused.
+	// busyDelay is how long a room waits for its next return after an attempt that was abandoned before the room paused.
 	busyDelay = 3 * time.Second
-	// A room that may have paused waits for firstDelay until its next return, and twice as long after each further one.
+	// After a return that may have paused a room, the next return waits for firstDelay. The delay doubles with each further one.
 	firstDelay = 5 * time.Second
 	maxDelay   = 10 * time.Minute
 )
@@ -87,10 +87,12 @@ func (h *homecoming) run(ctx context.Context) {
 // step starts the returns that are due.
 func (h *homecoming) step(ctx context.Context) {
 	away := h.node.listAway()
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	maps.DeleteFunc(h.returns, func(_ room.Key, last lastReturn) bool { return time.Since(last.next) > max(last.delay, time.Minute) })
 	h.watchRegions(away)
+
 	arriving := map[wire.BackendID]int{}
 	for _, to := range h.moving {
 		arriving[to]++
@@ -101,10 +103,12 @@ func (h *homecoming) step(ctx context.Context) {
 		if len(h.moving) >= limit || !region.takesRoom() || h.moving[r.Key] != 0 || time.Now().Before(h.returns[r.Key].next) {
 			continue
 		}
+
 		to := h.node.target(r, region.steady, arriving)
 		if to == 0 {
 			continue
 		}
+
 		arriving[to]++
 		h.moving[r.Key] = to
 		region.moving++
@@ -112,7 +116,7 @@ func (h *homecoming) step(ctx context.Context) {
 	}
 }
 
-// watchRegions updates the homes of the rooms that are away, and the regions that had some lately.
+// watchRegions updates the trial of each region that is the home of an away room, or was so recently.
 func (h *homecoming) watchRegions(away []awayRoom) {
 	for _, r := range away {
 		if h.regions[r.region()] == nil {
@@ -120,37 +124,43 @@ func (h *homecoming) watchRegions(away []awayRoom) {
 		}
 		h.regions[r.region()].neededAt = time.Now()
 	}
+
 	maps.DeleteFunc(h.regions, func(_ appRegion, trial *regionTrial) bool { return trial.isForgotten() })
 	for key, trial := range h.regions {
 		trial.observe(h.node.healthy(key))
 	}
 }
 
-// bringHome runs on its own goroutine.
+// bringHome moves one room to its home, and records the result. It runs on its own goroutine.
 func (h *homecoming) bringHome(ctx context.Context, r awayRoom, to wire.BackendID) {
 	awaitLoad, err := h.node.move(ctx, r, to)
 	hasMoved := err == nil
 	if hasMoved {
 		err = awaitLoad()
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.moving, r.Key)
 	region := h.regions[r.region()]
 	region.moving--
+
 	if ctx.Err() != nil {
 		return
 	}
 	if hasMoved {
 		region.noteArrival(to, err)
 	}
+
 	delay := h.returns[r.Key].delay
 	if errors.Is(err, errNotNow) {
 		h.returns[r.Key] = lastReturn{delay: delay, next: time.Now().Add(busyDelay), err: err}
 		return
 	}
+
 	delay = backoff.Next(delay, firstDelay, maxDelay)
 	h.returns[r.Key] = lastReturn{delay: delay, next: time.Now().Add(delay), err: err}
+
 	log := region.log.With("room", r.ID.String(), "backend", uint64(to))
 	if err != nil {
 		log.Warn("a room failed to return to its home", "retry", delay, "err", err)

@@ -19,7 +19,7 @@ type localRooms struct {
 	away awayRooms // only for the homecoming's own goroutine
 }
 
-// listAway puts the rooms with sessions or requests first.
+// listAway implements homecomingNode. It puts the rooms with sessions or requests first.
 func (l *localRooms) listAway() []awayRoom {
 	var used, empty []awayRoom
 	byBackend := l.away.update(l.cluster.LeaseID())
@@ -27,6 +27,7 @@ func (l *localRooms) listAway() []awayRoom {
 		if t := l.owner.Tunnel(backend); t == nil || cannotSave(t) {
 			continue
 		}
+
 		isUsed := map[room.Key]bool{}
 		for _, r := range l.owner.Rooms(backend) {
 			isUsed[r.Key] = true
@@ -39,6 +40,7 @@ func (l *localRooms) listAway() []awayRoom {
 			}
 		}
 	}
+
 	return append(used, empty...)
 }
 
@@ -68,6 +70,7 @@ func (l *localRooms) target(r awayRoom, among []wire.BackendID, arriving map[wir
 	for i := range candidates {
 		candidates[i].Pending = arriving[candidates[i].ID]
 	}
+
 	row, _ := l.cluster.Table().Lookup(r.App, r.ID)
 	targets, _ := l.targets.homeTargetsAmong(candidates, placement.Room{App: r.App, Room: r.ID, Row: row}, r.home)
 	needs := l.cluster.Table().Needs(r.App, r.ID)
@@ -77,9 +80,11 @@ func (l *localRooms) target(r awayRoom, among []wire.BackendID, arriving map[wir
 func (l *localRooms) move(ctx context.Context, r awayRoom, to wire.BackendID) (awaitLoad func() error, err error) {
 	moveCtx, cancel := context.WithTimeout(ctx, Timeout+tunnel.MaxFinishTime)
 	defer cancel()
+
 	if err := l.awaitGoodMoment(moveCtx, r); err != nil {
 		return nil, fmt.Errorf("%w: %w", errNotNow, err)
 	}
+
 	q := owner.MoveRequest{Key: r.Key, Epoch: r.epoch, To: to, Cause: "home", CutsNothing: true}
 	if err := l.owner.Move(moveCtx, q, l.calls.HandOver); err != nil {
 		return nil, err

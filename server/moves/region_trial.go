@@ -39,11 +39,11 @@ type regionTrial struct {
 
 	wait         failback.Wait                        // how long a backend must be healthy; it never falls
 	healthySince failback.HealthySince[backendTunnel] // the backends of the last observe; empty after a setback
-	steady       []wire.BackendID                     // those of them that have passed their trial
+	steady       []wire.BackendID                     // the healthy backends that have passed their trial
 	lastArrival  map[wire.BackendID]time.Time         // when each backend last loaded a room, until provenAfter later
 
 	window int // how many rooms may be on their way, from 1 to maxReturns
-	moving int // how many are; it may exceed a window that has shrunk
+	moving int // how many rooms are on their way; may exceed a window that has shrunk
 }
 
 func newRegionTrial(log *slog.Logger) *regionTrial {
@@ -61,7 +61,7 @@ func (r *regionTrial) isForgotten() bool {
 	return r.moving == 0 && time.Since(r.neededAt) > provenAfter
 }
 
-// observe takes the backends that are healthy now.
+// observe updates the trial with the backends that are healthy now.
 func (r *regionTrial) observe(healthy []backendTunnel) {
 	maps.DeleteFunc(r.lastArrival, func(_ wire.BackendID, at time.Time) bool { return time.Since(at) > provenAfter })
 	for id := range r.lastArrival {
@@ -80,13 +80,15 @@ func (r *regionTrial) observe(healthy []backendTunnel) {
 	}
 }
 
-// noteArrival blames the region only if no room that it has loaded makes up for a failure, which may be the room's own.
+// noteArrival widens or narrows the window after a backend has tried to load a returned room. A failure may be the room's own fault, so
+// the region gets a setback only if successful loads do not make up for the failures.
 func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 	if loadErr == nil {
 		r.lastArrival[to] = time.Now()
 		r.window = min(r.window+quickGain, maxReturns)
 		return
 	}
+
 	if len(r.steady) == 0 { // the room was on its way before the last setback
 		return
 	}

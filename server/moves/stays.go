@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	// minStay delays the next evacuation of a room by little, because a backend needs about half as long to report a failure.
+	// minStay barely delays the next evacuation of a room, because a backend needs about half as long to report a failure.
 	minStay = 10 * time.Second
 	maxStay = time.Minute
 	// stayPerLoad keeps a room that returns again and again from spending more than a tenth of its time in loads.
 	stayPerLoad = 10
 )
 
-// A stay keeps an evacuated room from returning. A backend whose store was only overloaded looks healthy as soon as its rooms have left.
+// A stay is a period in which an evacuated room must not return to the backends that it has left. It is needed because a backend whose
+// store was only overloaded looks healthy as soon as its rooms have left.
 type stay struct {
-	Left   []wire.BackendID // the backends to which no evacuation of a backend with a store takes the room
+	Left   []wire.BackendID // the room avoids these backends, unless it is evacuated from a backend without a store
 	Length time.Duration    // from minStay to maxStay
 }
 
@@ -65,7 +66,7 @@ func (s *stays) barred(key room.Key) []wire.BackendID {
 	return nil
 }
 
-// next returns the stay of a room that leaves a backend. It is twice as long as a recent one.
+// next returns the stay of a room that leaves a backend. If the room has had a recent stay, the new stay is twice as long.
 func (s *stays) next(key room.Key, from wire.BackendID) stay {
 	return stay{
 		Left:   append(slices.Clone(s.barred(key)), from),

@@ -24,6 +24,7 @@ func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placem
 	if row.VersionRequired {
 		in.Version = row.Version
 	}
+
 	others := slices.DeleteFunc(t.cluster.Loads.Candidates(from.App), func(c placement.Candidate) bool {
 		return c.ID == from.ID || slices.Contains(except, c.ID)
 	})
@@ -43,6 +44,7 @@ func (t targets) HealthyTarget(key room.Key, except []wire.BackendID) wire.Backe
 	table := t.cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)
 	from, _ := table.Backend(row.Backend)
+
 	unfit := slices.Clone(except)
 	var otherVersion []wire.BackendID
 	for _, b := range table.Backends(key.App) {
@@ -52,6 +54,7 @@ func (t targets) HealthyTarget(key room.Key, except []wire.BackendID) wire.Backe
 			otherVersion = append(otherVersion, b.ID)
 		}
 	}
+
 	to, err := t.ChooseTarget(from, key.ID, row, slices.Concat(unfit, otherVersion)...)
 	if err != nil {
 		to, _ = t.ChooseTarget(from, key.ID, row, unfit...)
@@ -72,6 +75,7 @@ func (t targets) homeTargetsAmong(all cluster.Candidates, r placement.Room, home
 		backend, _ := table.Backend(c.ID)
 		return backend.Native
 	}
+
 	conditions := []struct {
 		obstacle admin.Obstacle
 		isMet    func(placement.Candidate) bool
@@ -84,6 +88,7 @@ func (t targets) homeTargetsAmong(all cluster.Candidates, r placement.Room, home
 		{admin.ObstacleUnhealthy, func(c placement.Candidate) bool { return c.ReportedLoad < wire.LoadDegraded }},
 		{admin.ObstacleFull, func(c placement.Candidate) bool { return c.HasCapacity() }},
 	}
+
 	for _, condition := range conditions {
 		all = slices.DeleteFunc(all, func(c placement.Candidate) bool { return !condition.isMet(c) })
 		if len(all) == 0 {

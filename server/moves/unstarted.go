@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file implements owner.StartTargets. A node of version 0.4.0 lacks both methods, so its backends get no such room.
+// This file implements owner.StartTargets. A node of version 0.4.0 lacks both RPC methods, so its backends get no room whose start has
+// failed elsewhere.
 
 var (
 	methodNote  = rpc.Method[owner.Note, struct{}]{Name: "start-note", Bulk: true}
@@ -23,12 +24,14 @@ func (t targets) FreeTargets(key room.Key, except []wire.BackendID) (free []wire
 	table := t.cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)
 	from, _ := table.Backend(row.Backend)
+
 	unfit := slices.Clone(except)
 	for _, c := range t.cluster.Loads.Candidates(key.App) {
 		if c.ReportedLoad >= wire.LoadDegraded || !c.HasCapacity() {
 			unfit = append(unfit, c.ID)
 		}
 	}
+
 	for {
 		to, err := t.ChooseTarget(from, key.ID, row, slices.Concat(unfit, free)...)
 		if err != nil {

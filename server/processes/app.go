@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Failures and restarts get only this many events, at once and in each later minute, so that they push no others out of the app's log.
+// These rate limits apply to the events for failures and restarts, so that such events do not push the others out of the app's log.
 const (
 	appEventBurst, appEventsPerMinute   = 60, 6
 	roomEventBurst, roomEventsPerMinute = 10, 1
@@ -42,12 +42,13 @@ func newApp() *app {
 	return &app{eventLimit: rate.NewLimiter(appEventsPerMinute/60.0, appEventBurst)}
 }
 
-// receive returns the event for the report, or nil.
+// receive records a report, and returns the event to publish for it, or nil.
 func (a *app) receive(report edge.ProcessReport, now time.Time) *admin.Event {
 	if report.StartedElsewhere {
 		a.receiveProof(report, now)
 		return nil
 	}
+
 	switch report.News {
 	case wire.NewsStatus, wire.NewsReady, wire.NewsEnded:
 		return a.receiveProcess(report, now)
@@ -64,30 +65,38 @@ func (a *app) receiveProcess(report edge.ProcessReport, now time.Time) *admin.Ev
 	if err := state.Decode([]byte(report.Body)); err != nil {
 		return nil
 	}
+
 	r, _ := a.rooms.FindOrAdd(report.Room)
 	defer a.touch(report.Room)
 	p := r.update(report, state, now)
+
 	event := &admin.Event{Time: now, Room: report.Room.String(), Epoch: uint64(report.Epoch), Backend: report.BackendName}
 	switch {
 	case p == nil, report.News == wire.NewsStatus:
 		return nil
 	case report.News == wire.NewsReady:
 		a.totals.Starts++
-		event.Kind, event.Reason = admin.EventProcessStarted, fmt.Sprint("PID ", p.PID)
+		event.Kind = admin.EventProcessStarted
+		event.Reason = fmt.Sprint("PID ", p.PID)
 	case !p.End.IsFailure():
-		event.Kind, event.Reason = admin.EventProcessEnded, causeOf(p.End)
+		event.Kind = admin.EventProcessEnded
+		event.Reason = causeOf(p.End)
 		return event
 	case p.WasReady:
 		a.totals.Crashes++
-		event.Kind, event.Reason = admin.EventProcessCrashed, reasonOf(p.Process)
+		event.Kind = admin.EventProcessCrashed
+		event.Reason = reasonOf(p.Process)
 	default:
 		a.totals.FailedStarts++
-		event.Kind, event.Reason = admin.EventProcessStartFailed, reasonOf(p.Process)
+		event.Kind = admin.EventProcessStartFailed
+		event.Reason = reasonOf(p.Process)
 	}
+
 	if p.End.IsFailure() {
-		a.dropOutput(r) // it belongs to an earlier failure
+		a.dropOutput(r) // the kept output belongs to an earlier failure
 		a.problems.add(problemOf(report, failureOf(p.Process), event.Reason, now))
 	}
+
 	isRoutine := !p.End.IsFailure() && p.Restarts == 0
 	if isRoutine || r.allowEvent(now) && a.eventLimit.AllowN(now, 1) {
 		return event
@@ -103,6 +112,7 @@ func (a *app) receiveOutput(report edge.ProcessReport) {
 	if p := r.lastFailure(); p == nil || p.id != report.Process {
 		return
 	}
+
 	if r.output == nil {
 		a.withOutput = append(a.withOutput, r)
 	}
@@ -117,7 +127,7 @@ func (a *app) receiveRefusal(report edge.ProcessReport, now time.Time) {
 	a.problems.add(problemOf(report, admin.ProblemAgentFull, "", now))
 }
 
-// receiveProof blames an agent for the last start that the room has failed there.
+// receiveProof handles the news that a room has started elsewhere. It blames the agent for the room's last failed start on that agent.
 func (a *app) receiveProof(report edge.ProcessReport, now time.Time) {
 	r := a.rooms.Find(report.Room)
 	if r == nil {
@@ -137,7 +147,7 @@ func problemOf(report edge.ProcessReport, kind, reason string, now time.Time) ad
 	}
 }
 
-// touch makes a room the last one that its group drops.
+// touch marks a room as the most recently used one of its group, so that it is dropped last.
 func (a *app) touch(id wire.RoomID) {
 	group := healthyRooms
 	if a.rooms.Find(id).lastFailure() != nil {

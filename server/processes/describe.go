@@ -85,7 +85,7 @@ func (p *process) describeEnd() *admin.ProcessEnd {
 	return end
 }
 
-// printable replaces tabs with spaces, and writes invalid bytes and what a terminal would act on as Go's escapes.
+// printable replaces tabs with spaces, and writes invalid bytes and unprintable characters as Go escapes, so a terminal can show them.
 func printable(line string) string {
 	var out strings.Builder
 	for line != "" {

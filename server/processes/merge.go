@@ -13,7 +13,7 @@ type Record struct {
 	Refusal   *admin.AgentRefusal
 }
 
-// Merge adds the records of several nodes to an explanation that has its room and its assignments. It takes over the records.
+// Merge adds the records of several nodes to an explanation whose room and assignments are already set. It takes ownership of records.
 func Merge(e *admin.RoomExplanation, records []Record) {
 	for _, record := range records {
 		for _, p := range record.Processes {
@@ -23,11 +23,13 @@ func Merge(e *admin.RoomExplanation, records []Record) {
 			e.AgentFull = r
 		}
 	}
+
 	slices.SortStableFunc(e.Processes, func(a, b admin.RoomProcess) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), a.StartedAt.Compare(b.StartedAt))
 	})
 	countRestarts(e.Processes)
 	e.Processes = e.Processes[max(len(e.Processes)-maxProcesses, 0):]
+
 	markLost(e)
 	explainAssignments(e)
 	if n := len(e.Processes); n > 0 && e.AgentFull != nil && e.Processes[n-1].StartedAt.After(e.AgentFull.Time) {
@@ -35,7 +37,7 @@ func Merge(e *admin.RoomExplanation, records []Record) {
 	}
 }
 
-// RemoveOutput follows Merge for a caller who may not see game data.
+// RemoveOutput removes the processes' output from the result of Merge, for a caller who may not see game data.
 func RemoveOutput(e *admin.RoomExplanation) {
 	for _, p := range e.Processes {
 		if p.End != nil {
@@ -44,7 +46,7 @@ func RemoveOutput(e *admin.RoomExplanation) {
 	}
 }
 
-// mergeProcess keeps the later report of a process whose agent has changed its node.
+// mergeProcess adds p to known. Two nodes report the same process if its agent has changed nodes, and the later report then wins.
 func mergeProcess(known []admin.RoomProcess, p admin.RoomProcess) []admin.RoomProcess {
 	i := slices.IndexFunc(known, func(other admin.RoomProcess) bool { return other.ID == p.ID })
 	if i < 0 {
@@ -58,7 +60,7 @@ func mergeProcess(known []admin.RoomProcess, p admin.RoomProcess) []admin.RoomPr
 	return known
 }
 
-// countRestarts includes the failures that other nodes have seen.
+// countRestarts corrects the restart counts, so that they include the failures that other nodes have seen.
 func countRestarts(sorted []admin.RoomProcess) {
 	for i := 1; i < len(sorted); i++ {
 		if before := sorted[i-1]; hasFailed(before) {
@@ -69,7 +71,7 @@ func countRestarts(sorted []admin.RoomProcess) {
 
 func hasFailed(p admin.RoomProcess) bool { return p.End != nil && p.End.Failure != "" }
 
-// markLost finds the processes whose end nobody will report, as after the death of their agent.
+// markLost sets the state ProcessUnknown on the processes whose end nobody will report, as after the death of their agent.
 func markLost(e *admin.RoomExplanation) {
 	for i, p := range e.Processes {
 		isCurrent := i == len(e.Processes)-1 && p.Epoch == e.Room.Epoch && e.Room.Status != "free"
@@ -85,12 +87,14 @@ func explainAssignments(e *admin.RoomExplanation) {
 	if e.AgentFull != nil {
 		details[e.AgentFull.Epoch] = "the agent was full"
 	}
+
 	for _, p := range e.Processes {
 		delete(details, p.Epoch)
 		if p.End != nil {
 			details[p.Epoch] = "its process " + p.End.Text
 		}
 	}
+
 	for i, a := range e.Assignments {
 		if a.Cause == admin.CauseReleased || a.Cause == admin.CauseNotAccepted || a.Cause == admin.CauseMoved && hasFailedIn(e.Processes, a.Epoch) {
 			e.Assignments[i].Detail = details[a.Epoch]

@@ -12,7 +12,7 @@ import (
 
 const (
 	recentMinutes = 10
-	// maxReasons limits the labels of one app for each kind of problem. The reason that was seen longest ago gives way.
+	// maxReasons limits the labels of one app for each kind of problem. The least recently seen reason is evicted.
 	maxReasons = 5
 )
 
@@ -55,6 +55,7 @@ func (l *problems) take(kind, reason string) *problem {
 		}
 		ofKind = append(ofKind, i)
 	}
+
 	if len(ofKind) == maxReasons {
 		*l = slices.Delete(*l, ofKind[0], ofKind[0]+1)
 	}
@@ -76,7 +77,7 @@ func (l problems) recent(now time.Time) (out []admin.ProcessProblem) {
 	return out
 }
 
-// Problems returns the recent problems of one app, or of all for nil. The result is already merged.
+// Problems returns the recent problems of one app, or of all apps if only is nil. The result is already merged.
 func (r *Registry) Problems(only *wire.AppID) []admin.ProcessProblem {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -94,6 +95,7 @@ func MergeProblems(all []admin.ProcessProblem) []admin.ProcessProblem {
 	compare := func(a, b admin.ProcessProblem) int {
 		return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Reason, b.Reason))
 	}
+
 	slices.SortFunc(all, func(a, b admin.ProcessProblem) int { return b.Time.Compare(a.Time) })
 	var merged []admin.ProcessProblem
 	for _, p := range all {
@@ -141,6 +143,7 @@ func (a *app) measure(now time.Time) *metrics.RoomProcesses {
 			set.RecentRefusals = p.Count
 		}
 	}
+
 	set.RecentAgentFaults = map[string]int{}
 	for _, p := range a.faults.recent(now) {
 		set.RecentAgentFaults[p.Reason] = p.Count

@@ -1,8 +1,8 @@
 // Package processes remembers what the agents on this node report about their rooms' processes, and makes events and metrics of it.
 // [Merge] combines the records of several nodes.
 //
-// Records are in memory only, and outlast their rooms. When a limit is reached, the app that has the most gives way. A process's output
-// leaves the package only through [Registry.Room]. The package starts no goroutines.
+// Records are in memory only, and outlast their rooms. When a limit is reached, a record of the app with the most records is evicted.
+// A process's output leaves the package only through [Registry.Room]. The package starts no goroutines.
 package processes
 
 import (
@@ -37,7 +37,7 @@ type Registry struct {
 	mu      sync.Mutex // guards the fields below, and all that they reach; never held in a call of cfg's functions
 	apps    map[wire.AppID]*app
 	rooms   int // of all apps
-	outputs int // the same
+	outputs int // the rooms of all apps whose output is kept
 }
 
 // New returns an empty registry.
@@ -56,10 +56,11 @@ func (r *Registry) Receive(report edge.ProcessReport) {
 	}
 }
 
-// record returns the event for the report, or nil.
+// record stores a report, and returns the event to publish for it, or nil.
 func (r *Registry) record(report edge.ProcessReport, isListed bool) *admin.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	a := r.apps[report.App]
 	if a == nil && !isListed && len(r.apps) >= maxApps {
 		return nil
@@ -69,13 +70,14 @@ func (r *Registry) record(report edge.ProcessReport, isListed bool) *admin.Event
 		r.apps[report.App] = a
 	}
 	a.isListed = isListed
+
 	defer r.enforceLimits()
 	var event *admin.Event
 	r.change(a, func() { event = a.receive(report, time.Now().UTC()) })
 	return event
 }
 
-// change keeps the totals while f changes a.
+// change calls f, which modifies a, and then updates the registry's totals.
 func (r *Registry) change(a *app, f func()) {
 	rooms, outputs := a.rooms.Len(), len(a.withOutput)
 	f()

@@ -35,7 +35,7 @@ type process struct {
 	reportedAt   time.Time
 }
 
-// update records a report, and returns its process. It returns nil if that had already ended.
+// update records a report, and returns its process. It returns nil if the process had already ended.
 func (r *room) update(report edge.ProcessReport, state wire.Process, now time.Time) *process {
 	i := slices.IndexFunc(r.processes, func(p *process) bool { return p.id == report.Process })
 	var p *process
@@ -45,11 +45,13 @@ func (r *room) update(report edge.ProcessReport, state wire.Process, now time.Ti
 		p = &process{id: report.Process, epoch: report.Epoch, backendName: report.BackendName, startedAt: now.Add(-durationOf(state.AgeMicros))}
 		r.add(p)
 	}
+
 	if p.End != 0 {
 		return nil
 	}
 	state.Restarts = max(state.Restarts, p.Restarts)
-	p.Process, p.reportedAt = state, now
+	p.Process = state
+	p.reportedAt = now
 	return p
 }
 
@@ -61,7 +63,7 @@ func (r *room) add(p *process) {
 	r.processes = recent.Append(r.processes, p, maxProcesses)
 }
 
-// lastFailure returns nil if none of the kept processes has failed.
+// lastFailure returns the latest failed process, or nil if none of the kept processes has failed.
 func (r *room) lastFailure() *process {
 	for _, p := range slices.Backward(r.processes) {
 		if p.End.IsFailure() {
@@ -71,7 +73,7 @@ func (r *room) lastFailure() *process {
 	return nil
 }
 
-// allowEvent keeps one room from using up its app's events.
+// allowEvent applies the room's own rate limit, which keeps one room from using up its app's events.
 func (r *room) allowEvent(now time.Time) bool {
 	if r.eventLimit == nil {
 		r.eventLimit = rate.NewLimiter(roomEventsPerMinute/60.0, roomEventBurst)

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A copy without the file store/id looks like the original after a clean-up, and the original then looks like an old copy. So all
-// nodes remember which store an adoption has replaced, and a rollback to it needs no proof.
+// A copy of a store without the file store/id looks like the original after a clean-up. Once the copy is adopted, the original looks
+// like an old copy. So all nodes remember which store an adoption has replaced, and a rollback to that store needs no proof.
 
 var methodReplaced = rpc.Method[replacement, struct{}]{Name: "store-replaced"}
 
@@ -27,7 +27,8 @@ func (w *Watcher) Handlers() []rpc.Handler {
 	})}
 }
 
-// announce ignores the nodes that do not answer. A rollback through one of those needs 'trunkline apps adopt-store'.
+// announce tells all nodes about a replacement, and ignores those that do not answer. A rollback through such a node needs
+// 'trunkline apps adopt-store'.
 func (w *Watcher) announce(ctx context.Context, r replacement) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

@@ -1,5 +1,5 @@
 // Package stores recognizes an app's store under a new ID, which a backend writes if it finds the file store/id deleted. It also
-// makes backends without rooms check their store while another backend of the app gives way.
+// makes backends without rooms check their store while another backend of the app has rooms and is unhealthy.
 //
 // Each node looks after the backends whose tunnels it has. [Watcher.Run] owns the package's goroutines.
 package stores
@@ -25,7 +25,7 @@ const (
 	answerTimeout = 10 * time.Second
 )
 
-// Watcher makes a backend's store that of its app, if it has the app's rooms and no backend serves the former one.
+// Watcher adopts a store whose ID has changed. It does so only if the store contains the app's rooms, and no backend serves the old ID.
 type Watcher struct {
 	Cluster *cluster.Node
 	Router  *edge.Router
@@ -54,6 +54,7 @@ func (w *Watcher) sweep(ctx context.Context) {
 	table := w.Cluster.Table()
 	apps := map[wire.AppID]appState{}
 	successors := map[any]bool{}
+
 	for _, id := range table.BackendsAt(w.Cluster.LeaseID()) {
 		b, _ := table.Backend(id)
 		t := w.Router.Owner().Tunnel(id)
@@ -74,6 +75,7 @@ func (w *Watcher) sweep(ctx context.Context) {
 			w.examineOnce(ctx, b, t.Conn)
 		}
 	}
+
 	for id := range w.examined.Range {
 		if !successors[id] {
 			w.examined.Delete(id)
@@ -104,6 +106,7 @@ func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, conn tun
 	if _, begun := w.examined.LoadOrStore(b.ID, true); begun {
 		return
 	}
+
 	w.running.Go(func() {
 		if !w.examine(ctx, b, conn) {
 			w.examined.Delete(b.ID)
@@ -111,7 +114,7 @@ func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, conn tun
 	})
 }
 
-// examine reports whether it has come to a decision.
+// examine asks a backend whether its store has the app's rooms, and adopts the store if so. It returns false if it must be retried.
 func (w *Watcher) examine(ctx context.Context, b placement.Backend, conn tunnel.Tunnel) bool {
 	app, _ := w.Cluster.Table().App(b.App)
 	if w.replacementOf(b.App) == (replacement{App: b.App, Former: b.Store, By: app.Store}) {
@@ -142,12 +145,14 @@ func (w *Watcher) examine(ctx context.Context, b placement.Backend, conn tunnel.
 	return false
 }
 
-// adopt reports whether it has come to a decision. former is the store that may undo the adoption by its return, or 0.
+// adopt makes a backend's store the store of its app. It returns false if it must be retried. former is the store whose return may undo
+// the adoption, or 0.
 func (w *Watcher) adopt(ctx context.Context, b placement.Backend, former wire.StoreID, message string) bool {
 	app, _ := w.Cluster.Table().App(b.App)
 	if !stateOf(app.Store, w.Cluster.Loads.Candidates(b.App)).lacksStore { // the right store has returned meanwhile
 		return true
 	}
+
 	if err := w.Cluster.AdoptStore(ctx, b.App, b.ID); err != nil {
 		return false
 	}
@@ -156,9 +161,7 @@ func (w *Watcher) adopt(ctx context.Context, b placement.Backend, former wire.St
 	return true
 }
 
-// isSameStore compares the table's rooms with those of a store. Only one backend gets an epoch, so a room in the expected epoch is proof.
-// Without epochs it takes most of the rooms, because a store that was once deployed by mistake may have a few of the same names.
-// The store of another cluster may have all the names, but not this cluster's generation.
+// isSameStore reports whether the rooms that a store has found show it to be the app's store.
 func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 	present := 0
 	for _, room := range asked {
@@ -166,10 +169,15 @@ func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 		switch {
 		case i < 0:
 		case room.Epoch == found[i].Epoch:
+			// Only one backend gets an epoch, so a room in the expected epoch is proof.
 			return true
 		case room.Epoch == 0 && found[i].Epoch.Generation() == generation:
+			// The store of another cluster may have all the names, but not this cluster's generation.
 			present++
 		}
 	}
+
+	// Without epochs, most of the rooms must be present, because a store that was once deployed by mistake may have a few of the
+	// same names.
 	return 2*present > len(asked)
 }

@@ -4,8 +4,8 @@
 // The package starts no goroutines.
 package recent
 
-// Append adds an item to a list, and drops the oldest items beyond limit. It zeroes the dropped items, so that their memory is freed,
-// and no other slice may share the list's array.
+// Append adds an item to a list, and drops the oldest items beyond limit. It zeroes the dropped items so that their memory is freed.
+// Therefore no other slice may share the list's array.
 func Append[T any](list []T, item T, limit int) []T {
 	list = append(list, item)
 

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A Group is 0 or 1, and its user names both values. Two groups let the user decide which kind of room is dropped first.
+// A Group is 0 or 1, and the caller gives both values a meaning. Two groups let the caller decide which kind of room is dropped first.
 type Group uint8
 
 // Rooms has a record of type R for each room of one app. Each room is in one Group. The zero value is empty, and must not be copied
