@@ -43,6 +43,7 @@ func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) 
 	if p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...)); err != nil {
 		return err
 	}
+
 	switch {
 	case p.Kind < proposeCreate || p.Kind > proposeBarrier:
 		return fmt.Errorf("unknown proposal kind %d", p.Kind)
@@ -57,6 +58,7 @@ func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) 
 			return fmt.Errorf("invalid proposal: lease %d does not belong to node %s", lease.ID, from.NodeID)
 		}
 	}
+
 	for _, cmd := range p.decoded {
 		switch cmd.Kind() {
 		case placement.KindForm, placement.KindRecover, placement.KindRequest, placement.KindRaiseLevel, placement.KindBindNode, placement.KindOpenLease,
@@ -103,6 +105,7 @@ func (l *Leader) startCommit(proposals []*proposal) awaitResponses {
 	if !l.isLeader() || l.replica().Term() != term {
 		return func() ([]response, error) { return nil, ErrNoLeader }
 	}
+
 	b := &batch{candidates: map[wire.AppID]Candidates{}}
 	responses := make([]response, len(proposals))
 	for i, p := range proposals {
@@ -118,6 +121,7 @@ func (l *Leader) startCommit(proposals []*proposal) awaitResponses {
 			b.add(resp, p.Request, len(p.Commands), p.decoded...)
 		}
 	}
+
 	forget := l.uncommitted.add(proposals, responses)
 	waitForCommit := l.writeBatch(b)
 	return func() ([]response, error) {
@@ -126,11 +130,12 @@ func (l *Leader) startCommit(proposals []*proposal) awaitResponses {
 		if err != nil {
 			return nil, err
 		}
+
 		index := l.table.Index()
 		for i := range responses {
 			responses[i].Index = index
 		}
-		// The proposer of a room that was placed already also waits for the index.
+		// Announce the commit even if the batch wrote nothing, because the proposer of an already placed room also waits for the index.
 		if len(b.entries) > 0 || slices.ContainsFunc(responses, func(r response) bool { return r.Status == statusDone }) {
 			l.announceCommit()
 		}
@@ -152,15 +157,17 @@ func (l *Leader) checkLimits(p *proposal) error {
 	return p.rejection
 }
 
-// writeBatch passes the entries of a batch to Raft. wait waits for their commit and fills in the batch's responses.
+// writeBatch passes the entries of a batch to Raft. The returned function waits for their commit and fills in the batch's responses.
 func (l *Leader) writeBatch(b *batch) (wait func() error) {
 	if len(b.entries) == 0 {
 		return func() error { return nil }
 	}
+
 	var entries [][]byte
 	for _, e := range b.entries {
 		entries = append(entries, e.data)
 	}
+
 	l.writesStarted.Add(1)
 	outcome := l.replica().StartProposal(entries)
 	return func() error {
@@ -172,6 +179,7 @@ func (l *Leader) writeBatch(b *batch) (wait func() error) {
 			l.log.Error("failed to write the table", "err", err)
 			return fmt.Errorf("commit proposals: %w", err)
 		}
+
 		l.stats.Batches.Add(1)
 		l.stats.Commands.Add(uint64(len(results)))
 		l.stats.CommandsRejected.Add(uint64(len(results)) - countDone(results))
@@ -229,6 +237,7 @@ func (b *batch) add(resp *response, request placement.Request, size int, cmds ..
 		return kind == placement.KindRegister || kind == placement.KindRegisterVersioned || kind == placement.KindRegisterAttempt ||
 			kind == placement.KindRegisterStored || kind == placement.KindOpenLease
 	})
+
 	open := &b.plain
 	if request.Counter != 0 {
 		open = &b.withRequests
@@ -236,8 +245,10 @@ func (b *batch) add(resp *response, request placement.Request, size int, cmds ..
 	e := *open
 	if e == nil || usesIndex && e.indexUsed || len(e.data)+size > maxCommandBytes {
 		e = &batchEntry{data: placement.AppendEntry(nil)}
-		*open, b.entries = e, append(b.entries, e)
+		*open = e
+		b.entries = append(b.entries, e)
 	}
+
 	if request.Counter != 0 {
 		e.data = placement.AppendCommand(e.data, new(request))
 	}

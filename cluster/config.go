@@ -60,7 +60,7 @@ type Config struct {
 	// zone. The node shares all three fields with its peers through gossip.
 	IPv4, IPv6 netip.Addr
 	DNS        bool
-	// Listeners, if set, are shared in the same way, so that SDKs can learn them.
+	// Listeners, if set, are also shared through gossip, so that SDKs can learn them.
 	Listeners gossip.Listeners
 
 	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster. See [Profile.Set].
@@ -76,7 +76,7 @@ type Config struct {
 
 	// Handlers are additional RPC handlers that the node serves on the node port.
 	Handlers []rpc.Handler
-	// Starting, if not nil, is the error for calls of other methods until Nodes().Serve has added the remaining handlers.
+	// Starting, if not nil, is the error for calls of methods without a handler, until Nodes().Serve has added the remaining handlers.
 	Starting error
 	// Link serves an inbound link connection until it closes. If nil, the node rejects links.
 	Link func(ctx context.Context, conn net.Conn, from wire.LeaseID)
@@ -135,6 +135,7 @@ func (c *Config) setDefaults() {
 	c.NodeAddr = cmp.Or(c.NodeAddr, "127.0.0.1:0")
 	c.GossipAddr = cmp.Or(c.GossipAddr, "127.0.0.1:0")
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+
 	if c.Network == nil {
 		c.Network = nodeport.OS()
 	}

@@ -48,13 +48,13 @@ func (d *dataDir) path(elem ...string) string {
 	return filepath.Join(d.root, filepath.Join(elem...))
 }
 
-// has reports whether a file may exist in the directory. An unreadable directory counts, so that opening it reports the cause.
+// has reports whether a file may exist in the directory. It reports true if the path is unreadable, so that opening it shows the cause.
 func (d *dataDir) has(elem ...string) bool {
 	_, err := os.Lstat(d.path(elem...))
 	return d.root != "" && !errors.Is(err, fs.ErrNotExist)
 }
 
-// checkNotRestoring rejects a directory that may have a new generation without its snapshot.
+// checkNotRestoring returns an error after an interrupted restore, which may have started a new generation without its snapshot.
 func (d *dataDir) checkNotRestoring() error {
 	if _, err := os.Lstat(d.path(restoringFile)); d.root != "" && err == nil {
 		return fmt.Errorf("a restore into %s was interrupted; repeat 'trunkline snapshot restore'", d.root)
@@ -73,10 +73,12 @@ func (d *dataDir) open() (err error) {
 	if _, err := os.Lstat(d.path(obsoleteDir)); err == nil {
 		return fmt.Errorf("data directory %s was written by an incompatible older version; run that version, or use an empty data directory", d.root)
 	}
+
 	err = cmp.Or(os.MkdirAll(d.root, 0o700), osfile.MakePrivateDir(d.path(raftDir)), osfile.MakePrivateDir(d.path(nodeDir)))
 	if err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
+
 	if d.lock, err = osfile.OpenPrivate(d.path(raftDir, lockFile), os.O_RDWR|os.O_CREATE); err != nil {
 		return err
 	}
@@ -110,6 +112,7 @@ func (d *dataDir) checkFormat() error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
+
 	if err := d.checkEmpty(path); err != nil {
 		return err
 	}
@@ -135,6 +138,7 @@ func (d *dataDir) readState() (*nodeState, error) {
 	if path == "" {
 		return s, nil
 	}
+
 	text, err := osfile.ReadPrivate(path, maxStateFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, d.checkEmpty(path)

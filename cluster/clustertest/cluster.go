@@ -63,6 +63,7 @@ func NewCluster(t testing.TB) *Cluster {
 		t.Cleanup(func() { f.Close() })
 		c.log.file = f
 	}
+
 	t.TempDir() // the first call registers TempDir's cleanup, which must run after c.cleanup
 	t.Cleanup(c.cleanup)
 	return c
@@ -108,7 +109,7 @@ func (c *Cluster) Running() []*Node {
 	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.TryGet() == nil })
 }
 
-// instances returns the running nodes by name. Unlike Running followed by Get, it lets a node exit in between.
+// instances returns the running nodes by name. Unlike calling Running and then Get, it does not fail if a node exits meanwhile.
 func (c *Cluster) instances() map[string]*cluster.Node {
 	running := map[string]*cluster.Node{}
 	for _, n := range c.all {
@@ -190,14 +191,15 @@ func (c *Cluster) Partition(groups ...[]string) { c.Net.Partition(groups...) }
 // Heal restores all network paths that were cut.
 func (c *Cluster) Heal() { c.Net.Heal() }
 
-// WaitConverged waits until the running nodes have reached the same index, and fails the test if their tables differ there. They
-// need not have it at the same moment, because a far node may always be one of the leader's empty entries behind.
+// WaitConverged waits until the running nodes have reached the same index, and fails the test if their tables differ at that index. The
+// nodes may reach it at different moments, because a far node may always lag by one of the leader's empty entries.
 func (c *Cluster) WaitConverged() {
 	c.t.Helper()
 	var newest uint64
 	for _, table := range c.Tables() {
 		newest = max(newest, table.Index())
 	}
+
 	var tables map[string]*placement.Snapshot
 	seen := map[uint64]map[string]*placement.Snapshot{} // by index and node
 	c.WaitUntil("all nodes have the same table", func() bool {
@@ -216,6 +218,7 @@ func (c *Cluster) WaitConverged() {
 		}
 		return len(running) == 0
 	})
+
 	sums := map[[32]byte]string{}
 	for name, s := range tables {
 		sums[s.Sum()] += name + " "
@@ -239,6 +242,7 @@ func (c *Cluster) cleanup() {
 		c.Net.Heal()
 		c.WaitConverged()
 	}
+
 	var all sync.WaitGroup
 	for _, n := range c.nodes {
 		all.Go(n.stopProcess)

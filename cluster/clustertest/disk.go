@@ -84,6 +84,7 @@ func (d *Disk) Open(path string, size int64) (cluster.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	size = min(size, 256<<10) // keep log files small, because scanning them is slow under the race detector
 	st, err := f.Stat()
 	if err == nil && st.Size() < size {

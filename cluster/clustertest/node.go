@@ -48,6 +48,7 @@ func (n *Node) Start() *Node {
 	if err != nil {
 		n.c.t.Fatalf("start %s: %v", n.Name, err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &nodeProcess{cancel: cancel, ended: make(chan struct{})}
 	l.node.Store(first)
@@ -97,9 +98,11 @@ func (n *Node) FlipBit(pattern string, at int64) {
 	if err != nil || len(files) == 0 {
 		n.c.t.Fatalf("flip bit: no Raft file of node %s matches %q (glob error: %v)", n.Name, pattern, err)
 	}
+
 	f, err := os.OpenFile(newestFile(files), os.O_RDWR, 0)
 	testenv.Check(n.c.t, err)
 	defer f.Close()
+
 	var b [1]byte
 	_, err = f.ReadAt(b[:], at)
 	testenv.Check(n.c.t, err)

@@ -65,9 +65,11 @@ func writeBackup(w io.Writer, info BackupInfo, table io.WriterTo) error {
 	if err != nil {
 		return err
 	}
+
 	b := bufio.NewWriterSize(w, 1<<18)
 	sum := sha256.New()
 	out := io.MultiWriter(b, sum)
+
 	head = append(binary.BigEndian.AppendUint32([]byte(backupMagic), uint32(len(head))), head...)
 	if _, err = out.Write(binary.BigEndian.AppendUint64(head, uint64(info.Bytes))); err == nil {
 		_, err = table.WriteTo(out)
@@ -91,6 +93,7 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	invalid := func(what string, err error) (BackupInfo, *placement.Table, error) {
 		return info, nil, fmt.Errorf("%w: %s: %w", ErrInvalidBackup, what, err)
 	}
+
 	sum := sha256.New()
 	file := bufio.NewReaderSize(src, 1<<18)
 	in := io.TeeReader(file, sum)
@@ -105,6 +108,7 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	if n > maxBackupHeader {
 		return invalid("read header", fmt.Errorf("header length %d exceeds the limit of %d bytes", n, maxBackupHeader))
 	}
+
 	head := make([]byte, n+8)
 	if _, err := io.ReadFull(in, head); err != nil {
 		return invalid("read header", err)
@@ -112,16 +116,19 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	if err := json.Unmarshal(head[:n], &info); err != nil {
 		return invalid("parse header", err)
 	}
+
 	table = placement.New()
 	body := &io.LimitedReader{R: in, N: int64(binary.BigEndian.Uint64(head[n:]))}
 	if err := table.Restore(body); err != nil {
 		return invalid("read table", err)
 	}
+
 	want := sum.Sum(nil)
 	got := make([]byte, len(want)+1)
 	if n, err := io.ReadFull(file, got); string(got[:n]) != string(want) || body.N != 0 {
 		return invalid("verify file", errors.Join(ErrCorrupt, err))
 	}
+
 	info.Cluster, info.Stats = table.Cluster(), table.Stats()
 	for _, name := range table.Records("") {
 		record, _ := table.Record(name)
@@ -141,6 +148,7 @@ func (r *Replica) Restore(
 	if err != nil {
 		return info, err
 	}
+
 	if err := startGeneration(table, table.Index()+1, begin(info.Cluster, r.fsm.table.Cluster())); err != nil {
 		return info, fmt.Errorf("start new generation: %w", err)
 	}
@@ -153,17 +161,20 @@ func (r *Replica) Restore(
 			return info, fmt.Errorf("apply %T to the backup: %w", edit, err)
 		}
 	}
+
 	snap := table.Snapshot()
 	length, err := snap.WriteTo(io.Discard)
 	if err != nil {
 		return info, fmt.Errorf("compute snapshot size: %w", err)
 	}
+
 	reader, writer := io.Pipe()
 	go func() { // this goroutine exits when reader is closed
 		_, err := snap.WriteTo(writer)
 		writer.CloseWithError(err)
 	}()
 	defer reader.Close()
+
 	err = r.callRaft(ctx, func(rf *raft.Raft) error {
 		r.activeRestores.Add(1) // makes shutdown wait, because raft panics if stopped during a restore
 		defer r.activeRestores.Add(-1)

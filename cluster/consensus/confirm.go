@@ -14,13 +14,13 @@ const confirmInterval = 10 * time.Millisecond
 // ConfirmLeadership waits for proof that no leader of a later term was elected before the call. It returns ErrNotLeader once
 // this replica does not lead term. The caller must have committed an entry in term.
 //
-// The proof is a majority of voters that have answered in term, to requests that were sent after the call began. A later leader
-// needs the vote of one of them, and a voter leaves term before it votes. Raft sends and answers heartbeats outside the
-// goroutine that writes the log, so the proof needs no disk. Raft's VerifyLeader would wait for that goroutine, and would also
-// count non-voters and earlier requests.
+// The proof is a majority of voters that have answered, in term, requests that were sent after the call began. A later leader needs
+// the vote of one of those voters, and a voter leaves term before it votes. Raft sends and answers heartbeats outside the goroutine
+// that writes the log, so the proof needs no disk. Raft's VerifyLeader would wait for that goroutine, and would also count non-voters
+// and earlier requests.
 //
-// The majority is one of the latest configuration. Raft changes one voter at a time, so that majority overlaps those of the
-// configurations before and after it. A leadership transfer is an election like any other.
+// The majority is counted in the latest configuration. Raft changes one voter at a time, so that majority overlaps every majority of
+// the previous and the next configuration. A leadership transfer is an election like any other.
 func (r *Replica) ConfirmLeadership(ctx context.Context, term uint64) error {
 	r.leaders.Record(term, r.cfg.Now())
 	round := r.answers.nextRound()
@@ -32,6 +32,7 @@ func (r *Replica) ConfirmLeadership(ctx context.Context, term uint64) error {
 		if confirmed {
 			return nil
 		}
+
 		select {
 		case <-time.After(confirmInterval):
 		case <-r.stopped:
@@ -59,7 +60,7 @@ func (a *answerTracker) nextRound() uint64 {
 	return a.round
 }
 
-// expect must be called before a request of term is sent. The returned function records the term in the response.
+// expect must be called before a request of term is sent. The returned function records the follower's answer if it has the same term.
 func (a *answerTracker) expect(id raft.ServerID, term uint64) (answered func(followerTerm uint64)) {
 	round := a.nextRound()
 	return func(followerTerm uint64) {
@@ -92,7 +93,8 @@ func isMajority(servers []Server, match func(id string) bool) bool {
 		if !s.Voter {
 			continue
 		}
-		if voters++; match(s.ID) {
+		voters++
+		if match(s.ID) {
 			matches++
 		}
 	}

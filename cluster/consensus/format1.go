@@ -81,10 +81,12 @@ func (f *Format1) Write(cfg Config) error {
 	if f.Index == 0 {
 		return nil
 	}
+
 	index := f.Index + 1
 	if _, err := f.table.Apply(index, placement.AppendEntry(nil, &placement.RaiseLevel{Level: placement.MaxLevel}), nil); err != nil {
 		return err
 	}
+
 	var conf raft.Configuration
 	for _, s := range f.Servers {
 		server := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.ID), Suffrage: raft.Nonvoter}
@@ -93,11 +95,13 @@ func (f *Format1) Write(cfg Config) error {
 		}
 		conf.Servers = append(conf.Servers, server)
 	}
+
 	r, err := New(cfg, f.table)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // raft uses this transport only to encode addresses
 	sink, err := r.snaps.Create(raft.SnapshotVersionMax, index, f.Term, conf, index, trans)
 	if err != nil {

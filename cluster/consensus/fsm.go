@@ -44,13 +44,16 @@ func (m *fsm) Apply(l *raft.Log) any {
 	if err := m.fatalError(); err != nil {
 		return applyResult{err: err}
 	}
+
 	began := time.Now()
 	results, err := m.table.Apply(l.Index, l.Data, nil)
 	m.longestApply.Store(max(m.longestApply.Load(), int64(time.Since(began))))
 	if err != nil {
 		m.fail(fmt.Errorf("apply log entry %d: %w", l.Index, err))
 	}
-	if m.appliedBytes += int64(len(l.Data)); m.appliedBytes >= m.snapshotBytes {
+
+	m.appliedBytes += int64(len(l.Data))
+	if m.appliedBytes >= m.snapshotBytes {
 		m.appliedBytes = 0
 		chans.Wake(m.snapshotDue)
 	}

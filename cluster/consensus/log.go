@@ -118,6 +118,7 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	r.seg.readers.Add(1)
 	defer r.seg.readers.Done()
 	s.refsMu.RUnlock()
+
 	b := make([]byte, r.size)
 	if _, err := r.seg.file.ReadAt(b, int64(r.offset)); err != nil {
 		return fmt.Errorf("read log entry %d: %w", index, err)
@@ -135,11 +136,13 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(s.refs) > 0 && logs[0].Index > s.lastIndexLocked()+1 {
 		if err := s.removeAll(); err != nil {
 			return err
 		}
 	}
+
 	for len(logs) > 0 {
 		n, err := s.writeBatch(logs)
 		if err != nil {
@@ -168,6 +171,7 @@ func (s *logStore) writeBatch(logs []*raft.Log) (n int, err error) {
 		sizes = append(sizes, len(s.buf)-at)
 		n++
 	}
+
 	s.buf = endBatch(s.buf, first, n)
 	return n, s.flushBatch(first, sizes)
 }
@@ -177,6 +181,7 @@ func (s *logStore) flushBatch(first uint64, sizes []int) error {
 	if s.writeErr != nil {
 		return s.writeErr
 	}
+
 	var seg *segment
 	if n := len(s.segments); n > 0 {
 		seg = s.segments[n-1]
@@ -187,6 +192,7 @@ func (s *logStore) flushBatch(first uint64, sizes []int) error {
 			return err
 		}
 	}
+
 	if err := s.disk.writeAndSync(seg.file, s.buf, seg.used); err != nil {
 		s.writeErr = fmt.Errorf("write and sync %s: %w", seg.path, err)
 		return s.writeErr
@@ -202,6 +208,7 @@ func (s *logStore) createSegment(first uint64) (*segment, error) {
 	if n := len(s.segments); n > 0 {
 		first = max(first, s.segments[n-1].first+1)
 	}
+
 	path := filepath.Join(s.dir, fmt.Sprintf("%s%016x", segmentPrefix, first))
 	f, err := s.open(path, segmentSize)
 	if err == nil {
@@ -214,6 +221,7 @@ func (s *logStore) createSegment(first uint64) (*segment, error) {
 		os.Remove(path)
 		return nil, fmt.Errorf("create log segment: %w", err)
 	}
+
 	seg := &segment{path: path, file: f, first: first}
 	s.segments = append(s.segments, seg)
 	return seg, nil
@@ -230,6 +238,7 @@ func (s *logStore) indexBatch(seg *segment, offset int, first uint64, sizes []in
 	if len(s.refs) == 0 {
 		s.first = first
 	}
+
 	offset += batchHeaderSize
 	for _, size := range sizes {
 		s.refs = append(s.refs, entryRef{seg, uint32(offset), uint32(size)})
@@ -251,6 +260,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	case to < s.lastIndexLocked():
 		return fmt.Errorf("cannot delete entries %d to %d from the middle of the log (%d to %d)", from, to, s.first, s.lastIndexLocked())
 	}
+
+	// An empty batch truncates the log at its first index.
 	s.buf = endBatch(beginBatch(s.buf[:0]), from, 0)
 	return s.flushBatch(from, nil)
 }
@@ -347,11 +358,14 @@ func (g *guardedLog) DeleteRange(from, to uint64) error {
 	if to < last {
 		return g.LogStore.DeleteRange(from, to)
 	}
+
 	g.truncated.Store(true)
 	term, index, err := g.lastSnapshot()
 	if err != nil || from > first || index < first || index > last {
 		return g.LogStore.DeleteRange(from, to)
 	}
+
+	// The snapshot's last entry is in the log. If the terms match, the later entries continue the snapshot.
 	var l raft.Log
 	if err := g.GetLog(index, &l); err != nil {
 		return err
@@ -359,6 +373,7 @@ func (g *guardedLog) DeleteRange(from, to uint64) error {
 	if l.Term == term {
 		return g.LogStore.DeleteRange(from, index)
 	}
+
 	if err := g.LogStore.DeleteRange(from, to); err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ func (s *logStore) load() error {
 	if err != nil {
 		return fmt.Errorf("list log segments: %w", err)
 	}
+
 	for _, e := range list { // names have a fixed width, so ReadDir returns them in index order
 		digits, found := strings.CutPrefix(e.Name(), segmentPrefix)
 		if !found {
@@ -42,6 +43,7 @@ func (s *logStore) load() error {
 		}
 		s.segments = append(s.segments, &segment{path: path, file: f, first: first})
 	}
+
 	for i, seg := range s.segments {
 		if err := s.readSegment(seg, i == len(s.segments)-1); err != nil {
 			return fmt.Errorf("read log segment %s: %w", seg.path, err)
@@ -61,6 +63,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 		return err
 	}
 	b = b[:n]
+
 	at := 0
 	for {
 		next, ok := readBatch(b[at:])
@@ -77,6 +80,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 		}
 	}
 	seg.used = int64(at)
+
 	torn := nonzeroEnd(b, at)
 	if torn == at {
 		return nil
@@ -84,6 +88,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 	if !newest || hasLaterBatch(b[at:]) || hasFlippedBit(b[at:]) {
 		return fmt.Errorf("verify log batch at byte %d: %w", at, ErrCorrupt)
 	}
+
 	// Zero the torn write. Otherwise a shorter batch written here would leave garbage after its end.
 	if _, err := seg.file.WriteAt(make([]byte, torn-at), int64(at)); err != nil {
 		return err
@@ -121,6 +126,7 @@ func hasFlippedBit(b []byte) bool {
 	if len(b) < batchHeaderSize {
 		return false
 	}
+
 	intactIfFlipped := func(at int, bit byte) bool {
 		b[at] ^= bit
 		defer func() { b[at] ^= bit }()
@@ -131,6 +137,7 @@ func hasFlippedBit(b []byte) bool {
 			return true
 		}
 	}
+
 	n := int(binary.BigEndian.Uint32(b[4:]))
 	if binary.BigEndian.Uint32(b) != batchMagic || n > len(b)-batchHeaderSize {
 		return false

@@ -42,6 +42,7 @@ func (s logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 			err = arg
 		}
 	}
+
 	switch {
 	case level < hclog.Warn || isRoutine(msg, err):
 		s.log.Debug("raft: "+msg, args...)
@@ -59,7 +60,7 @@ func isRoutine(msg string, err error) bool {
 		return errors.Is(err, raft.ErrLogNotFound)
 	case "previous log term mis-match", "appendEntries rejected, sending older logs", "skipping application of old log":
 		return true
-	case "failed to pipeline appendEntries": // a single request follows, which logs a lasting failure
+	case "failed to pipeline appendEntries": // raft falls back to a single request, and logs the failure if it persists
 		return true
 	case "failed to decode incoming command":
 		closed := []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, raft.ErrTransportShutdown}

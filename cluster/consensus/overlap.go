@@ -10,8 +10,8 @@ import (
 
 // overlapFilter handles the requests that repeat what a follower has already applied. A leader sends them after a lost response.
 //
-// Raft checks that new entries continue the follower's log, but it looks for the previous entry in the snapshot only if no entry
-// follows that. It would reject every such request, and the leader would send its own snapshot again without end. Raft would also
+// Raft checks that new entries continue the follower's log, but it looks for the previous entry in the snapshot only if the log has no
+// later entry. It would therefore reject every such request, and the leader would resend its own snapshot forever. Raft would also
 // install that snapshot over a newer one, and then miss the entries between the two.
 type overlapFilter struct {
 	logs         raft.LogStore
@@ -20,7 +20,7 @@ type overlapFilter struct {
 	currentTerm  func() uint64
 }
 
-// run passes requests from in to out until ctx ends. It first shows each one to note.
+// run passes requests from in to out until ctx ends. It calls note with each request before filtering it.
 func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- raft.RPC, note func(raft.RPC)) {
 	for {
 		var rpc raft.RPC
@@ -29,6 +29,7 @@ func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- r
 		case <-ctx.Done():
 			return
 		}
+
 		note(rpc)
 		switch req := rpc.Command.(type) {
 		case *raft.AppendEntriesRequest:
@@ -40,6 +41,7 @@ func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- r
 				continue
 			}
 		}
+
 		select {
 		case out <- rpc:
 		case <-ctx.Done():
@@ -65,13 +67,14 @@ func (f overlapFilter) adapt(req *raft.AppendEntriesRequest) {
 	skipThrough(req, term, index)
 }
 
-// skipThrough removes the entries up to the given one from req, and turns off raft's check of the previous entry. It does so only if
-// the leader has that entry too, because two logs with the same entry agree on all earlier ones.
+// skipThrough removes the entries up to and including index from req, and turns off raft's check of the previous entry. It does so only
+// if the leader's entry at index has the given term, because two logs with the same entry agree on all earlier entries.
 func skipThrough(req *raft.AppendEntriesRequest, term, index uint64) {
 	last := req.PrevLogEntry + uint64(len(req.Entries))
 	if index < req.PrevLogEntry || index > last {
 		return
 	}
+
 	skipped, leaderTerm := index-req.PrevLogEntry, req.PrevLogTerm
 	if skipped > 0 {
 		leaderTerm = req.Entries[skipped-1].Term
@@ -79,6 +82,7 @@ func skipThrough(req *raft.AppendEntriesRequest, term, index uint64) {
 	if leaderTerm != term {
 		return
 	}
+
 	req.Entries = req.Entries[skipped:]
 	req.PrevLogEntry, req.PrevLogTerm = 0, 0
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, last) // the follower's later entries may differ from the leader's

@@ -23,11 +23,13 @@ func (r *Replica) callRaft(ctx context.Context, do func(rf *raft.Raft) error) er
 	}
 	r.requests.Add(1)
 	r.mu.Unlock()
+
 	done := make(chan error, 1)
 	go func() { // shutdown waits for this goroutine
 		defer r.requests.Done()
 		done <- translateError(do(rf))
 	}()
+
 	select {
 	case err := <-done:
 		return err
@@ -35,6 +37,8 @@ func (r *Replica) callRaft(ctx context.Context, do func(rf *raft.Raft) error) er
 		return ctx.Err()
 	case <-r.stopped:
 	}
+
+	// The replica has stopped, but the operation may have finished at the same time.
 	select {
 	case err := <-done:
 		return err
@@ -65,6 +69,7 @@ func (r *Replica) WaitForLeadership(ctx context.Context) error {
 				return err
 			}
 		}
+
 		select {
 		case <-changed:
 		case <-r.stopped:
@@ -94,8 +99,8 @@ func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err err
 	return r.proposeCopies(entries, func() {})
 }
 
-// StartProposal is like Propose, but returns as soon as the entries have their place in the log's order, before those of any later
-// call. wait returns the outcome.
+// StartProposal is like Propose, but returns as soon as the entries are queued for the log, ahead of the entries of any later call.
+// The returned function waits for the outcome.
 func (r *Replica) StartProposal(entries [][]byte) (wait func() ([]placement.Result, error)) {
 	var results []placement.Result
 	var err error
@@ -104,6 +109,7 @@ func (r *Replica) StartProposal(entries [][]byte) (wait func() ([]placement.Resu
 		defer close(done)
 		results, err = r.proposeCopies(entries, func() { close(queued) })
 	}()
+
 	select {
 	case <-queued:
 	case <-done:
@@ -162,6 +168,7 @@ func applyEntries(rf *raft.Raft, entries [][]byte, queued func()) (out commitRes
 		futures[i] = rf.ApplyLog(raft.Log{Data: e}, 0)
 	}
 	queued()
+
 	rejected := 0
 	for i, f := range futures {
 		if ferr := f.Error(); ferr != nil {
@@ -177,8 +184,10 @@ func applyEntries(rf *raft.Raft, entries [][]byte, queued func()) (out commitRes
 		if a.err != nil {
 			return out, fmt.Errorf("%w: %w", errRejected, a.err)
 		}
-		out.results, out.index = append(out.results, a.results...), f.Index()
+		out.results = append(out.results, a.results...)
+		out.index = f.Index()
 	}
+
 	if rejected == len(futures) && rejected > 0 {
 		return out, ErrNotLeader
 	}

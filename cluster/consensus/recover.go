@@ -69,11 +69,13 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 		return 0, fmt.Errorf("open replica: %w", err)
 	}
 	defer r.Close()
+
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.ID)) // raft uses this transport only to encode addresses
 	err = raft.RecoverCluster(r.raftConfig(), r.fsm, r.logs, r.stable, r.snaps, trans, voterConfiguration(voters))
 	if err := cmp.Or(r.fsm.fatalError(), err); err != nil {
 		return 0, fmt.Errorf("replay raft log: %w", err)
 	}
+
 	term, last, err := r.LastPosition()
 	if err != nil {
 		return 0, fmt.Errorf("read log position: %w", err)
@@ -81,6 +83,7 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	if now, err := r.stable.GetUint64([]byte("CurrentTerm")); err == nil {
 		term = max(term, now)
 	}
+
 	index = last + 1
 	first := begin(table.Cluster())
 	if err := startGeneration(table, index, first); err != nil {
@@ -108,6 +111,7 @@ func finishWipe(dir string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	if err == nil {
 		err = eachReplicaFile(dir, os.RemoveAll)
 	}
@@ -145,6 +149,7 @@ func SetAside(dir string) error {
 	if _, err := os.Lstat(aside); !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(err, Wipe(dir))
 	}
+
 	err := moveReplicaFiles(dir, aside+".new")
 	if err == nil {
 		err = os.Rename(aside+".new", aside)

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// repeatInterval is the time after which a repeated request is sent anyway. A follower that restarts forgets the commit index.
+// repeatInterval is the time after which a repeated request is sent anyway, because a follower that restarts forgets the commit index.
 const repeatInterval = 2 * idleInterval
 
 // repeatFilter recognizes requests that would tell a follower nothing new. Raft repeats the commit index to each follower every
@@ -43,7 +43,8 @@ func (f *repeatFilter) record(id raft.ServerID, req *raft.AppendEntriesRequest, 
 	f.accepted[id] = acceptedRequest{positionAfter(req), sent}
 }
 
-// isRepeat is false for a heartbeat, which has no position.
+// isRepeat reports whether req has no entries, and repeats a position that the follower has accepted within repeatInterval. It is false
+// for a heartbeat, which has no position.
 func (f *repeatFilter) isRepeat(id raft.ServerID, req *raft.AppendEntriesRequest, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -23,7 +23,7 @@ import (
 
 // Timing holds raft's timeouts. Raft requires LeaderLease <= Heartbeat <= Election.
 type Timing struct {
-	// Heartbeat is the silence after which a voter gives up its leader. A non-voter needs up to three times as long.
+	// Heartbeat is the silence after which a voter gives up on its leader. A non-voter needs up to three times as long.
 	Heartbeat time.Duration
 	// Election is the shortest time after which a candidate tries again. The first request for a vote takes four round trips if it
 	// needs a new connection.
@@ -32,7 +32,7 @@ type Timing struct {
 	LeaderLease time.Duration
 	// Request is the timeout of a request. It must be long enough for a large batch and a slow disk.
 	Request time.Duration
-	// Transfer, if it exceeds Election, is the time in which a successor must catch up and receive the request to stand.
+	// Transfer, if it exceeds Election, is the time in which a successor must catch up and receive the request to start an election.
 	Transfer time.Duration
 	// Ping, unless it is 0, is the interval at which the voters test their idle connections to each other.
 	Ping time.Duration
@@ -43,8 +43,8 @@ func OneRegion() Timing {
 	return Timing{Heartbeat: time.Second, Election: time.Second, LeaderLease: 500 * time.Millisecond, Request: 4 * time.Second}
 }
 
-// MultiRegion returns the timing for voters up to about 300 ms apart. The followers wait no longer than their leader does, because a
-// leader that has not reached them for that time steps down anyway.
+// MultiRegion returns the timing for voters up to about 300 ms apart. Heartbeat equals LeaderLease, because a leader that has not
+// reached its followers for that time steps down anyway.
 func MultiRegion() Timing {
 	const silence = 1500 * time.Millisecond
 	return Timing{
@@ -97,14 +97,14 @@ type Replica struct {
 
 	raft           atomic.Pointer[raft.Raft] // nil before Run
 	trans          *transport
-	handedOver     atomic.Uint64 // the last term for which a leader has asked this replica to stand, or 0
+	handedOver     atomic.Uint64 // the last term for which a leader has asked this replica to start an election, or 0
 	stopped        chan struct{} // closed when the replica has shut down
 	leadership     chans.Signal
 	running        atomic.Bool // raft has started its goroutines
 	disk           diskMonitor
 	progress       stallTimer
 	contacts       contactTracker
-	appends        contactTracker // without heartbeats, which a follower answers even while its disk hangs
+	appends        contactTracker // like contacts, but without heartbeats, which a follower answers even while its disk hangs
 	preVotes       contactTracker // when each voter last asked for a pre-vote
 	answers        answerTracker
 	leaders        LeaderContacts
@@ -131,6 +131,7 @@ func New(cfg Config, table *placement.Table) (*Replica, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+
 	r := &Replica{cfg: cfg, fsm: newFSM(table, cfg.SnapshotBytes), stopped: make(chan struct{})}
 	r.candidacy = candidacy{isStanding: r.isStanding, timeout: r.electionTimeout}
 	if err := r.openStores(); err != nil {
@@ -145,11 +146,15 @@ const commitTimeout = 50 * time.Millisecond
 func (r *Replica) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(r.cfg.ID)
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = r.cfg.Timing.Heartbeat, r.cfg.Timing.Election, r.cfg.Timing.LeaderLease
+	c.HeartbeatTimeout = r.cfg.Timing.Heartbeat
+	c.ElectionTimeout = r.cfg.Timing.Election
+	c.LeaderLeaseTimeout = r.cfg.Timing.LeaderLease
 	c.CommitTimeout = min(commitTimeout, r.cfg.Timing.Heartbeat)
 	c.MaxAppendEntries = raftBatchLimit
 	c.BatchApplyCh = true
-	c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs = time.Minute, 16_384, maxTrailing
+	c.SnapshotInterval = time.Minute
+	c.SnapshotThreshold = 16_384
+	c.TrailingLogs = maxTrailing
 	c.ShutdownOnRemove = false // the caller stops a removed replica
 	c.NoLegacyTelemetry = true
 	c.Logger = newRaftLogger(r.cfg.Log)
@@ -184,6 +189,7 @@ func (r *Replica) openStores() (err error) {
 		r.logs, r.stable, r.snaps = mem, mem, raft.NewInmemSnapshotStore()
 		return nil
 	}
+
 	if err := finishWipe(r.cfg.Dir); err != nil {
 		return err
 	}
@@ -202,6 +208,7 @@ func (r *Replica) openStores() (err error) {
 		r.closeStores()
 		return err
 	}
+
 	r.logs, err = raft.NewLogCache(raftBatchLimit, r.log) // cache one batch, which is all that an up-to-date follower needs
 	return err
 }
@@ -221,6 +228,7 @@ func (r *Replica) openSnapshots() error {
 			return fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
 	}
+
 	if r.snaps, err = raft.NewFileSnapshotStoreWithLogger(r.cfg.Dir, 2, newRaftLogger(r.cfg.Log)); err != nil {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
@@ -228,6 +236,7 @@ func (r *Replica) openSnapshots() error {
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
+
 	if len(list) < min(complete, 2) { // List skips snapshots with unreadable metadata
 		return fmt.Errorf("read snapshot metadata in %s: %w", filepath.Join(r.cfg.Dir, snapshotDir), ErrCorrupt)
 	}

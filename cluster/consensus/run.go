@@ -25,10 +25,12 @@ func (r *Replica) Run(ctx context.Context) error {
 		return errors.Join(err, r.Close())
 	}
 	r.leadership.Broadcast()
+
 	var helpers sync.WaitGroup
 	helpers.Go(func() { r.snapshotLoop(ctx) })
 	helpers.Go(func() { r.proposeWhenIdle(ctx) })
 	helpers.Go(func() { r.keepVotersConnected(ctx) })
+
 	err := r.runWatchdog(ctx, &helpers)
 	cancel()
 	return errors.Join(err, r.shutdown(&helpers))
@@ -39,6 +41,7 @@ func (r *Replica) start() (err error) {
 	r.leaders.Record(0, r.cfg.Now())
 	r.trans = newTransport(r, conf.Logger)
 	logs := &guardedLog{LogStore: r.logs, abort: r.abort, lastSnapshot: r.lastSnapshot}
+
 	defer func() {
 		if p := recover(); p != nil { // raft panics if it cannot read its log
 			err = fmt.Errorf("start raft: %v", p)
@@ -50,6 +53,7 @@ func (r *Replica) start() (err error) {
 			r.trans.Close()
 		}
 	}()
+
 	rf, err := raft.NewRaft(conf, r.fsm, logs, r.stable, r.snaps, r.trans)
 	if err := cmp.Or(r.fsm.fatalError(), err); err != nil {
 		if rf != nil {
@@ -57,11 +61,13 @@ func (r *Replica) start() (err error) {
 		}
 		return fmt.Errorf("start raft: %w", err)
 	}
+
 	r.running.Store(true)
 	r.preVotes.reset(r.cfg.Now())
 	rf.RegisterObserver(raft.NewObserver(nil, false, r.observe))
 	r.raft.Store(rf)
 	r.trans.filterRequests(overlapFilter{logs: r.logs, lastSnapshot: r.lastSnapshot, appliedIndex: rf.AppliedIndex, currentTerm: rf.CurrentTerm})
+
 	if r.IsOnlyVoter() { // a sole voter need not wait for the election timeout
 		if err := r.trans.timeoutNow(r.cfg.ID); err != nil {
 			r.cfg.Log.Warn("cannot start an election early; waiting for the election timeout", "err", err)
@@ -120,6 +126,7 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 	r.mu.Unlock()
 	defer r.markStopped()
 	defer r.trans.Close()
+
 	done := make(chan error, 1)
 	go func() {
 		r.drainRequests()
@@ -132,6 +139,7 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 		r.closeStores()
 		done <- err
 	}()
+
 	select {
 	case err := <-done:
 		return err
@@ -150,6 +158,7 @@ func (r *Replica) drainRequests() {
 		r.requests.Wait()
 		close(answered)
 	}()
+
 	limit := time.After(min(r.cfg.Timing.LeaderLease+500*time.Millisecond, shutdownTimeout/2))
 	if r.activeRestores.Load() > 0 {
 		limit = nil
@@ -180,6 +189,7 @@ func (r *Replica) takeSnapshot() {
 			r.cfg.Log.Error("cannot set the number of trailing log entries", "err", err)
 		}
 	}
+
 	switch err := rf.Snapshot().Error(); {
 	case err == nil:
 		r.disk.stats.Snapshots.Add(1)

@@ -73,6 +73,7 @@ func appendEntry(dst []byte, l *raft.Log) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint64(dst, l.Term)
 	dst = append(dst, byte(l.Type))
+
 	var at int64
 	if !l.AppendedAt.IsZero() {
 		at = l.AppendedAt.UnixNano()
@@ -81,6 +82,7 @@ func appendEntry(dst []byte, l *raft.Log) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(l.Extensions)))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(l.Data)))
 	dst = append(append(dst, l.Extensions...), l.Data...)
+
 	binary.BigEndian.PutUint32(dst[start:], crc32.Checksum(dst[start+4:], castagnoli))
 	return dst
 }
@@ -146,6 +148,7 @@ func readBatch(b []byte) (out batch, ok bool) {
 	if n > len(b)-batchHeaderSize || binary.BigEndian.Uint32(b[8:]) != crc32.Checksum(b[batchChecksumStart:batchHeaderSize+n], castagnoli) {
 		return out, false
 	}
+
 	out.first = binary.BigEndian.Uint64(b[12:])
 	count := int(binary.BigEndian.Uint32(b[20:]))
 	body := b[batchHeaderSize : batchHeaderSize+n]
@@ -157,6 +160,7 @@ func readBatch(b []byte) (out batch, ok bool) {
 		out.sizes = append(out.sizes, size)
 		body = body[size:]
 	}
+
 	out.padding = -(batchHeaderSize + n) & (batchAlign - 1)
 	out.size = batchHeaderSize + n + out.padding
 	return out, len(body) == 0
@@ -214,6 +218,7 @@ func (d *diskMonitor) writeAndSync(f File, b []byte, offset int64) error {
 	if _, err := f.WriteAt(b, offset); err != nil {
 		return err
 	}
+
 	start := time.Now()
 	err := f.Sync()
 	took := time.Since(start)

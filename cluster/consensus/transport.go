@@ -56,7 +56,7 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 // Consumer returns the requests of other replicas, except heartbeats.
 func (t *transport) Consumer() <-chan raft.RPC { return t.filtered }
 
-// filterRequests starts to pass the requests of other replicas through f to Consumer. They wait until then.
+// filterRequests starts passing the requests of other replicas through f to Consumer. Requests wait until it has been called.
 func (t *transport) filterRequests(f overlapFilter) {
 	t.stream.receivers.Go(func() { f.run(t.stream.ctx, t.NetworkTransport.Consumer(), t.filtered, t.noteRequest) })
 }
@@ -69,11 +69,13 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
 		return nil
 	}
+
 	reached := t.nextHeartbeat(id)
 	t.extendBatch(args)
 	record := t.track(id, args)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	record(resp, err)
+
 	if err != nil && !isHeartbeat(args) {
 		select {
 		case <-reached:
@@ -84,20 +86,23 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return err
 }
 
-// isNeedlessRepeat reports whether a request tells a follower nothing new. A voter needs it anyway, because its answers confirm
-// the leadership.
+// isNeedlessRepeat reports whether a request can be skipped, because it tells a non-voter nothing new. A voter gets the request anyway,
+// because its answers confirm the leadership.
 func (t *transport) isNeedlessRepeat(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	return t.repeats.isRepeat(id, req, t.stream.cfg.Now()) && !t.isVoter(id)
 }
 
-// track must be called before a request is sent. The returned function records the outcome, which must be a real one.
+// track must be called before a request is sent. The returned function records the outcome, and must not be given a made-up response.
 func (t *transport) track(id raft.ServerID, req *raft.AppendEntriesRequest) (record func(*raft.AppendEntriesResponse, error)) {
-	began, sent, answered := time.Now(), t.stream.cfg.Now(), t.answers.expect(id, req.Term)
+	began := time.Now()
+	sent := t.stream.cfg.Now()
+	answered := t.answers.expect(id, req.Term)
 	return func(resp *raft.AppendEntriesResponse, err error) {
 		if err == nil {
 			t.contacts.record(id, sent)
 			answered(resp.Term)
 		}
+
 		switch heartbeat := isHeartbeat(req); {
 		case heartbeat && err == nil:
 			t.roundTrips.record(id, time.Since(began))
@@ -133,6 +138,7 @@ func (t *transport) extendBatch(args *raft.AppendEntriesRequest) {
 	if len(full) < raftBatchLimit {
 		return
 	}
+
 	size := 0
 	for _, l := range full {
 		size += entryOverhead + len(l.Data)
@@ -145,6 +151,7 @@ func (t *transport) extendBatch(args *raft.AppendEntriesRequest) {
 		args.Entries = append(args.Entries, l)
 		size += entryOverhead + len(l.Data)
 	}
+
 	if t.term() != args.Term { // the term has changed, so a new leader may have overwritten these entries
 		args.Entries = full
 	}
@@ -172,7 +179,7 @@ func (t *transport) heartbeatSucceeded(id raft.ServerID) {
 	}
 }
 
-// RequestVote notes an election that the previous leader has asked for.
+// RequestVote sends a vote request. If the previous leader has asked for this election, it records the term for WasHandedOver.
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if args.LeadershipTransfer {
 		t.handedOver.Store(args.Term)
@@ -180,7 +187,7 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	return t.NetworkTransport.RequestVote(id, target, args, resp)
 }
 
-// WasHandedOver reports whether the previous leader has asked this replica to stand for the given term.
+// WasHandedOver reports whether the previous leader has asked this replica to start the election of the given term.
 func (r *Replica) WasHandedOver(term uint64) bool { return r.handedOver.Load() == term }
 
 // timeoutNow asks a voter to start an election immediately.
@@ -207,7 +214,7 @@ type streamLayer struct {
 	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 	accepted  chan net.Conn
-	receivers sync.WaitGroup // the goroutines that take connections and requests
+	receivers sync.WaitGroup // the goroutines that receive connections and requests
 }
 
 func newStreamLayer(cfg *Config) *streamLayer {
@@ -255,6 +262,7 @@ func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	if err != nil {
 		return nil, err
 	}
+
 	conn = s.track(conn)
 	_ = conn.SetWriteDeadline(time.Now().Add(timeout)) // raft sets a new deadline for each request
 	if _, err := conn.Write(append([]byte{byte(len(target))}, target...)); err != nil {
@@ -315,6 +323,7 @@ func (c *streamConn) checkTarget() error {
 	if _, err := io.ReadFull(c.Conn, size[:]); err != nil {
 		return err
 	}
+
 	target := make([]byte, size[0])
 	if _, err := io.ReadFull(c.Conn, target); err != nil {
 		return err

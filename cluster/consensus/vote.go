@@ -58,6 +58,7 @@ func (s *stableStore) read() error {
 	if _, err := s.file.ReadAt(b, 0); err != nil && err != io.EOF {
 		return err
 	}
+
 	first, _, firstOK := readVote(b[:voteBlockSize])
 	second, secondEmpty, secondOK := readVote(b[voteBlockSize:])
 	switch {
@@ -70,6 +71,7 @@ func (s *stableStore) read() error {
 	default:
 		return ErrCorrupt
 	}
+
 	if !bytes.Equal(b[:voteBlockSize], b[voteBlockSize:]) {
 		return s.write() // both blocks need the newest vote, in case one is damaged later
 	}
@@ -120,10 +122,12 @@ func (s *stableStore) write() error {
 	if len(text) > voteBlockSize-voteHeaderSize {
 		return fmt.Errorf("vote record of %d bytes exceeds the limit of %d bytes", len(text), voteBlockSize-voteHeaderSize)
 	}
+
 	b := make([]byte, voteBlockSize)
 	binary.BigEndian.PutUint32(b[4:], uint32(len(text)))
 	copy(b[voteHeaderSize:], text)
 	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:voteHeaderSize+len(text)], castagnoli))
+
 	if err := s.disk.writeAndSync(s.file, b, 0); err != nil {
 		return err
 	}

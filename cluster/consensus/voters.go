@@ -39,10 +39,12 @@ func PlanVoters(peers []Peer, leader, preferred string, maxVoters int) []Change 
 	slices.SortFunc(p.peers, func(a, b Peer) int {
 		return cmp.Or(-compareBool(a.ID == leader, b.ID == leader), -compareBool(a.Region == preferred, b.Region == preferred), cmp.Compare(a.ID, b.ID))
 	})
+
 	target := roundDownToOdd(min(max(maxVoters, 1), p.count(func(q *Peer) bool { return q.Live && !q.Leaving })))
 	if most := p.maxBalancedVoters(target); most >= 3 {
 		p.spread, target = true, most
 	}
+
 	p.shrink(target)
 	p.replaceDead()
 	p.grow(target)
@@ -72,6 +74,7 @@ func (p *plan) maxBalancedVoters(limit int) int {
 			live[q.Region]++
 		}
 	}
+
 	for ; limit >= 3; limit -= 2 {
 		voters := 0
 		for _, n := range live {
@@ -159,6 +162,7 @@ func (p *plan) addStep(q *Peer, promote bool) bool {
 func (p *plan) demote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) - 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live })
+
 	var last *Peer
 	for i := len(p.peers) - 1; i >= 0; i-- {
 		q := &p.peers[i]

@@ -15,7 +15,7 @@ import (
 
 // A raft leader keeps sending heartbeats while its disk hangs, so it would lead forever without committing. An idle leader
 // therefore proposes empty entries. If they stall, the watchdog asks another voter to start an election. A stall never stops
-// the replica, because most disks return.
+// the replica, because most disks recover.
 const (
 	idleInterval  = 250 * time.Millisecond
 	checkInterval = 100 * time.Millisecond
@@ -33,13 +33,13 @@ const (
 	// electionSyncs exceeds the syncs that an election waits for: six on the candidate, and then six on a voter.
 	electionSyncs      = 14
 	maxElectionTimeout = 10 * time.Second
-	// standBackElections is the number of election timeouts for which a former leader stands back. The others may still hear it for one
-	// of them, give it up after another, and vote in the third.
+	// standBackElections is the number of election timeouts for which a former leader delays its pre-votes. The other voters may still
+	// hear from it during the first timeout, give up on it after the second, and vote during the third.
 	standBackElections = 3
 )
 
-// proposeWhenIdle proposes empty entries on an idle leader, so that a hung disk shows on the leader and on its followers. It
-// proposes nothing while this replica is the only one.
+// proposeWhenIdle proposes empty entries on an idle leader, so that both the leader and its followers can detect a hung disk. It
+// proposes nothing while this replica is the cluster's only replica.
 func (r *Replica) proposeWhenIdle(ctx context.Context) {
 	for tick := time.Tick(idleInterval); chans.Wait(ctx, tick); {
 		if r.IsLeader() && r.progress.isIdle(idleInterval/2) && len(r.Servers()) > 1 {
@@ -53,6 +53,7 @@ func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) erro
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	w := watchdog{replica: r, helpers: helpers, lastCheck: time.Now(), waitingSince: time.Now()}
+
 	for {
 		select {
 		case <-r.fsm.failed:
@@ -111,8 +112,8 @@ func (w *watchdog) electionDelay() time.Duration {
 	return min(electionSyncs*time.Duration(w.replica.disk.usualSync.Load()), maxElectionTimeout)
 }
 
-// patience is how much longer a stall must last on slow disks before it is worth an election. A disk that is always too slow
-// to lead gets none, because the others may be fast.
+// patience returns how much longer a stall must last on slow disks before it is worth an election. It is 0 if the local disk is always
+// too slow to lead, because the other voters' disks may be fast.
 func (w *watchdog) patience() time.Duration {
 	if time.Duration(w.replica.disk.usualSync.Load()) > stallLimit/2 {
 		return 0
@@ -132,17 +133,19 @@ func (w *watchdog) fitElectionTimeout() {
 	}
 }
 
-// giveUpSilentLeader has raft check its leader once that has been silent for the heartbeat timeout. Raft's own check comes at random,
-// up to twice that time later, and a voter refuses all votes until then.
+// giveUpSilentLeader makes raft check its leader as soon as the leader has been silent for the heartbeat timeout. Raft's own check comes
+// at random, up to twice that time later, and a voter refuses all votes until then.
 //
 // This causes no election that would not come anyway, because a leader steps down if a majority has not heard it for that time.
 func (w *watchdog) giveUpSilentLeader() {
 	r := w.replica
-	timeout, silence := r.cfg.Timing.Heartbeat, r.cfg.Now().Sub(r.leaders.Before(math.MaxUint64))
+	timeout := r.cfg.Timing.Heartbeat
+	silence := r.cfg.Now().Sub(r.leaders.Before(math.MaxUint64))
 	leader, known := r.Leader()
 	if !known || leader == r.cfg.ID || min(silence, time.Since(w.awakeSince)) <= timeout || !r.isVoter(raft.ServerID(r.cfg.ID)) {
 		return
 	}
+
 	extend := func(by time.Duration) func(*raft.ReloadableConfig) {
 		return func(c *raft.ReloadableConfig) {
 			c.HeartbeatTimeout += by
@@ -156,15 +159,17 @@ func (w *watchdog) giveUpSilentLeader() {
 }
 
 // planStandingBack decides, while this replica leads, how long it will let the other voters go first if it loses the leadership. Its
-// log is the longest, so it would often win again, although its own lines may be the cause. It does not wait if they need its log.
+// log is the longest, so it would often win again, although its own network may have caused the loss.
 func (w *watchdog) planStandingBack() {
 	r := w.replica
 	if leader, known := r.Leader(); known && leader != r.cfg.ID {
 		r.candidacy.standBack(0)
 		return
 	}
+
 	wait := standBackElections * r.cfg.Timing.Election
 	since := r.cfg.Now().Add(-wait)
+	// Do not wait if the other voters cannot form a majority, because they then need this replica's log.
 	if !isMajority(r.Servers(), func(id string) bool { return id != r.cfg.ID && r.LastAck(id).After(since) }) {
 		wait = 0
 	}
@@ -181,16 +186,19 @@ func (w *watchdog) handOverIfStalled() {
 	if stall < stallLimit+w.patience() || !r.IsLeader() || time.Since(w.lastHandOver) < handOverBackoff {
 		return
 	}
+
 	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.LeaderLease)
 	canVote := func(id string) bool { return id != r.cfg.ID && r.appends.lastAck(id).After(since) }
 	if !isMajority(servers, canVote) {
 		return
 	}
+
 	servers = slices.DeleteFunc(servers, func(s Server) bool { return !s.Voter || !canVote(s.ID) })
 	if len(servers) == 0 { // the leadership has just ended
 		return
 	}
 	successor := servers[rand.IntN(len(servers))].ID
+
 	r.cfg.Log.Warn("commits are stalled; transferring leadership", "for", stall, "to", successor)
 	r.counts.Transfers.Add(1)
 	w.lastHandOver = time.Now()
@@ -201,14 +209,15 @@ func (w *watchdog) handOverIfStalled() {
 	})
 }
 
-// takeOverIfStalled starts an election on a follower whose leader sends heartbeats but no entries. Such a leader cannot hand over
-// if it reaches too few voters. Those that it does not reach ask for pre-votes, which shows that they would vote.
+// takeOverIfStalled starts an election on a follower whose leader sends heartbeats but no entries. Such a leader cannot hand over if it
+// reaches too few voters. The voters that it does not reach ask for pre-votes, which shows that they would vote in an election.
 func (w *watchdog) takeOverIfStalled() {
 	r := w.replica
 	leader, known := r.Leader()
 	if index := r.LastIndex(); index != w.lastIndex || !known || leader == r.cfg.ID || r.disk.stallDuration() > 0 {
 		w.lastIndex, w.waitingSince = index, time.Now()
 	}
+
 	if time.Since(w.waitingSince) < takeOverLimit+w.patience() {
 		return
 	}
@@ -217,6 +226,7 @@ func (w *watchdog) takeOverIfStalled() {
 	if !slices.Contains(servers, Server{ID: r.cfg.ID, Voter: true}) || !isMajority(servers, canVote) {
 		return
 	}
+
 	r.cfg.Log.Warn("the leader sends no entries, and other voters have lost it; starting an election", "leader", leader)
 	w.waitingSince = time.Now()
 	w.helpers.Go(func() { // closing the transport ends this goroutine
