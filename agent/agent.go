@@ -7,8 +7,8 @@
 //   - [Agent] has the handlers of the backend (agent.go), and prepares a move (move.go) or a stop (shutdown.go).
 //   - servers gives each room its server (servers.go). It is either shared (shared.go), or perRoom (per_room.go), which runs a
 //     match for each room (process_match.go, with the other process_ files).
-//   - An upstream is one running server (upstream.go). Its serverHealth finds out that it is down (health.go), and its hangWatch that
-//     it hangs (hang.go, hang_limit.go).
+//   - An upstream is one running server (upstream.go). Its serverHealth detects that the server is down (health.go), and its hangWatch
+//     that the server hangs (hang.go, hang_limit.go).
 //   - A relay copies the messages of one session (relay.go), and an exchange passes one request (request.go).
 //   - roomUse releases a room that nobody needs (room.go).
 //
@@ -91,6 +91,7 @@ func New(cfg Config) (*Agent, error) {
 		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}), flushing: make(chan struct{}),
 		warnings: loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
+
 	if err := a.chooseServers(); err != nil {
 		return nil, err
 	}
@@ -101,6 +102,7 @@ func New(cfg Config) (*Agent, error) {
 	if cfg.Reconnect && cfg.Keep {
 		return nil, errors.New("agent: Config.Reconnect and Config.Keep are both set; choose one")
 	}
+
 	a.engineIO = u.Query().Get("EIO")
 	a.roomParams = roomParameters(u)
 	a.backend, err = sdk.NewBackend(a.cfg.Backend, sdk.Handlers{
@@ -129,11 +131,13 @@ func (a *Agent) chooseServers() error {
 		a.servers = server
 		return nil
 	}
+
 	processes, err := newPerRoom(*cfg)
 	if err != nil {
 		return err
 	}
 	warnOfShortcomings(cfg.Backend.Log, *cfg.Process)
+
 	a.servers = processes
 	cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
 	cfg.Reconnect = cfg.Reconnect || !cfg.Keep
@@ -149,6 +153,7 @@ func (a *Agent) chooseServers() error {
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.servers.close()
 	defer a.goroutines.Wait()
+
 	tunnelCtx, closeTunnel := context.WithCancel(context.WithoutCancel(ctx))
 	defer closeTunnel()
 	defer context.AfterFunc(ctx, func() {
@@ -158,6 +163,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		a.servers.stop() // while the agent still has their rooms
 		closeTunnel()
 	})()
+
 	a.goroutines.Go(func() { a.servers.watch(tunnelCtx, a.backend) })
 	return a.backend.Run(agenthooks.With(tunnelCtx, a.hooks))
 }
@@ -169,6 +175,7 @@ func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {
 		a.servers.takeOver(room)
 		return nil
 	}
+
 	use.begin()
 	server, err := a.servers.create(room, data)
 	if err != nil { // the node offers the room to another backend
@@ -189,16 +196,19 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	case s.Resumed() && r.reconnects && r.usesMarker:
 		return errRoomMoved
 	}
+
 	useOf(room).begin()
 	r.roomServer, err = a.servers.enter(room, s.User(), s.Info().Addr, r.upgrade.flags)
 	if err != nil {
 		return a.refuseJoin(room, err)
 	}
+
 	isPending := r.upgrade.isPending // such a client sends no message before the server has responded
 	r.ctx, r.stop = context.WithCancelCause(room.Context())
 	s.Data = r
 	a.activeRelays.Store(r, nil)
 	a.goroutines.Go(r.run)
+
 	if isPending {
 		return nil
 	}
@@ -226,11 +236,13 @@ func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &relay{
 		agent: a, session: s, url: target, header: http.Header{}, queue: newQueue(a.queueBudget), left: make(chan struct{}),
 		responded: make(chan struct{}, 1), keepAlives: make(chan message, 1), reconnects: a.cfg.Reconnect, engineIO: a.engineIO,
 		usesMarker: isPlain, usesControl: isPlain && info.Version == wire.AgentControlVersion,
 	}
+
 	if req := s.Request(); req != nil {
 		r.forwardUpgrade(req)
 	}

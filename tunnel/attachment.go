@@ -17,7 +17,7 @@ type Attachment struct {
 	backend    wire.BackendID
 	gen        wire.Gen
 	features   wire.Features     // those that both ends have offered
-	more       wire.MoreFeatures // the same
+	more       wire.MoreFeatures // likewise offered by both ends
 	nodeRegion string            // empty without wire.FeatureNodeRegion
 	app        wire.AppID        // zero without wire.FeaturePosts
 

@@ -21,7 +21,7 @@ type channel struct {
 	closedLocal   bool     // this end has closed the channel, and sends no more on it
 	closedRemote  bool     // the peer has closed it; a channel in the table never has both
 	responds      bool     // the peer has opened the channel for an HTTP request
-	isRequest     bool     // either end has done so
+	isRequest     bool     // either end has opened it for an HTTP request
 	transfer      transfer // zero unless isRequest is set
 }
 
@@ -73,6 +73,7 @@ func (t *channelTable) recordData(f *wire.Frame) (isOpen bool) {
 	if ch == nil || ch.closedLocal {
 		return false
 	}
+
 	if ch.isRequest && f.Flags&wire.Unreliable == 0 {
 		before := ch.transfer.overdraft()
 		ch.transfer.add(len(f.Payload))
@@ -99,6 +100,7 @@ func (t *channelTable) closeLocal(id uint32) (first bool) {
 	if ch == nil || ch.closedLocal {
 		return false
 	}
+
 	ch.closedLocal = true
 	if ch.closedRemote || t.halfClosed >= maxHalfClosed {
 		t.removeLocked(id, ch)
@@ -117,6 +119,7 @@ func (t *channelTable) closeRemote(id uint32) (first, isReply bool) {
 	if ch == nil || ch.closedRemote {
 		return false, false
 	}
+
 	ch.closedRemote = true
 	if ch.closedLocal {
 		t.halfClosed--

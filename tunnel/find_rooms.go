@@ -41,6 +41,7 @@ func (s *roomSearch) handleAnswer(f *wire.Frame) error {
 	if err != nil {
 		return newError(ReasonFrame, err)
 	}
+
 	if len(rooms) == 1 && rooms[0].Room == probeRoom {
 		s.storeAnswered.Broadcast()
 	} else {
@@ -70,10 +71,10 @@ func (t *native) FindRooms(rooms []StoredRoom) {
 
 func (t *native) FoundRooms() <-chan []StoredRoom { return t.search.found }
 
-// OnFindRooms makes Run call find with each list of the node. find must not block. Call OnFindRooms before Run.
+// OnFindRooms makes Run call find with each list of rooms that the node looks for. find must not block. Call OnFindRooms before Run.
 func (a *Attachment) OnFindRooms(find func(rooms []StoredRoom)) { a.findRooms = find }
 
-// FoundRooms answers a list of the node.
+// FoundRooms answers a list of rooms that the node looks for.
 func (a *Attachment) FoundRooms(rooms []StoredRoom) {
 	a.sendControl(roomListFrame(rooms))
 	a.Flush()

@@ -22,9 +22,9 @@ type graceFitter struct {
 	gaveUp       bool          // it has reported that the node's period is too short
 
 	// These describe the current measurement.
-	renewals  int           // 0 between two measurements, when the next two mean nothing
-	startedAt time.Duration // when the first was answered
-	roundTrip time.Duration // the shortest among them
+	renewals  int           // the number of its renewals; 0 between two measurements, when startedAt and roundTrip mean nothing
+	startedAt time.Duration // when its first renewal was answered
+	roundTrip time.Duration // the shortest among its renewals
 
 	// These describe the last measurements that allow a shorter period.
 	shortOnes    int           // their number in a row
@@ -37,6 +37,7 @@ func (g *graceFitter) observe(r renewal) (GraceChange, bool) {
 		return GraceChange{}, false
 	}
 	g.longestGrant = max(g.longestGrant, r.granted)
+
 	if g.renewals == 0 {
 		g.startedAt = r.answered
 		g.roundTrip = r.answered - r.sent
@@ -46,6 +47,7 @@ func (g *graceFitter) observe(r renewal) (GraceChange, bool) {
 	if g.renewals < measureRenewals || r.answered-g.startedAt < measureTime {
 		return GraceChange{}, false
 	}
+
 	g.renewals = 0
 	return g.decide(g.roundTrip, r.answered)
 }
@@ -55,8 +57,10 @@ func (g *graceFitter) decide(roundTrip, now time.Duration) (GraceChange, bool) {
 		g.shortOnes++
 		g.slowestShort = max(g.slowestShort, roundTrip)
 	} else {
-		g.shortOnes, g.slowestShort = 0, 0
+		g.shortOnes = 0
+		g.slowestShort = 0
 	}
+
 	switch {
 	case g.asked != 0 && 2*roundTrip > g.asked:
 		return g.change(roundTrip, now), true
@@ -81,6 +85,7 @@ func (g *graceFitter) change(roundTrip, now time.Duration) GraceChange {
 	change := GraceChange{RoundTrip: roundTrip, From: g.asked, To: g.needed(roundTrip)}
 	g.asked = change.To
 	g.changedAt = now
-	g.shortOnes, g.slowestShort = 0, 0
+	g.shortOnes = 0
+	g.slowestShort = 0
 	return change
 }

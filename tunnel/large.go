@@ -25,7 +25,7 @@ func newLargeMessage(size, owed int) *largeMessage {
 	return &largeMessage{window: inflight.Window{Initial: window - withheld, Grows: true, Headroom: withheld}, withheld: withheld, credited: -owed}
 }
 
-// mayOverdraw and the other methods accept a nil receiver.
+// mayOverdraw reports whether the next fragment may exceed the room's credit. Like the other methods, it accepts a nil receiver.
 func (l *largeMessage) mayOverdraw() bool {
 	return l != nil && l.window.HasGrown() && !l.window.IsFull()
 }

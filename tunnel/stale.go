@@ -6,7 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
-// This file keeps the kernel's queue of a tunnel short. There, frames can neither take turns with other rooms nor be dropped.
+// This file keeps the kernel's send queue of a tunnel short, because frames in that queue can neither take turns with the frames of other
+// rooms nor be dropped.
 
 // farRoundTrip is the round trip from which the kernel's queue is limited. A nearer connection empties that queue at once, and
 // needs it to stay busy between two flushes.

@@ -9,14 +9,14 @@ import (
 // Owner is what uses the memory of an Account.
 type Owner interface {
 	// Backlog returns the bytes of the shared messages that the owner still has to send. They are not charged to its account, but
-	// its eviction may free them. Backlog is called under the Budget's lock, so it must take none.
+	// its eviction may free them. Backlog is called under the Budget's lock, so it must not take any lock.
 	Backlog() int64
 	// Evict must free all of the owner's memory. It is called at most once, in a goroutine of its own.
 	Evict()
 }
 
-// Account is the part of a Budget that one Owner uses. The owner has it by value, and names itself in each charge, so that an idle
-// connection pays for no reference back to itself. After Open, all methods are safe for concurrent use.
+// Account is the part of a Budget that one Owner uses. The owner contains its Account by value, and passes itself to each Charge, so that
+// an idle connection needs no pointer back to itself. After Open, all methods are safe for concurrent use.
 type Account struct {
 	budget  *Budget      // constant after Open; if it is nil, the account counts nothing
 	state   atomic.Int32 // accountUnused, accountCharged or accountClosed; it only rises
@@ -50,12 +50,14 @@ func (a *Account) Charge(owner Owner, n int) {
 	if b == nil || n == 0 {
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a.state.CompareAndSwap(accountUnused, accountCharged)
 	if a.state.Load() == accountClosed {
 		return
 	}
+
 	a.charged += int64(n)
 	if a.charged == 0 {
 		delete(b.accounts, a) // evicting it would free no memory
@@ -74,6 +76,7 @@ func (a *Account) SetConsumer(consumer ratelimit.Consumer) {
 	if b == nil {
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.add(a.consumer, -a.charged)
@@ -103,6 +106,7 @@ func (a *Account) Close() {
 	if wasUnused {
 		return
 	}
+
 	a.budget.mu.Lock()
 	defer a.budget.mu.Unlock()
 	if a.state.Load() == accountCharged {
@@ -118,6 +122,7 @@ func (a *Account) evict(owner Owner) {
 	b.freeing += backlog
 	a.remove()
 	a.evicted.Store(true)
+
 	go func() { // Evict takes locks that the caller may hold
 		owner.Evict()
 		b.mu.Lock()
@@ -134,13 +139,13 @@ func (a *Account) remove() {
 	a.state.Store(accountClosed)
 }
 
-// Charger pays for memory with its account. Both a connection and a StandaloneAccount do.
+// Charger charges memory to its own account. Connections and StandaloneAccount implement it.
 type Charger interface {
 	// Charge counts n more bytes against the Budget. A negative n releases bytes.
 	Charge(n int)
 }
 
-// StandaloneAccount is an Account with its Owner, for memory that belongs to no connection alone. It is safe for concurrent use.
+// StandaloneAccount is an Account with its Owner, for memory that belongs to no single connection. It is safe for concurrent use.
 type StandaloneAccount struct {
 	account Account
 	owner   funcOwner // the onClose of Budget.Account; never nil

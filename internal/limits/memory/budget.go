@@ -82,8 +82,8 @@ func (b *Budget) evictAbove(floor ratelimit.Rank) bool {
 	return true
 }
 
-// highestAccount returns the account with the highest rank, or nil if none is above floor. An account competes with the most that
-// its eviction can free.
+// highestAccount returns the account with the highest rank, or nil if none is above floor. An account is ranked by the most memory that
+// its eviction can free: its charges and its owner's backlog.
 func (b *Budget) highestAccount(floor ratelimit.Rank) (found *Account) {
 	highest := floor
 	for a, owner := range b.accounts {

@@ -31,6 +31,7 @@ func (b *Budget) ShareNoCopy(consumer ratelimit.Consumer, buf []byte) *Shared {
 	s.budget = b
 	s.consumer = consumer
 	s.refs.Store(1)
+
 	if b != nil {
 		b.mu.Lock()
 		b.add(consumer, int64(cap(s.b)))
@@ -52,11 +53,13 @@ func (s *Shared) Release() {
 	if remaining > 0 {
 		return
 	}
+
 	if b := s.budget; b != nil {
 		b.mu.Lock()
 		b.add(s.consumer, -int64(cap(s.b)))
 		b.mu.Unlock()
 	}
+
 	ReturnBuffer(s.b)
 	s.b = nil
 	s.budget = nil

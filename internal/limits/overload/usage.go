@@ -3,14 +3,14 @@ package overload
 import "time"
 
 const (
-	// slightShare is the part of one core, or of a lower quota, below which the node's own work cannot be why it is late. Refusing clients
-	// would then help nobody.
+	// slightShare is the fraction of one core, or of a lower CPU quota, below which the node's own work cannot be the cause of its
+	// delays. Refusing clients would then help nobody.
 	slightShare = 0.1
 	// usageSamples is the number of samples over which that share is measured.
 	usageSamples = 20
 )
 
-// usage follows the processor time of the process. Without a Quota, or on a system that does not measure that time, it is never slight.
+// usage tracks the processor time of the process. Without a Quota, or on a system that does not measure that time, isSlight is false.
 type usage struct {
 	quota   *Quota // only for its functions, which need no lock
 	samples []usageSample
@@ -36,11 +36,13 @@ func (u *usage) isSlight() bool {
 	if len(u.samples) == 0 {
 		return false
 	}
+
 	first, last := u.samples[0], u.samples[len(u.samples)-1]
 	used, slight := float64(last.used-first.used), slightShare*float64(last.at.Sub(first.at))
 	if last.used == 0 || used >= slight {
 		return false
 	}
+
 	cores := u.quota.read()
 	return cores == 0 || used < slight*cores
 }

@@ -30,7 +30,7 @@ func SplitOrigins(values []string) []string {
 	return strings.FieldsFunc(strings.Join(values, ","), func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 }
 
-// parseFrameAncestors returns the different origins among texts, for the route of a wildcard.
+// parseFrameAncestors parses the origins that may frame the rooms of a wildcard route, and removes duplicates.
 func parseFrameAncestors(texts []string, wildcard string) (origins []string, err error) {
 	for _, text := range texts {
 		origin, err := parseOrigin(text)
@@ -52,7 +52,7 @@ func parseFrameAncestors(texts []string, wildcard string) (origins []string, err
 	return origins, nil
 }
 
-// TakesOrigin reports whether a wildcard stands for the host of an origin in [Route.FrameAncestors].
+// TakesOrigin reports whether a wildcard matches the host of an origin in [Route.FrameAncestors].
 func TakesOrigin(wildcard, origin string) bool {
 	_, host, _ := strings.Cut(origin, "://")
 	return Takes(wildcard, HostOf(host))
@@ -100,6 +100,7 @@ func normalizeOrigin(text string) (string, error) {
 	if err != nil || !originHost.MatchString(host) {
 		return "", errNoOrigin
 	}
+
 	_, addrErr := netip.ParseAddr(host)
 	isLocal := addrErr == nil || !strings.Contains(host, ".") || Within(host, "localhost") // such a page may well lack TLS
 	port, ok := portSuffix(u)

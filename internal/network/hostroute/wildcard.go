@@ -40,11 +40,13 @@ func ParseRouteHost(text string) (string, error) {
 	if !isWildcard || scheme != "" && !strings.HasSuffix(scheme, "://") {
 		return ParseHost(address)
 	}
+
 	const room = "room."
 	host, err := ParseHost(scheme + room + rest)
 	if err != nil {
 		return "", errors.New(strings.Replace(err.Error(), room, wildcardPrefix, 1))
 	}
+
 	domain := strings.TrimPrefix(host, room)
 	suffix, isICANN := publicsuffix.PublicSuffix(domain)
 	switch host = wildcardPrefix + domain; {
@@ -56,7 +58,7 @@ func ParseRouteHost(text string) (string, error) {
 	return host, nil
 }
 
-// Takes reports whether a route's host stands for a name. A wildcard takes every name below its domain.
+// Takes reports whether a route's host matches a name. A wildcard matches every name below its domain.
 func Takes(host, name string) bool {
 	domain, isWildcard := CutWildcard(host)
 	if !isWildcard {

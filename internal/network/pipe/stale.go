@@ -5,12 +5,12 @@ import "time"
 const (
 	// maxWait is how long an unreliable message may wait to be sent, once a connection has proved too slow.
 	maxWait = 100 * time.Millisecond
-	// minCatchUp is how long a near connection may take to catch up after a burst. A far one gets two and a half round trips,
-	// in which TCP's slow start catches up with a new load.
+	// minCatchUp is how long a connection with a short round trip may take to catch up after a burst. A slower connection gets two and
+	// a half round trips, in which TCP's slow start catches up with a new load.
 	minCatchUp = 250 * time.Millisecond
-	// strictTime is how long a connection gets no time to catch up after a drop.
+	// strictTime is how long the filter stays strict after a drop. A strict filter gives the connection no time to catch up.
 	strictTime = 5 * time.Second
-	// decisionTime is how long a decision stands, so that the messages of one tick pass or are dropped together.
+	// decisionTime is how long a decision is reused, so that the messages of one tick pass or are dropped together.
 	decisionTime = 20 * time.Millisecond
 	// uncheckedBytes is how much passes between two system calls while the connection keeps up.
 	uncheckedBytes = 8 << 10
@@ -36,7 +36,7 @@ func (q sendQueue) takesLongerThan(d time.Duration) bool {
 // nodes has another rule, in edge/link/stale.go, because its bytes also wait in a ring and in relays, where the kernel does not see them.
 type StaleFilter struct {
 	// Times since processStart.
-	nextCheck   time.Duration // until then, drops stands
+	nextCheck   time.Duration // until then, the decision in drops is reused
 	behindSince time.Duration // 0 if the last check has found no queue
 	strictUntil time.Duration // 0 unless a message was dropped lately
 
@@ -51,11 +51,13 @@ func (f *StaleFilter) Drops(c *Conn, size int) bool {
 	if c == nil {
 		return false
 	}
+
 	f.unchecked = int32(min(int(f.unchecked)+size, uncheckedBytes))
 	keepsUp := f.behindSince == 0 && f.strictUntil == 0 && c.Pending() == 0
 	if keepsUp && f.unchecked < uncheckedBytes {
 		return false
 	}
+
 	if now := time.Since(processStart); now >= f.nextCheck {
 		f.check(now, c.sendQueue())
 	}
@@ -71,6 +73,7 @@ func (f *StaleFilter) check(now time.Duration, q sendQueue) {
 	if now >= f.strictUntil {
 		f.strictUntil = 0
 	}
+
 	if q.unsent == 0 {
 		f.behindSince = 0
 		f.drops = false
@@ -79,6 +82,7 @@ func (f *StaleFilter) check(now time.Duration, q sendQueue) {
 	if f.behindSince == 0 {
 		f.behindSince = now
 	}
+
 	if f.IsStrict() {
 		f.drops = q.takesLongerThan(maxWait)
 	} else {

@@ -8,9 +8,9 @@ import (
 
 const ioctlUnsent = 0x894B // SIOCOUTQNSD of include/uapi/linux/sockios.h
 
-// LimitUnsent makes the kernel refuse writes to c while it has n bytes that it has not sent, and report c as writable below half of
-// that. Bytes in flight do not count. The kernel checks the limit only when it starts a segment, so it may take up to 64 KiB more.
-// c may be a layer over a Conn. LimitUnsent does nothing unless that is a TCP connection.
+// LimitUnsent makes the kernel refuse writes to c while n bytes are unsent, and report c as writable when fewer than half of n are.
+// Bytes in flight do not count. The kernel checks the limit only when it starts a segment, so it may take up to 64 KiB more.
+// c may be a layer over a Conn. LimitUnsent does nothing unless the underlying connection is TCP.
 func LimitUnsent(c net.Conn, n int) {
 	if base := Base(c); base != nil && base.raw != nil {
 		_ = base.raw.Control(func(fd uintptr) {

@@ -27,7 +27,7 @@ func AppendMasked(dst []byte, op ws.OpCode, payload []byte, mask [4]byte) []byte
 	return dst
 }
 
-// headerSize returns the size of the header that begins with b, as far as b shows it.
+// headerSize returns the size of the header that begins with b. If b is too short to tell, it returns the minimum size.
 func headerSize(b []byte) int {
 	if len(b) < 2 {
 		return 2

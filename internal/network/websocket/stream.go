@@ -81,7 +81,7 @@ func (c *Stream) Truncated() bool {
 	return len(c.head) > 0 || len(c.control) > 0 && c.done < c.frame.Length
 }
 
-// decode moves the stream's bytes in b to the front, and returns their number.
+// decode parses the received frames in b. It moves their data payloads to the front of b, and returns the number of those bytes.
 func (c *Stream) decode(b []byte) (n int) {
 	for rest := b; len(rest) > 0 && c.err == nil; {
 		if c.done == c.frame.Length {
@@ -95,12 +95,14 @@ func (c *Stream) decode(b []byte) (n int) {
 				break
 			}
 		}
+
 		part := rest[:min(int64(len(rest)), c.frame.Length-c.done)]
 		if c.frame.Masked {
 			ws.Cipher(part, c.frame.Mask, int(c.done%4))
 		}
 		c.done += int64(len(part))
 		rest = rest[len(part):]
+
 		if !c.frame.OpCode.IsControl() {
 			n += copy(b[n:], part)
 			continue
@@ -119,12 +121,14 @@ func (c *Stream) beginFrame() error {
 	if err != nil {
 		return err
 	}
+
 	if !h.OpCode.IsControl() {
 		c.state = c.side
 		if !h.Fin {
 			c.state = c.side.Set(ws.StateFragmented)
 		}
 	}
+
 	c.frame = h
 	c.done = 0
 	c.head = c.head[:0]
@@ -140,6 +144,7 @@ func (c *Stream) checkedHeader() (ws.Header, error) {
 		}
 		return h, c.CheckFrame(h)
 	}
+
 	if err == nil {
 		err = ws.CheckHeader(h, c.state)
 	}
@@ -172,6 +177,7 @@ func (c *Stream) pongLater(payload []byte) {
 	if unanswered != nil {
 		return
 	}
+
 	go func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -180,7 +186,7 @@ func (c *Stream) pongLater(payload []byte) {
 	}()
 }
 
-// WriteFrame sends one unfragmented frame of any size, for a peer that minds the boundaries of messages.
+// WriteFrame sends one unfragmented frame of any size, for a peer that depends on the boundaries of messages.
 func (c *Stream) WriteFrame(op ws.OpCode, payload []byte) error {
 	b := c.appendFrame(memory.TakeBuffer(len(payload)+ws.MaxHeaderSize), op, payload)
 	c.mu.Lock()
@@ -194,6 +200,7 @@ func (c *Stream) Write(p []byte) (int, error) {
 	for part := range slices.Chunk(p, maxFrame) {
 		b = c.appendFrame(b, ws.OpBinary, part)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.send(b); err != nil {

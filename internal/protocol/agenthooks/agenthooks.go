@@ -24,7 +24,7 @@ type Hooks struct {
 // Send queues a report on one tunnel. It does not block.
 type Send func(Report)
 
-// Report is what the backend sends as a tunnel.ProcessReport, whose fields it has.
+// Report has the fields of the tunnel.ProcessReport that the backend sends for it.
 type Report struct {
 	News    wire.ProcessNews
 	Room    wire.RoomID

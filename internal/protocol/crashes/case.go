@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// This file decides when a suspect gets its try. Only the suspect's own room waits.
+// This file decides when a suspect call gets its try, which is its next run. Only the suspect's own room waits for that.
 
 const (
-	// probation is how long a backend must stay up without a suspect before it gets it. A bad deploy or a series of kills ends the
-	// backend sooner, and so proves nothing against the suspect.
+	// probation is how long a backend must stay up before it gets a suspect call. A bad deploy or a series of kills ends the backend
+	// sooner, and so proves nothing against the suspect.
 	probation = 4 * time.Second
 	// maxProbationDoublings keeps the longest probation below TTL.
 	maxProbationDoublings = 6

@@ -15,23 +15,23 @@ import (
 // of its try, while no other suspect runs. Kills and pauses also hit a slow call by chance, so the time of that crash must fit too.
 
 const (
-	// Sudden is the time after a call's start in which a crash is probably its doing.
+	// Sudden is the time after a call's start in which the call is probably the cause of a crash.
 	Sudden = 100 * time.Millisecond
-	// promptly is the same for a try, whose backend has just been up for much longer. It includes the time that a process takes to exit.
+	// promptly is like Sudden for a try, whose backend has already been up for much longer. It includes the time for a process to exit.
 	promptly = 700 * time.Millisecond
-	// The run times of a call count in runTimeUnit. Those of a fatal call differ by less than one part in sameRunTime.
+	// Run times are stored in units of runTimeUnit. The run times of a fatal call differ by less than one part in sameRunTime.
 	runTimeUnit = 10 * time.Millisecond
 	sameRunTime = 5
-	// maxChanceHits is the number of crashes in a row during one suspect that chance may explain. The calm before each try doubles.
+	// maxChanceHits is the number of crashes in a row during one suspect that chance may explain. The probation doubles for each try.
 	maxChanceHits = 4
 	// backlogTime is how long a room takes for the calls that have waited for its try.
 	backlogTime = 250 * time.Millisecond
 	// tryWindow is the time after a try and the room's load in which the calls that have waited for them start.
 	tryWindow = time.Second
-	// Uptimes count in uptimeUnit. Those of one bad deploy's backends differ by less than sameUptime.
+	// Uptimes are stored in units of uptimeUnit. The uptimes of one bad deploy's backends differ by less than sameUptime.
 	uptimeUnit = 100 * time.Millisecond
 	sameUptime = time.Second
-	// rare is the inverse of the largest share of its time that a handler may run, if a crash during it is to count as a blame.
+	// A crash during a handler counts as a blame only if that handler runs for at most one part in rare of the room's time.
 	rare = 10
 )
 
@@ -100,7 +100,7 @@ func (t *Trace) latestCallFirst(lookup func(wire.RoomID) Case) (rooms []*roomAtC
 }
 
 // splitPossibleCauses separates the rooms whose call may have caused the crash from the others, and keeps their order. Any running call
-// may have. But if one of them is a try, only those count against which something else speaks, as it does against each try.
+// is a possible cause. But if one of them is a try, only the doubtful calls count, which include every try.
 func splitPossibleCauses(rooms []*roomAtCrash, end End) (causes, others []*roomAtCrash) {
 	hasTry := slices.ContainsFunc(rooms, func(r *roomAtCrash) bool { return r.isInTry(end) })
 	for _, r := range rooms {
@@ -144,9 +144,10 @@ func (r *roomAtCrash) isInTry(end End) bool {
 	return r.isRunning() && isSuspected && !end.OnlySuspects && !r.began.Before(r.TryAt(end.UpSince))
 }
 
-// mayBeBadDeploy reports whether the backend has lived as long as that of the suspect's last crash. A fatal call that starts later
-// also crashes later. A request need not start later, because its client may repeat it after a fixed pause.
+// mayBeBadDeploy reports whether the backend has lived about as long as the backend of the suspect's last crash. That points to the
+// deploy, because a fatal call that starts later also crashes later.
 func (r *roomAtCrash) mayBeBadDeploy(end End) bool {
+	// A request need not start later, because its client may repeat it after a fixed pause.
 	if r.call.Handler == wire.HandlerRequest {
 		return false
 	}
@@ -176,13 +177,14 @@ func (r *roomAtCrash) suspect(rank int, end End, blocked bool) {
 	}
 }
 
-// isDoubtful reports whether earlier crashes speak against the room's call, or it has waited behind a suspect and is as untried.
+// isDoubtful reports whether earlier crashes point to the room's call, or whether the call has waited behind a suspect and so has not
+// been tried either.
 func (r *roomAtCrash) isDoubtful(now time.Time) bool {
 	hasJustWaited := r.hadSuspect && now.Sub(r.since) < backlogTime
 	return r.suspects(r.call) || (r.Crashes > 1 || r.HasFatalCall() || hasJustWaited) && r.call.isRepeated()
 }
 
-// failTry marks the call of a try as fatal. Another call than the suspect has no earlier crash against it, so the finding then names
+// failTry marks the call of a try as fatal. A call other than the suspect has no earlier crash against it, so the finding then names
 // only its handler, which quarantines the room.
 func (r *roomAtCrash) failTry(end End) {
 	fatal := r.call
@@ -224,7 +226,7 @@ func (r *roomAtCrash) blame() {
 	}
 }
 
-// looksFatal reports whether a crash at the given time is probably the doing of the room's call.
+// looksFatal reports whether the room's call is probably the cause of a crash at the given time.
 func (r *room) looksFatal(now time.Time) bool {
 	return r.isRunning() && now.Sub(r.began) < Sudden && r.runsRarely(now)
 }

@@ -14,8 +14,8 @@ const (
 	TTL = 10 * time.Minute
 	// untracedCrashes is the number of crashes in a row after which an app's rooms are traced. One is no sign of a faulty room.
 	untracedCrashes = 2
-	// shortestTrace covers what a room repeats after a failover. The SDKs leave out calls if it slows a room, and may then miss the
-	// fatal call. So the time doubles while crashes go on without a finding.
+	// shortestTrace is how long a room is traced at first, which covers the calls that it repeats after a failover. The SDKs leave out
+	// calls if tracing slows a room, and may then miss the fatal call. So the time doubles while crashes go on without a finding.
 	shortestTrace     = 30 * time.Second
 	maxTraceDoublings = 4
 
@@ -64,20 +64,20 @@ type Log struct {
 
 // appLog is one app's part of a Log.
 type appLog struct {
-	records map[wire.RoomID]entry // has no record that says nothing
-	pending []Report              // those whose backend is still live, and has not returned
-	size    int                   // the records in both
+	records map[wire.RoomID]entry // contains no empty record
+	pending []Report              // reports whose backend is still live, and has not attached again
+	size    int                   // the number of records in records and pending
 
 	// These fields are zero until a crash has counted.
-	lastCrash    Header    // tells a further part of its report from a new crash
+	lastCrash    Header    // distinguishes a further part of the last report from a new crash
 	versions     [4]uint64 // the hashes of the last crashes' versions, the newest first
-	crashedAt    time.Time // when lastCrash came to count
+	crashedAt    time.Time // when lastCrash was applied
 	crashesInRow int       // each within TTL of the one before; a finding sets it back to untracedCrashes
 }
 
 type entry struct {
 	Record
-	crashedAt time.Time // when the last crash of a backend that had the room came to count, or zero
+	crashedAt time.Time // when the last crash of a backend that had the room was applied, or zero
 	expires   time.Time // TTL after the room's last report
 }
 
@@ -85,6 +85,7 @@ type entry struct {
 func (l *Log) Add(report Report, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	a := l.apps[report.App]
 	if a == nil {
 		if l.apps == nil {
@@ -93,11 +94,13 @@ func (l *Log) Add(report Report, now time.Time) {
 		a = &appLog{records: make(map[wire.RoomID]entry)}
 		l.apps[report.App] = a
 	}
+
 	space := max(min(maxAppRecords-a.size, maxRecords-l.size), minAppRecords-a.size, 0)
 	if len(report.Records) > space && report.Records[0].HasFatalCall() && a.size < 2*maxAppRecords {
-		space = max(space, 1) // suspects must not keep a room with a fatal call out
+		space = max(space, 1) // suspects must not crowd out a room with a fatal call
 	}
 	report.Records = report.Records[:min(len(report.Records), space)]
+
 	l.resize(a, len(report.Records))
 	a.pending = append(a.pending, report)
 	l.settle(a, now)
@@ -128,15 +131,18 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 		a.liftAfterDeploy(l.Backends.Oldest(report.App))
 		return
 	}
+
 	isNewCrash := report.Backend != 0 && report.Header != a.lastCrash
 	if isNewCrash {
 		a.addCrash(report.Header, now)
 	}
+
 	for i, record := range report.Records {
 		old := a.records[record.Room]
 		if record.At < old.At { // another backend has shown a fatal call of the room meanwhile
 			continue
 		}
+
 		isFatal := record.At > old.At
 		if isFatal {
 			record.Versions = a.versions // the first crashes are not traced, so any of these may have been the room's
@@ -147,6 +153,7 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 		if l.OnCause != nil && isNewCrash && i == 0 && (isFatal || record.Crashes > old.Crashes) {
 			l.OnCause(report.App, record, isFatal)
 		}
+
 		updated := entry{Record: record, crashedAt: old.crashedAt, expires: now.Add(TTL)}
 		if report.Backend != 0 {
 			updated.crashedAt = now
@@ -155,7 +162,7 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 	}
 }
 
-// store replaces a room's entry. It keeps none whose record says nothing.
+// store replaces a room's entry, or deletes it if the new record is empty.
 func (l *Log) store(a *appLog, e entry) {
 	before := len(a.records)
 	if e.Record == (Record{Room: e.Room}) {
@@ -191,11 +198,13 @@ func (a *appLog) liftAfterDeploy(oldest wire.BackendID) {
 func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	a := l.apps[app]
 	if a == nil {
 		return Case{Record: Record{Room: id}}
 	}
 	l.settle(a, now)
+
 	e, known := a.records[id]
 	c := Case{Record: e.Record, CrashedAt: e.crashedAt}
 	c.Room = id
@@ -209,6 +218,7 @@ func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 func (l *Log) CrashingRooms(now time.Time) map[wire.AppID][]Record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	crashing := make(map[wire.AppID][]Record)
 	for app, a := range l.apps {
 		l.settle(a, now)
@@ -221,7 +231,7 @@ func (l *Log) CrashingRooms(now time.Time) map[wire.AppID][]Record {
 	return crashing
 }
 
-// Sweep applies the reports that have come to count, and forgets what has expired.
+// Sweep applies the pending reports whose backends are gone, and forgets what has expired.
 func (l *Log) Sweep(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

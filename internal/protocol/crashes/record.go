@@ -94,8 +94,8 @@ func (r *Record) HasFatalCall() bool { return r.Fatal[0] != Call{} }
 // HasSuspect reports whether a call of the room has yet to show that it is harmless.
 func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
 
-// HasBlocked reports whether a backend that the room blocks may end its process. A load must be fatal for that, because the first one
-// of each process may compute for long.
+// HasBlocked reports whether the room has blocked a backend, so that a backend which it blocks again may end its own process. A load
+// counts only if it is fatal, because the first load of each process may compute for long.
 func (r *Record) HasBlocked() bool {
 	return r.Blocked && (r.Suspect.Handler != wire.HandlerLoad || r.HasFatalCall())
 }
@@ -170,10 +170,12 @@ func (r *Record) CallEnded(c Call) bool {
 	if !r.suspects(c) {
 		return false
 	}
+
 	r.clearSuspect()
 	if !c.isRepeated() { // the next call of its handler may still crash
 		return true
 	}
+
 	r.Blames = 0
 	if c.repeats(r.Fatal[0]) {
 		r.Lifted = true
@@ -183,23 +185,26 @@ func (r *Record) CallEnded(c Call) bool {
 	return true
 }
 
-// markFatal records that c has crashed a backend. Only a message never returns. Any other call stays a suspect, so that its next try
-// costs one backend.
+// markFatal records that c has crashed a backend. A fatal message is dropped, and never runs again. Any other call stays a suspect, so
+// that its next try costs only one backend.
 func (r *Record) markFatal(c Call, end End) {
 	earlier := slices.DeleteFunc(slices.Clone(r.Fatal[:]), c.repeats)
 	r.Fatal = [3]Call{c}
 	copy(r.Fatal[1:], earlier)
+
 	if c.Handler == wire.HandlerAlarm {
 		r.countAlarmRuns(end.At)
 	} else {
 		r.Quarantined = !c.hasSource() || r.Blames >= maxBlames
 	}
+
 	r.At = end.At.UnixMilli()
 	r.Newest = end.Newest
 	r.Lifted = false
 	r.Findings = min(r.Findings, 254) + 1
 	r.Crashes = 1
 	r.Rank = 0
+
 	if c.IsMessage() && c.hasSource() {
 		r.clearSuspect()
 	}

@@ -46,7 +46,7 @@ func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	clear(r.busy[:])
 }
 
-// AddWaiting adds a room that waits for its try, so that a crash makes it wait anew.
+// AddWaiting adds a room that waits for its try, so that a crash restarts the room's probation.
 func (t *Trace) AddWaiting(id wire.RoomID) { t.findOrAdd(id) }
 
 func (t *Trace) findOrAdd(id wire.RoomID) *room {

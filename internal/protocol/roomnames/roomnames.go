@@ -45,7 +45,7 @@ func (d *Directory) Hold(app wire.AppID, id wire.RoomID, name string) {
 	d.held[key{app.Hash(), id}] = name
 }
 
-// Release lets later names displace that of a room.
+// Release undoes Hold. The room's name stays known until the names of later rooms displace it.
 func (d *Directory) Release(app wire.AppID, id wire.RoomID) {
 	if d == nil {
 		return
@@ -89,7 +89,8 @@ func (d *Directory) NameByText(app, id string) string {
 	return d.Name(appID, roomID)
 }
 
-// Label returns how a sentence calls a room: by its name, or else by its ID. It quotes a name that could break the line or steer a terminal.
+// Label returns the text for a room in a message: its name, or else its ID. It quotes a name with control characters, which could break
+// the line or control a terminal.
 func Label(name, id string) string {
 	isControl := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp) }
 	if strings.ContainsFunc(name, isControl) {

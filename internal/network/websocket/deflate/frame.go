@@ -32,20 +32,22 @@ type Frame struct {
 	due   int // bytes that the header has announced, and that have yet to be appended
 }
 
-// AppendPiece appends the next MaxPiece bytes of Content to a buffer of package pipe.
+// AppendPiece compresses the next MaxPiece bytes of Content, and appends them to dst, a pooled buffer.
 //
 // The header states the frame's length, so the first call compresses all pieces. The Frame keeps none of them, so that a slow client
-// uses no memory. If the Cache has lost one by its turn, it is compressed again. ok is false if that has changed its length, in which
-// case the connection is unusable.
+// uses no memory. A piece that has left the Cache by its turn is compressed again. ok is false if that has changed the piece's length,
+// in which case the connection is unusable.
 func (f *Frame) AppendPiece(dst []byte) (_ []byte, ok bool) {
 	size := min(len(f.Content), MaxPiece)
 	blocks := f.Cache.Deflate(f.App, f.Content[:size])
 	f.Content = f.Content[size:]
+
 	if !f.begun {
 		f.begun = true
 		f.due = len(blocks) + f.compressedSize(f.Content) - len(flushTail)
 		dst = f.appendHeader(dst)
 	}
+
 	isLast := len(f.Content) == 0
 	if isLast {
 		blocks = blocks[:len(blocks)-len(flushTail)]
@@ -73,6 +75,7 @@ func (f *Frame) appendHeader(dst []byte) []byte {
 	if len(f.Prefix) > 0 {
 		prefixSize = storedHeaderSize + len(f.Prefix)
 	}
+
 	start := len(dst)
 	dst = websocket.AppendHeader(memory.Grow(dst, ws.MaxHeaderSize+prefixSize), f.Op, prefixSize+f.due)
 	dst[start] |= CompressedBit
