@@ -12,13 +12,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// tickWindow is the least length of a tickMeter's window. sdk/js/backend/room/activity.js is the twin of this file.
+// tickWindow is the minimum length of a tickMeter's window. sdk/js/backend/room/activity.js is the twin of this file.
 const tickWindow = 2 * time.Second
 
 // roomActivity measures a room's ticks, and counts the failures that the room survives. The node asks for both when an operator
-// looks at the room. It is safe for concurrent use, so a room whose handler hangs has an answer too.
+// inspects the room. It is safe for concurrent use, so the backend can answer even while one of the room's handlers hangs.
 type roomActivity struct {
-	hasTicks atomic.Bool // meters is not empty; it spares the commits the lock
+	hasTicks atomic.Bool // meters is not empty; commits read this flag without taking the lock
 
 	mu          sync.Mutex   // guards the fields below, and the meters
 	meters      []*tickMeter // one for each call of Every that has not stopped
@@ -34,7 +34,7 @@ type tickMeter struct {
 	previous, current tickCount
 }
 
-// tickCount has the ticks that began after since.
+// tickCount is the number and the total duration of the ticks that began after since.
 type tickCount struct {
 	since time.Time
 	ticks uint64
@@ -81,6 +81,7 @@ func (a *roomActivity) countError(handler wire.Handler) {
 func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if len(a.meters) > 0 {
 		m := slices.MinFunc(a.meters, func(a, b *tickMeter) int { return cmp.Compare(a.interval, b.interval) })
 		overdue := max(now.Sub(m.last)-m.interval, 0) // the wait for a tick that is not due yet must not lower the rate
@@ -89,6 +90,7 @@ func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 		out.SpanMicros = wholeMicros(m.last.Sub(m.previous.since) + overdue)
 		out.BusyMicros = wholeMicros(m.previous.busy + m.current.busy)
 	}
+
 	if a.errors > 0 {
 		out.Errors = a.errors
 		out.LastHandler = a.lastHandler

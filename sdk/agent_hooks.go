@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// offerReporting lets the agent, if it runs this backend, report its processes on the tunnel until withdraw is called.
+// offerReporting lets the agent report its processes on the tunnel until withdraw is called. It does nothing if no agent runs the backend.
 func (att *attachment) offerReporting() (withdraw func()) {
 	if !att.b.runsProcesses() || !att.tun.SupportsProcesses() {
 		return func() {}
@@ -18,7 +18,7 @@ func (att *attachment) offerReporting() (withdraw func()) {
 	return func() { att.b.agent.SetTunnel(nil) }
 }
 
-// stopProcess passes the node's tunnel.StopProcess to the agent, if it runs a process for each room of this backend.
+// stopProcess passes the node's tunnel.StopProcess to the agent, if the agent runs a process for each room of this backend.
 func (att *attachment) stopProcess(id wire.RoomID, epoch wire.Epoch) {
 	if att.b.runsProcesses() && att.b.findRoom(id, epoch) != nil {
 		att.b.agent.StopProcess(id)

@@ -110,7 +110,7 @@ type BackendConfig struct {
 	StoreID string
 }
 
-// complete checks the numbers and the options that depend on each other, and fills in the defaults.
+// complete validates the numeric options and those that depend on each other, and fills in the defaults.
 func (cfg *BackendConfig) complete(ks kinds) error {
 	if cfg.Capacity < 0 {
 		return fmt.Errorf("sdk: BackendConfig.Capacity must not be negative, got %d", cfg.Capacity)
@@ -121,6 +121,7 @@ func (cfg *BackendConfig) complete(ks kinds) error {
 	if cfg.Keep < 0 || cfg.Keep > maxKeep {
 		return fmt.Errorf("sdk: BackendConfig.Keep must be between 0 and 32 MiB, got %d bytes", cfg.Keep)
 	}
+
 	if cfg.Proxy && cfg.Store != nil {
 		return errors.New("sdk: BackendConfig.Proxy and BackendConfig.Store are both set; a proxy has no rooms to store, so remove one")
 	}
@@ -130,6 +131,7 @@ func (cfg *BackendConfig) complete(ks kinds) error {
 	if err := checkGrace(cfg.Grace); err != nil {
 		return err
 	}
+
 	if cfg.ManualUpgrade && cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage + 1 // a proxy's binary messages end with wire.BinaryMarker
 	}
@@ -137,6 +139,7 @@ func (cfg *BackendConfig) complete(ks kinds) error {
 	if cfg.FinishWithin < time.Millisecond || cfg.FinishWithin > tunnel.MaxFinishTime {
 		return fmt.Errorf("sdk: BackendConfig.FinishWithin must be between 1 ms and 1 hour, got %v", cfg.FinishWithin)
 	}
+
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	if cfg.RejoinWait <= 0 {

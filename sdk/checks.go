@@ -81,6 +81,7 @@ func (r *Room) saveForCheck() checkResult {
 	if !r.inPhase(phaseActive) {
 		return checkResult{outcome: wire.CheckedLeaving}
 	}
+
 	result := wire.CheckedRoom{Name: r.name.get()}
 	r.commits.Changed(commit.MustWrite)
 	if err := r.saveForMove(); err != nil {
@@ -90,10 +91,11 @@ func (r *Room) saveForCheck() checkResult {
 	if r.commits.Abandoned() { // the room could never commit again
 		r.releaseOrEvict()
 	}
+
 	return checkResult{wire.CheckedRunning, result.Append(nil)}
 }
 
-// sampleStore chooses stored rooms at random, and some of each kind. It only reads.
+// sampleStore chooses a random sample of the stored rooms, with at most samplesPerKind rooms of each kind. It never writes to the store.
 func (b *Backend) sampleStore(ctx context.Context) checkResult {
 	if b.cfg.Store == nil {
 		return checkResult{}
@@ -121,12 +123,13 @@ func (b *Backend) sampleStore(ctx context.Context) checkResult {
 	return checkResult{wire.CheckedStored, wire.AppendSample(nil, sample)}
 }
 
-// rehearse runs a copy of a stored room.
+// rehearse tests this backend's code on a copy of a stored room, and returns the outcome.
 func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult {
 	b := att.b
 	if b.cfg.Store == nil {
 		return checkResult{}
 	}
+
 	stored, err := store.ReadRoom(ctx, b.cfg.Store, id.String())
 	switch {
 	case errors.Is(err, store.ErrNoRoom), err == nil && stored.Content == nil:
@@ -146,14 +149,15 @@ func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult
 	return checkResult{outcome, wire.CheckedRoom{Failed: failed, Name: stored.Name}.Append(nil)}
 }
 
-// reserveRoom makes a room's next load wait until end is called, because an application may keep its rooms by their IDs. It fails while
-// handlers of that room may run.
+// reserveRoom makes a room's next load wait until end is called, because an application may index its own state by room ID.
+// isFree is false while handlers of that room may still run.
 func (t *roomTable) reserveRoom(id wire.RoomID) (end func(), isFree bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.rooms[id] != nil || t.closingRooms[id] != nil {
 		return nil, false
 	}
+
 	ended := make(chan struct{})
 	t.closingRooms[id] = ended
 	return func() {

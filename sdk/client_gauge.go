@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 )
 
-// probeResult is what a probe has found out about a node. rtt counts only if the node is ready.
+// probeResult is what a probe has found out about a node. rtt is valid only if the node is ready.
 type probeResult struct {
 	ready bool
 	rtt   time.Duration
@@ -31,16 +31,16 @@ type gaugeKey struct {
 
 // nodeGauge probes one node for all clients of the process.
 type nodeGauge struct {
-	users int // the sets that have the gauge, which is in sharedGauges while there are any; guarded by sharedGauges.mu
+	users int // the number of gaugeSets that use the gauge, which stays in sharedGauges while it is positive; guarded by sharedGauges.mu
 
 	// These fields never change.
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	url  *url.URL
 	http *http.Transport
 
-	turn     chan struct{} // has a value while a client uses the fields below
+	turn     chan struct{} // a lock for the fields below, held while the channel contains a value
 	probedAt time.Time     // the end of the last complete probe; zero before the first
-	last     probeResult   // of that probe
+	last     probeResult   // the result of that probe
 }
 
 var sharedGauges struct {
@@ -48,7 +48,7 @@ var sharedGauges struct {
 	all map[gaugeKey]*nodeGauge // nil before the first gauge; guarded by mu
 }
 
-// gaugeSet has the gauges that one client uses during one search. One goroutine owns it.
+// gaugeSet holds the gauges that one client uses during one search for a nearer node. One goroutine owns it.
 type gaugeSet struct {
 	cfg    *ClientConfig           // for the keys
 	dialer *dial.Dialer            // for new gauges
@@ -78,6 +78,7 @@ func (s *gaugeSet) acquire(target nodeTarget) *nodeGauge {
 	if s.used == nil {
 		s.used = map[gaugeKey]*nodeGauge{}
 	}
+
 	sharedGauges.mu.Lock()
 	defer sharedGauges.mu.Unlock()
 	if sharedGauges.all == nil {
@@ -87,6 +88,7 @@ func (s *gaugeSet) acquire(target nodeTarget) *nodeGauge {
 	if g == nil {
 		g = newNodeGauge(s.dialer, target)
 	}
+
 	g.users++
 	sharedGauges.all[key] = g
 	s.used[key] = g
@@ -128,9 +130,11 @@ func (g *nodeGauge) read(ctx context.Context) probeResult {
 		return probeResult{}
 	}
 	defer func() { <-g.turn }()
+
 	if time.Since(g.probedAt) < homing.Interval*3/4 {
 		return g.last
 	}
+
 	result := g.probe(ctx)
 	if ctx.Err() == nil {
 		g.probedAt = time.Now()
@@ -139,11 +143,12 @@ func (g *nodeGauge) read(ctx context.Context) probeResult {
 	return result
 }
 
-// probe asks whether the node is ready. The TCP port has no such route, so there it suffices that the node listens, and the rest
-// is left to the trial of a move.
+// probe checks whether the node is ready, and measures the round trip. The TCP port has no /readyz route, so there a node counts as
+// ready if it accepts a connection. The trial before a move checks the rest.
 func (g *nodeGauge) probe(ctx context.Context) probeResult {
 	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
 	defer cancel()
+
 	if g.url.Scheme == "tcp" || g.url.Scheme == "tls" {
 		began := time.Now()
 		nc, err := g.dial(ctx, "tcp", g.url.Host)
@@ -153,6 +158,7 @@ func (g *nodeGauge) probe(ctx context.Context) probeResult {
 		defer nc.Close()
 		return probeResult{true, time.Since(began)}
 	}
+
 	var answer struct{ Status string }
 	rtt, err := timedGet(ctx, &http.Client{Transport: g.http}, g.url, "/readyz", &answer)
 	return probeResult{err == nil && answer.Status == "ok", rtt}
@@ -164,12 +170,14 @@ func timedGet(ctx context.Context, client *http.Client, u *url.URL, route string
 	if u.Scheme == "ws" {
 		target.Scheme = "http"
 	}
+
 	var start time.Time
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start = time.Now() }})
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String()+pathPrefix(u)+route, nil)
 	if err != nil {
 		return 0, err
 	}
+
 	if err := doJSON(client, req, answer); err != nil {
 		return 0, err
 	}

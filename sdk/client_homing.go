@@ -18,13 +18,14 @@ import (
 const (
 	// nearEnough is the round trip below which a client sends no probes.
 	nearEnough = 20 * time.Millisecond
-	// A client waits longer than a backend for a node to prove itself, by clientExtraWait and a random part of clientSpread.
+	// A client requires a node to stay ready for longer than a backend does: by clientExtraWait plus a random part of clientSpread.
 	clientExtraWait = 5 * time.Second
 	clientSpread    = 12 * time.Second
-	// nearerSearch is how long a client waits for nodes that are down, and longNearerSearch how long if it has had a nearer node.
+	// nearerSearch is how long a client keeps searching, in case a nearer node is down. longNearerSearch replaces it if the client
+	// was connected to a nearer node before.
 	nearerSearch     = 10 * time.Minute
 	longNearerSearch = 24 * time.Hour
-	// ownSamples is the number of round trips to the current node in each round. Jitter then makes no other node look nearer.
+	// ownSamples is how often each round measures the round trip to the current node, so that jitter does not make other nodes look nearer.
 	ownSamples = 3
 )
 
@@ -34,7 +35,7 @@ type nodeTarget struct {
 	at     netip.AddrPort // if valid, a learned address that replaces the URL's host
 }
 
-// nearerFinder takes a client to the nearest of its nodes. One goroutine uses it at a time.
+// nearerFinder moves a client to the nearest of the nodes that the client knows. One goroutine uses it at a time.
 type nearerFinder struct {
 	// These fields never change.
 	cfg     *ClientConfig // for Addrs, StayAtNode, Log and the gauges
@@ -64,6 +65,7 @@ func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func()
 	if h.cfg.StayAtNode {
 		return func() *connection { return nil }
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	found := make(chan *connection, 1)
 	go func() {
@@ -73,6 +75,7 @@ func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func()
 			conn.t.Close()
 		}
 	}()
+
 	return sync.OnceValue(func() *connection {
 		cancel()
 		next := <-found
@@ -91,6 +94,7 @@ func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection
 	var survey homing.Survey[nodeTarget]
 	gauges := gaugeSet{cfg: h.cfg, dialer: h.dialer}
 	defer gauges.release()
+
 	began := time.Now()
 	wait := h.drawWait()
 	for pause := homing.FirstDelay(); conn.leastRTT >= nearEnough && chans.Sleep(ctx, pause); pause = homing.Interval {
@@ -98,16 +102,19 @@ func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection
 			return nil
 		}
 		h.probe(ctx, conn, &survey, &gauges)
+
 		target, _, ok := survey.Choice(conn.leastRTT, wait)
 		if !ok {
 			continue
 		}
+
 		t := trial{join: h.join, queue: h.queue, current: conn}
 		next, err := t.run(ctx, target)
 		if err == nil {
 			h.returnWait.Returned(time.Now())
 			return next
 		}
+
 		h.cfg.Log.Debug("staying at "+conn.addr+", although another node is nearer", "err", err)
 		h.returnWait.SetBack()
 		survey.Record(time.Now(), target, false, 0)
@@ -116,13 +123,13 @@ func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection
 	return nil
 }
 
-// isDisplaced reports whether the client has had a nearer node than that of conn.
+// isDisplaced reports whether the client was once connected to a node that is nearer than the node of conn.
 func (h *nearerFinder) isDisplaced(conn *connection) bool {
 	return h.former.rtt > 0 && homing.Nearer(h.former.rtt, conn.leastRTT)
 }
 
-// isMissed reports whether target has led to a nearer node than that of conn. Such a target is never written off as far: the node
-// may be busy after its restart, and a name may lead there again.
+// isMissed reports whether target once led to a node that is nearer than the node of conn. Such a target is never classed as far,
+// because its node may only be busy after a restart, and a host name may resolve to that node again.
 func (h *nearerFinder) isMissed(conn *connection, target nodeTarget) bool {
 	return h.isDisplaced(conn) && h.former.isAt(target)
 }
@@ -138,6 +145,7 @@ func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 			targets = append(targets, t)
 		}
 	}
+
 	for _, addr := range slices.Concat(h.cfg.Addrs, h.regions.list()) {
 		add(nodeTarget{origin: addr})
 	}
@@ -151,15 +159,17 @@ func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 	return targets
 }
 
-// probe runs one round. While the session cannot move, it sends no probes, and no node counts as ready.
+// probe runs one round of probes and records the results in survey. While the session cannot move, no node is probed or counts as ready.
 func (h *nearerFinder) probe(ctx context.Context, conn *connection, survey *homing.Survey[nodeTarget], gauges *gaugeSet) {
 	now := time.Now()
 	due := survey.Due(now, h.candidates(conn), conn.leastRTT)
 	due = slices.DeleteFunc(due, survey.IsPlainlyFar) // unlike backends, clients are too many to keep probing
+
 	movable := len(due) > 0
 	for i := 0; i < ownSamples && movable; i++ {
 		movable = conn.askMovable(ctx, h.queue.attached())
 	}
+
 	results := make([]probeResult, len(due))
 	if movable && conn.leastRTT >= nearEnough {
 		results = gauges.read(ctx, due)

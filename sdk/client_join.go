@@ -33,16 +33,16 @@ type connection struct {
 	reply    *wire.ConnectedBody
 	features wire.Features // of the node
 
-	// renumbered is set until the first Gap, if the previous connection has begun another backend's numbering since Connect. The
-	// reader owns it.
+	// renumbered is set if the previous connection switched to another backend's sequence numbers after this one sent Connect.
+	// The first Gap frame clears it. The reader owns it.
 	renumbered bool
 	renewing   atomic.Bool                      // a token renewal runs, so that no second one starts
 	learned    atomic.Pointer[[]netip.AddrPort] // the node's latest list of nodes; nil before the first
 	delaysAcks atomic.Bool                      // heartbeats acknowledge no messages, because a second connection is on trial
-	answers    chan movableAnswer               // has the latest answer to a question that askMovable has not taken
+	answers    chan movableAnswer               // holds the node's latest answer on whether the session is movable, until askMovable takes it
 
 	// The nearerFinder owns these fields.
-	questions uint64        // number of the last question whether the session is movable
+	questions uint64        // sequence number of the last heartbeat that asked whether the session is movable
 	leastRTT  time.Duration // the shortest of dialTime and the round trips of the questions
 }
 
@@ -61,11 +61,13 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 		s.retry.Prefer(s.preferred, cfg.Addrs)
 		s.preferred = ""
 	}
+
 	for {
 		addr, wait := s.retry.Next(redial.MaxDelay)
 		if !chans.Sleep(ctx, wait) {
 			return nil, ctx.Err()
 		}
+
 		conn, err := s.join.connect(ctx, addr)
 		if err == nil {
 			s.logged.Reset()
@@ -74,6 +76,7 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 		if ctx.Err() != nil {
 			return nil, err
 		}
+
 		mayRetry := s.recordFailure(err)
 		if !mayRetry {
 			return nil, err
@@ -106,7 +109,7 @@ type joiner struct {
 	// These fields never change.
 	cfg     *ClientConfig
 	app     wire.AppID
-	id      wire.ClientID // random; by it, the backend recognizes the session on each connection
+	id      wire.ClientID // random; the backend uses it to recognize the session on each connection
 	tokens  *tokenKeeper
 	queue   *sendQueue // announces the first message that a new connection sends
 	receive *receiver  // knows the last message that has arrived
@@ -114,8 +117,8 @@ type joiner struct {
 	nodes dial.Nodes[dial.Transport] // the learned and the avoided nodes; safe for concurrent use
 
 	everConnected bool // a connection has been served, so that each later one resumes the session
-	// reached has the configured address of the last served connection, and those that have answered a dial since. When the client
-	// dials again, none of them has kept it.
+	// reached lists the configured address of the last served connection, and the addresses that have answered a dial since.
+	// If the client dials again, each of these nodes has refused or lost it, so dialStaggered does not use them as alternatives.
 	reached []string
 }
 
@@ -123,10 +126,12 @@ type joiner struct {
 func (j *joiner) connect(ctx context.Context, addr string) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+
 	token, err := j.tokens.fetch(ctx, j.tokens.rejected)
 	if err != nil {
 		return nil, fmt.Errorf("get token from TokenSource: %w", err)
 	}
+
 	d := j.dialStaggered(ctx, addr)
 	if d.Err != nil {
 		return nil, addPortHint(addr, d.Err)
@@ -146,8 +151,8 @@ func (j *joiner) connectTo(ctx context.Context, target nodeTarget) (*connection,
 	return j.joinOver(ctx, d, token)
 }
 
-// dialStaggered connects to addr, or to another configured address while addr is silent. A node that opens a connection only to
-// refuse it must not keep overtaking a slower one, so it is dialed only in its turn.
+// dialStaggered connects to addr, or to another configured address while addr is silent. The addresses in j.reached are no
+// alternatives, because a node that accepts connections only to refuse the client would keep winning against a slower node.
 func (j *joiner) dialStaggered(ctx context.Context, addr string) dial.Result[dial.Transport] {
 	others := slices.DeleteFunc(slices.Clone(j.cfg.Addrs), func(a string) bool { return a == addr || slices.Contains(j.reached, a) })
 	if !j.cfg.InOrder {
@@ -170,6 +175,7 @@ func (j *joiner) joinOver(ctx context.Context, d dial.Result[dial.Transport], to
 	if d.Learned {
 		conn.target.at = d.Remote
 	}
+
 	stop := context.AfterFunc(ctx, func() { t.Close() })
 	err := j.handshake(conn, token)
 	inTime := stop()
@@ -181,6 +187,7 @@ func (j *joiner) joinOver(ctx context.Context, d dial.Result[dial.Transport], to
 		j.queue.withdraw()
 		return nil, j.refusedBy(d, err)
 	}
+
 	return conn, nil
 }
 
@@ -207,10 +214,12 @@ func (j *joiner) handshake(conn *connection, token string) error {
 	if err := body.Check(); err != nil {
 		return fmt.Errorf("build connect request: %w", err)
 	}
+
 	f := wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}
 	if j.everConnected {
 		f.Flags = wire.Resumed
 	}
+
 	ours := wire.OurHello()
 	ours.Features |= wire.FeatureWaiting | wire.FeatureLateAcks
 	if !j.cfg.FixedAddrs {
@@ -219,6 +228,7 @@ func (j *joiner) handshake(conn *connection, token string) error {
 	if err := conn.t.Send(wire.AppendFrame(wire.AppendHello(nil, ours), &f)); err != nil {
 		return err
 	}
+
 	theirs, err := conn.in.readHello()
 	if err != nil {
 		return err
@@ -226,6 +236,7 @@ func (j *joiner) handshake(conn *connection, token string) error {
 	if err := conn.in.readFrame(&f); err != nil {
 		return err
 	}
+
 	switch f.Type {
 	case wire.Close:
 		return &CloseError{Code: f.Code, Reason: string(f.Payload)}
@@ -245,6 +256,7 @@ func (j *joiner) refusedBy(d dial.Result[dial.Transport], err error) error {
 	if mayWorkElsewhere(err) {
 		j.nodes.Avoid(d.Remote)
 	}
+
 	if d.Learned {
 		if j.mayBeAnotherCluster(err) {
 			j.nodes.Forget(d.Remote)
@@ -252,6 +264,7 @@ func (j *joiner) refusedBy(d dial.Result[dial.Transport], err error) error {
 		}
 		return fmt.Errorf("connect to the learned node %s: %w", d.Remote, err)
 	}
+
 	if strings.HasPrefix(d.Origin, "ws") { // the upgrade has succeeded, so the port is correct
 		return err
 	}
@@ -264,8 +277,8 @@ func mayWorkElsewhere(err error) bool {
 	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere || closed.Code == wire.CodeTryLater
 }
 
-// mayBeAnotherCluster reports whether err is a final refusal that a cluster without this app would give. Such a cluster may have
-// a learned address by now.
+// mayBeAnotherCluster reports whether err is a final refusal that a cluster without this app would give. A learned address may
+// have been reassigned to such a cluster.
 func (j *joiner) mayBeAnotherCluster(err error) bool {
 	closed, ok := errors.AsType[*CloseError](err)
 	return ok && (closed.Code == wire.CodeUnknownApp || closed.Code == wire.CodeBadToken && !j.tokens.mayReplace())

@@ -57,10 +57,12 @@ func (q *sendQueue) add(data []byte) error {
 	if q.stopped {
 		return ErrGone
 	}
+
 	size := len(data) + messageOverhead
 	if q.unsentBytes > 0 && q.unsentBytes+size > q.keep || q.pendingBytes+size-sentSpace > q.keep {
 		return ErrFull
 	}
+
 	q.seq++
 	q.pending = append(q.pending, pendingMessage{q.seq, append([]byte(nil), data...)})
 	q.pendingBytes += size
@@ -103,6 +105,7 @@ func appendMessage(b []byte, m *pendingMessage) []byte {
 	if len(m.data) <= wire.MaxFragment {
 		return wire.AppendFrame(b, &f)
 	}
+
 	f.Flags = wire.More
 	f.Size = uint32(len(m.data))
 	rest := m.data
@@ -112,6 +115,7 @@ func appendMessage(b []byte, m *pendingMessage) []byte {
 		b = wire.AppendFrame(b, &f)
 		f.Flags |= wire.Cont
 	}
+
 	f.Flags &^= wire.More
 	f.Payload = rest
 	return wire.AppendFrame(b, &f)
@@ -128,7 +132,7 @@ func (q *sendQueue) largestSent() (size int) {
 }
 
 // acknowledge drops the pending messages up to seq that were sent on this connection. Messages that still await a resend stay
-// queued even if acknowledged, because the node requires consecutive sequence numbers. So do the announced ones.
+// queued even if acknowledged, because the node requires consecutive sequence numbers. Messages announced to a new connection stay too.
 func (q *sendQueue) acknowledge(seq uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -160,11 +164,13 @@ func (q *sendQueue) flush(ctx context.Context) error {
 		q.flushed.Broadcast()
 	})
 	defer stop()
+
 	q.mu.Lock()
 	last := q.seq
 	q.awaited = last
 	q.mu.Unlock()
 	q.askForAck()
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for q.completed < last {
@@ -179,8 +185,8 @@ func (q *sendQueue) flush(ctx context.Context) error {
 	return nil
 }
 
-// askForAck tells the backend that the client waits for the acknowledgement of q.awaited, so that it does not wait for its SaveEvery.
-// It does nothing if that has arrived. Each new connection and each heartbeat repeats the call, because the room may have moved.
+// askForAck tells the backend that the client waits for the acknowledgement of q.awaited, so that the backend commits despite SaveEvery.
+// It does nothing once that message is completed. Each new connection and each heartbeat repeats the call, because the room may have moved.
 func (q *sendQueue) askForAck() {
 	q.mu.Lock()
 	out := q.out
@@ -192,8 +198,8 @@ func (q *sendQueue) askForAck() {
 	}
 }
 
-// announce returns the first message for a new connection. The queue keeps the messages from there on until startAt or
-// withdraw, even if the current connection acknowledges them.
+// announce returns the number of the first message that a new connection will send. The queue keeps the messages from there on until
+// startAt or withdraw, even if the current connection acknowledges them.
 func (q *sendQueue) announce() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -273,7 +279,7 @@ func (q *sendQueue) markCompleted(seq uint64) {
 	q.flushed.Broadcast()
 }
 
-// markSent records that a message has left, or need not leave. The caller holds q.mu.
+// markSent records that a message has been sent, or no longer needs to be sent. The caller holds q.mu.
 func (q *sendQueue) markSent(m *pendingMessage) {
 	if m.seq > q.lastSent {
 		q.lastSent = m.seq

@@ -11,7 +11,7 @@ import (
 )
 
 // receiver passes the backend's messages to the application, in order and once, and reports gaps and waits. It outlives the
-// client's connections. The reader of a connection's stream calls it, and beside that only the reader of its datagrams.
+// client's connections. Only two goroutines call it: the reader of a connection's stream, and the reader of its datagrams.
 type receiver struct {
 	cfg *ClientConfig // for OnMessage, OnGap, OnWaiting, MaxMessage and Log
 
@@ -24,8 +24,9 @@ type receiver struct {
 	lastUnreliable uint64     // the highest number of an unreliable message on this connection; guarded by callbackMu while it has readers
 }
 
-// begin prepares for a connection whose Connect frame has named the message seen, and whose node continues with the message down.
-// skipped has the messages between them. renumbered is true if the previous connection has begun another backend's numbering since.
+// begin prepares for a new connection. seen is the last received message that its Connect frame reported, and down is the first message
+// that its node will send. skipped covers the messages between the two. renumbered is true if the previous connection has switched to
+// another backend's sequence numbers since Connect.
 func (r *receiver) begin(seen, down uint64) (skipped Gap, renumbered bool) {
 	renumbered = !sameNumbering(seen, r.last.Load())
 	// The reply is outdated if the previous connection has delivered more messages since Connect.
@@ -47,6 +48,7 @@ func (r *receiver) handleData(f *wire.Frame, m *reassembler) error {
 		r.deliverUnreliable(f)
 		return nil
 	}
+
 	payload := f.Payload
 	last := r.last.Load()
 	if f.Flags&(wire.More|wire.Cont) != 0 {
@@ -60,6 +62,7 @@ func (r *receiver) handleData(f *wire.Frame, m *reassembler) error {
 			return err
 		}
 	}
+
 	if f.Seq <= last {
 		return nil
 	}
@@ -67,6 +70,7 @@ func (r *receiver) handleData(f *wire.Frame, m *reassembler) error {
 		r.reportGap(Gap{From: last + 1, To: f.Seq - 1, Certain: true})
 	}
 	r.last.Store(f.Seq)
+
 	r.callbackMu.Lock()
 	defer r.callbackMu.Unlock()
 	r.deliverLocked(payload)
@@ -155,6 +159,7 @@ func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 		*m = reassembler{seq: f.Seq, size: int(f.Size), buf: append([]byte(nil), f.Payload...)}
 		return nil, nil
 	}
+
 	have := len(m.buf) + len(f.Payload)
 	last := f.Flags&wire.More == 0
 	switch {
@@ -165,6 +170,7 @@ func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 	case !last && have == m.size:
 		return nil, fmt.Errorf("reassemble message %d: final fragment has the More flag set", f.Seq)
 	}
+
 	m.buf = append(m.buf, f.Payload...)
 	if !last {
 		return nil, nil

@@ -31,12 +31,14 @@ func (k *tokenKeeper) fetch(ctx context.Context, renew bool) (string, error) {
 	if k.source == nil {
 		return cleanText(k.fixed), nil
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	token, err := k.source(ctx, renew)
 	if err != nil {
 		return "", err
 	}
+
 	token = cleanText(token)
 	user := tokenUserID(token)
 	if user != "" && k.user != "" && user != k.user {
@@ -54,7 +56,7 @@ func (k *tokenKeeper) current() string {
 	return cmp.Or(k.last, cleanText(k.fixed))
 }
 
-// mayReplace reports whether a rejected token deserves a try with a new one. There is one such try in a row.
+// mayReplace reports whether the client may retry with a new token after a rejection. It may not if that retry was rejected too.
 func (k *tokenKeeper) mayReplace() bool { return k.source != nil && !k.rejected }
 
 // UserOf returns the user ID in a token from [API.Login] or [IssueToken], or "" if the token is malformed. A backend sees the same ID
@@ -67,10 +69,12 @@ func tokenUserID(token string) string {
 	if len(parts) != 3 {
 		return ""
 	}
+
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
 	if err != nil {
 		return ""
 	}
+
 	var claims struct {
 		User    string `json:"id"`
 		Subject string `json:"sub"` // set in tokens from IssueToken

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// trialTimeout is how long a connection has to prove itself after the node has accepted it.
+	// trialTimeout is how long a trial waits for a second connection to become usable after its node has accepted it.
 	trialTimeout = 5 * time.Second
 	trialPoll    = 25 * time.Millisecond
-	// trialSamples is the number of round trips of which one must be shorter than those of the first connection.
+	// trialSamples is how many round trips a trial measures. At least one must be clearly shorter than the first connection's round trip.
 	trialSamples = 3
-	// maxDeferred limits the bytes that a trial defers.
+	// maxDeferred limits the bytes that a trial buffers in trial.deferred.
 	maxDeferred = 2 * maxMessage
 )
 
@@ -39,7 +39,7 @@ func (conn *connection) passAnswer(f *wire.Frame) {
 		return
 	}
 	select {
-	case <-conn.answers: // it came too late
+	case <-conn.answers: // drop an earlier answer that came too late
 	default:
 	}
 	conn.answers <- movableAnswer{f.Seq, f.Size == wire.Movable}
@@ -51,11 +51,13 @@ func (conn *connection) askMovable(ctx context.Context, out *outbox) bool {
 	if out == nil {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	question := conn.nextQuestion()
 	began := time.Now()
 	out.sendControl(question)
+
 	for {
 		select {
 		case answer := <-conn.answers:
@@ -77,20 +79,20 @@ func (conn *connection) heartbeatAck(seq uint64) *wire.Frame {
 	return &wire.Frame{Type: wire.HeartbeatAck, Seq: seq}
 }
 
-// trial tries a second connection while the first one works. If anything goes wrong, the first one simply continues. The goroutine
-// of the nearerFinder owns it.
+// trial tests a second connection while the first one works. If anything goes wrong, the first connection simply continues.
+// The goroutine of the nearerFinder owns the trial.
 type trial struct {
 	join    *joiner
 	queue   *sendQueue
 	current *connection
 
 	next     *connection // nil until its node has accepted it; the trial is its only reader
-	deferred []byte      // the frames of next that its reader gets once it has replaced current
+	deferred []byte      // frames that arrived on next during the trial; its reader handles them once next has replaced current
 }
 
 // run returns a connection to target that is nearer than the current one, and can replace it without loss.
 func (t *trial) run(ctx context.Context, target nodeTarget) (_ *connection, err error) {
-	t.current.delaysAcks.Store(true) // the backend must keep what the new node asks for
+	t.current.delaysAcks.Store(true) // the backend must keep the messages that the new node will ask for
 	t.next, err = t.join.connectTo(ctx, target)
 	if err == nil {
 		err = t.confirm(ctx)
@@ -104,13 +106,14 @@ func (t *trial) run(ctx context.Context, target nodeTarget) (_ *connection, err 
 	return t.next, nil
 }
 
-// confirm waits until the backend has the session on t.next, and closes that if it fails.
+// confirm waits until the backend serves the session on t.next. If that fails, confirm closes t.next.
 func (t *trial) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { t.next.t.Close() })
 	err := t.measure(ctx)
 	inTime := stop()
+
 	if !inTime {
 		err = fmt.Errorf("wait for the backend at %s: %w", t.next.addr, ctx.Err())
 	}
@@ -121,11 +124,12 @@ func (t *trial) confirm(ctx context.Context) error {
 		t.next.t.Close()
 		return err
 	}
+
 	t.next.in.unread(t.deferred)
 	return nil
 }
 
-// measure asks until the session is movable at the new node. It fails if that node is no nearer.
+// measure polls the new node until it reports the session as movable. It fails if the new node is no nearer than the current one.
 func (t *trial) measure(ctx context.Context) error {
 	for samples := 0; samples < trialSamples; {
 		movable, err := t.ask()
@@ -153,6 +157,7 @@ func (t *trial) ask() (movable bool, err error) {
 	if err := conn.t.Send(wire.AppendFrame(nil, question)); err != nil {
 		return false, err
 	}
+
 	for len(t.deferred) < maxDeferred {
 		var f wire.Frame
 		if err := conn.in.readFrame(&f); err != nil {

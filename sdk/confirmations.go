@@ -31,21 +31,21 @@ func (r *Room) Committed() <-chan error {
 	return result
 }
 
-// confirmations has the calls of Room.Committed until the room's worker passes them to its commits. sdk/js/backend/commit/confirmations.js is
-// its twin. Room.mu guards it.
+// confirmations holds the result channels of Room.Committed until the room's worker passes them to the room's Committer.
+// Room.mu guards it. sdk/js/backend/commit/confirmations.js is its twin.
 type confirmations struct {
 	asked []chan<- error
 	ended bool // the room has had its last commit, or never commits
 }
 
-// hurryConfirmations is the task that follows a call of Committed.
+// hurryConfirmations runs on the room's worker after a call of Committed, and asks for a commit as soon as possible.
 func (r *Room) hurryConfirmations() {
 	r.deferConfirmations()
 	r.stored.Hurry()
 }
 
-// deferConfirmations lets the calls of Committed so far wait for the commit of the next checkpoint. It runs on the room's worker between
-// two handlers. Each checkpoint calls it too, so that no call misses a commit that has its changes.
+// deferConfirmations makes the pending calls of Committed wait for the commit of the next checkpoint. It runs on the room's worker between
+// two handlers. Each checkpoint calls it too, so that no call misses a commit that already contains the caller's changes.
 func (r *Room) deferConfirmations() {
 	r.mu.Lock()
 	asked := r.confirmations.asked

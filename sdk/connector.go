@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// registrant is what a registration says about the running backend.
+// registrant supplies the state of the running backend for a registration.
 type registrant interface {
 	keptRooms() []tunnel.KeptRoom
 	loadReport() tunnel.Load
@@ -53,7 +53,7 @@ type connector struct {
 type registered struct {
 	*tunnel.Attachment
 	addr   nodeAddr
-	remote netip.AddrPort // where addr has led
+	remote netip.AddrPort // the IP address and port that answered the dial of addr
 }
 
 // configure derives the other fields from cfg.
@@ -64,10 +64,12 @@ func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 	c.returnWait = homing.NewWait()
 	c.grace = backendGrace{configured: cfg.Grace, log: cfg.Log}
 	c.nodes.Connect = c.dial
+
 	c.tunnelConfig = tunnel.Default()
 	c.tunnelConfig.Log = cfg.Log
 	c.tunnelConfig.MaxMessage = cfg.MaxMessage
 	c.dialer = tunnel.NewDialer(dial.TLSOrDefault(cfg.TLS, cfg.RootCAs), cfg.Plain, writeTimeout, c.tunnelConfig)
+
 	c.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Version: cfg.Version,
 		Capacity: uint32(cfg.Capacity), SavesRooms: savesRooms, Grace: cfg.Grace, IsProxy: cfg.Proxy,
@@ -90,6 +92,7 @@ func (c *connector) register(ctx context.Context, addr string, retry *dialSchedu
 	if d.Err != nil {
 		return nil, d.Err
 	}
+
 	nc := d.Conn
 	if err := onConnected(nc); err != nil {
 		nc.Close()
@@ -110,10 +113,12 @@ func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], rou
 	reg.Grace = c.grace.next()
 	c.secret.apply(&reg)
 	c.region.apply(&reg, d.Remote, roundTrip)
+
 	a, err := tunnel.Attach(ctx, d.Conn, &reg, c.backend.loadReport, c.tunnelConfig)
 	if err != nil {
 		return nil, err
 	}
+
 	if reg.TakesNodeRegion {
 		c.region.take(a, d.Remote)
 	}

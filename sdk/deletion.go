@@ -12,8 +12,8 @@ const deletedReason = "Room deleted"
 
 var errDeleted = &CloseError{Code: wire.CodeRoomNotFound, Reason: deletedReason}
 
-// arrivalTime is how long after a room's load its players may still be arriving from other nodes. A deleted room looks for them every
-// arrivalCheck.
+// arrivalTime is how long after a room's load its players may still be arriving from other nodes. During that time, a deleted room
+// checks for new sessions every arrivalCheck.
 const arrivalTime, arrivalCheck = time.Second, 20 * time.Millisecond
 
 // Delete removes the room's content, name and alarm from BackendConfig.Store, closes its sessions with code 4000, and releases the
@@ -46,8 +46,8 @@ func (r *Room) closeDeleted() {
 	r.deletion.closeSessions(&r.sessions)
 }
 
-// deletion knows how far a call of Room.Delete has got, and closes the players of the deleted room. Package commit removes the room
-// from the store in between. sdk/js/backend/room/deletion.js is its twin. The room's worker calls the methods that do not say otherwise.
+// deletion tracks the progress of a call of Room.Delete, and closes the sessions of the deleted room. Package commit removes the room from
+// the store before that. Its methods run on the room's worker unless they say otherwise. sdk/js/backend/room/deletion.js is its twin.
 type deletion struct {
 	*roomEnv
 	asked     atomic.Bool // Delete was called; set with mu held, and never cleared
@@ -78,7 +78,8 @@ func (d *deletion) closeSessions(sessions *roomSessions) {
 	d.att.scheduleFlush()
 }
 
-// closeLateSessions keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one else.
+// closeLateSessions keeps a room that was deleted just after its load until arrivalTime has passed, and closes the resumed sessions that
+// still arrive. It returns early if a new session, a request or the backend's stop waits for the room's end.
 func (d *deletion) closeLateSessions(sessions *roomSessions, requests *roomRequests) {
 	if !d.wasStored || !d.stored.IsDeleted() {
 		return

@@ -41,7 +41,7 @@ func (s *dialSchedule) next() (addr string, wait time.Duration) {
 	return s.Next(redial.MaxDelay)
 }
 
-// recordDial records the result of a backend's dial. A node without a lease ends the TLS handshake at once.
+// recordDial records whether a dial has reached a node. io.EOF counts, because a node without a lease ends the TLS handshake at once.
 func (s *dialSchedule) recordDial(err error) {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
 	_, answered := errors.AsType[websocket.StatusError](err)

@@ -2,11 +2,11 @@ package sdk
 
 import "sync/atomic"
 
-// excuse tells a handler's own failure from one that follows an interruption: a Fetch that a fault or the backend's stop has ended. The
-// work of an excused handler does not count as failed, and runs again after the reload. Each excuse needs a new interruption, so no work
-// repeats for ever. sdk/js/backend/room/failures.js has the same rule.
+// excuse distinguishes a handler's own failure from a failure that follows an interruption, which is a Fetch that a fault or the backend's
+// stop has ended. The event of an excused handler does not count as failed, and is handled again after the reload. Each excuse needs a new
+// interruption, so no event repeats for ever. sdk/js/backend/room/failures.js has the same rule.
 type excuse struct {
-	interrupted atomic.Bool // since the last handler began; any goroutine may set it
+	interrupted atomic.Bool // a Fetch was interrupted since the last handler began; any goroutine may set it
 	granted     bool        // the last handler has failed, and is excused; the room's worker owns it
 }
 
@@ -16,5 +16,5 @@ func (e *excuse) reset() {
 	e.granted = false
 }
 
-// consider decides on the handler that has just failed.
+// consider excuses the handler that has just failed, if it was interrupted.
 func (e *excuse) consider() { e.granted = e.interrupted.Load() }

@@ -14,19 +14,19 @@ const (
 	minUseCheck = 100 * time.Millisecond
 )
 
-// expiry decides when to release a room that no Leave handler would release: one that only requests use, or one that a stranger has
-// made up. Without BackendConfig.ReleaseAfter, it does nothing for a room that was created, or loaded by a client with a token.
+// expiry decides when to release a room that no Leave handler would release: one that only requests use, or one whose name an unknown
+// client has made up. Without BackendConfig.ReleaseAfter, it does nothing for a room that was created, or loaded by a client with a token.
 type expiry struct {
 	releaseAfter time.Duration // from BackendConfig, or 0; never changes
 	unwanted     atomic.Bool   // the room has accepted no one
-	stays        atomic.Bool   // even so, it gets its idle time, because a caller with a token has loaded it
+	stays        atomic.Bool   // an unwanted room stays for its idle time, because a caller with a token has loaded it
 
-	// Guarded by Room.mu, which the methods that use them need.
+	// Room.mu guards these fields. The callers of the methods that use them must hold it.
 	timer    *time.Timer // for the next check; nil if the room's release is up to the application
 	lastUsed time.Time   // the room's start, or the end of its last session or request
 }
 
-// roomUse is what keeps a room at one moment.
+// roomUse is a snapshot of the things that keep a room from being released.
 type roomUse struct {
 	callers   int       // its sessions and open requests
 	hasWork   bool      // its alarm or the next try of its posts is near, or nothing would wake it
@@ -68,7 +68,7 @@ func (e *expiry) joined() {
 	}
 }
 
-// lastRequestEnded reports whether the room needs a check at once.
+// lastRequestEnded records the end of the room's last open request, and reports whether check must be called at once.
 func (e *expiry) lastRequestEnded() (mustCheck bool) {
 	if e.timer == nil {
 		return false
@@ -84,10 +84,12 @@ func (e *expiry) check(use roomUse) (expired bool) {
 		e.stop()
 		return false
 	}
+
 	e.timer.Reset(max(e.limit(), minUseCheck))
 	if use.callers > 0 {
 		return false
 	}
+
 	idle := time.Since(e.lastUsed)
 	if !unwanted && e.releaseAfter == 0 {
 		idle = min(idle, time.Since(use.writtenAt))
@@ -96,6 +98,7 @@ func (e *expiry) check(use roomUse) (expired bool) {
 		e.timer.Reset(left)
 		return false
 	}
+
 	if use.hasWork {
 		e.timer.Reset(min(max(e.limit(), minUseCheck), alarmNear))
 		return false

@@ -86,6 +86,7 @@ func (fl *failures) catch(handler wire.Handler, run func()) (p *caughtPanic) {
 			fl.commits.Changed(commit.Use)
 		}
 	}()
+
 	fl.excuse.reset()
 	run()
 	return nil
@@ -124,13 +125,14 @@ func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) 
 		fl.ask(p.failure(handler, nil))
 		return errPanic
 	}
+
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended {
 		fl.ask(Failure{Handler: handlerName(handler), Err: err})
 	}
 	return err
 }
 
-// ask calls Handlers.Error. It waits for the lease without worker.awaitLease, which could commit what the handler has left.
+// ask calls Handlers.Error. It waits for the lease without worker.awaitLease, which could commit the failed handler's partial changes.
 func (fl *failures) ask(f Failure) Recovery {
 	if fl.handlers().Error == nil || fl.stored != nil { // without a store, a reload loses the room's state, so Error still decides
 		fl.excuse.consider()
@@ -138,6 +140,7 @@ func (fl *failures) ask(f Failure) Recovery {
 	if fl.handlers().Error == nil || fl.excuse.granted {
 		return Reload
 	}
+
 	hasLease := fl.b.lease.Wait(fl.life.ctx.Done())
 	if !hasLease || fl.inPhase(phaseGone) {
 		return Reload
@@ -197,7 +200,7 @@ type databaseError interface {
 	SQLState() string
 }
 
-// passingSQLStates are the starts of the states that do not depend on a statement: a lost connection, a rolled back transaction, a lack of
+// passingSQLStates are the prefixes of the SQLSTATE codes of transient errors: a lost connection, a rolled back transaction, a lack of
 // resources, an operator's intervention, an error of the server's system, a former primary, and a timeout for a lock.
 var passingSQLStates = []string{"08", "40", "53", "57", "58", "25006", "55P03"}
 
@@ -205,8 +208,8 @@ func isPassingSQLState(state string) bool {
 	return slices.ContainsFunc(passingSQLStates, func(start string) bool { return strings.HasPrefix(state, start) })
 }
 
-// mayPass reports whether a handler's error comes from a failure, such as a database that is down, and not from a decision of
-// the application. Its client must then be able to try again.
+// mayPass reports whether a handler's error is transient, such as that of a database that is down, rather than a decision of
+// the application. After a transient error, the client must be able to try again.
 func mayPass(err error) bool {
 	if slices.ContainsFunc(passingErrors, func(passing error) bool { return errors.Is(err, passing) }) {
 		return true

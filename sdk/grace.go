@@ -24,7 +24,7 @@ type backendGrace struct {
 	configured time.Duration // BackendConfig.Grace, or 0 for the node's; never changes
 	log        *slog.Logger
 	fitted     atomic.Int64 // the time.Duration that the round trip has last required, or 0
-	warning    sync.Once    // that a node ignores configured
+	warning    sync.Once    // logs only once that a node ignores configured
 }
 
 func (g *backendGrace) warnIfIgnored(a *registered) {
@@ -36,7 +36,7 @@ func (g *backendGrace) warnIfIgnored(a *registered) {
 	})
 }
 
-// fit lets the grace period of a new tunnel follow its round trip. It signals replace if that takes another registration.
+// fit adapts the grace period of a new tunnel to its round trip. It signals replace if a change requires another registration.
 func (g *backendGrace) fit(tun *tunnel.Attachment, replace chan struct{}) {
 	tun.FitGrace(g.configured, func(c tunnel.GraceChange) {
 		g.fitted.Store(int64(c.To))
@@ -51,6 +51,7 @@ func (g *backendGrace) fit(tun *tunnel.Attachment, replace chan struct{}) {
 			g.log.Warn("the round trip to the node is too long for its --grace, so leases run out and rooms pause; raise --grace or use a nearer node",
 				"round_trip", roundTrip)
 		}
+
 		if c.NeedsRegistration {
 			chans.Wake(replace)
 		}

@@ -19,7 +19,7 @@ const (
 	callKinds
 )
 
-// isAnswer reports whether a call with this result has worked.
+// isAnswer reports whether the bucket has served a call that returned err. An existing file for Create and a missing one for Read count.
 func (k callKind) isAnswer(err error) bool {
 	return err == nil || k == callCreate && errors.Is(err, fs.ErrExist) || k == callRead && errors.Is(err, fs.ErrNotExist)
 }

@@ -1,10 +1,10 @@
-// Package commit keeps a backend's rooms in its store. A room records its changes with [Commits.Changed], defers whatever must not
-// leave before them with [Commits.After], and calls [Commits.Advance] between its handlers until [Commits.Close]. The package knows
-// no session, tunnel or handler: what it needs of a room is in [Room] and [Content].
+// Package commit keeps a backend's rooms in its store. A room records its changes with [Commits.Changed], defers any output that must wait
+// for their commit with [Commits.After], and calls [Commits.Advance] between its handlers until [Commits.Close]. The package knows
+// nothing of sessions, tunnels or handlers. It sees a room only through [Room] and [Content].
 //
-// The parts of one room have the names of those in sdk/js/backend:
+// Each room has these parts, which have the same names in sdk/js/backend:
 //
-//   - [Committer], in commits.go, has a commit from its start to its result. [NoStore] takes its place in a backend without a store.
+//   - [Committer], in commits.go, runs a commit from its start to its result. [NoStore] takes its place in a backend without a store.
 //   - storedRoom, in stored.go, numbers the changes and copies them into checkpoints.
 //   - commitSchedule, in schedule.go, decides when a commit starts and when the room pauses.
 //   - roomWriter, in room_writer.go, makes the calls to the store, and cleaner deletes obsolete files behind it.
@@ -23,9 +23,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Commits is what a room calls whether or not it has a store. Its own four methods are enough to keep every acknowledgement and
-// response behind its commit, and each embedded group says what it adds. What exists only with a store, such as opening, alarms and
-// keyed requests, uses the further methods of [Committer].
+// Commits is what a room calls whether or not it has a store. Its own four methods are enough to delay every acknowledgement and
+// response until its commit, and each embedded interface says what it adds. Features that exist only with a store, such as opening,
+// alarms and keyed requests, use the further methods of [Committer].
 type Commits interface {
 	// Changed records that the room may differ from its last checkpoint.
 	Changed(kind Change)
@@ -33,7 +33,7 @@ type Commits interface {
 	After(finish func(saved bool))
 	// Advance takes the result of a finished commit, and starts or schedules the next. It blocks only in an abandoned room.
 	Advance()
-	// Close is the last call, for a room that is gone. Whatever still waits afterwards fails.
+	// Close is the last call, for a room that is gone. Each function from After that is still waiting then gets false.
 	Close(how Ending)
 
 	Duplicates
@@ -42,11 +42,11 @@ type Commits interface {
 	Progress
 }
 
-// Change says what a change means for its commit.
+// Change is the kind of a change, which decides whether the next commit writes to the store.
 type Change uint8
 
 const (
-	Plain          Change = iota // the store needs it only if the checkpoint differs
+	Plain          Change = iota // the next commit writes only if the checkpoint differs from the stored state
 	Use                          // like Plain, and its write keeps the room from being idle
 	Do                           // like Plain, for a function of sdk.Room.Do that is about to run
 	MustWrite                    // the next commit writes even the same content
@@ -64,8 +64,8 @@ type Duplicates interface {
 	HasFailed(client ClientKey, seq uint64) bool
 }
 
-// Pacing keeps the room and its commits in step. Without it, a commit would start a second after a change whoever waits for it, and
-// the room could run ahead of its store without a limit.
+// Pacing keeps the room and its commits in step. Without it, a commit would always start a second after a change, even if a client
+// waits for it, and the room could run ahead of its store without a limit.
 type Pacing interface {
 	// Hurry lets the next commit start as soon as none is in flight.
 	Hurry()
@@ -80,12 +80,13 @@ type Pacing interface {
 
 	// Pause blocks the room while it is too far ahead of its commits for its next event. It reports whether it has waited.
 	Pause(now time.Time, next Message) (waited bool)
-	// AdvanceWithoutLease is like Advance, but calls Content.Save only if something waits. The result is signaled when the worker
-	// should call again.
+	// AdvanceWithoutLease is like Advance, but calls Content.Save only if something waits for a commit. The returned channel is
+	// signaled when the worker should call again.
 	AdvanceWithoutLease() <-chan struct{}
 }
 
-// Leaving decides what the room's next backend finds. It precedes Close, because the node may place the room again before that.
+// Leaving decides which state the room's next backend finds in the store. A room calls these methods before Close, because the node
+// may place the room again before Close is called.
 type Leaving interface {
 	// Abandon drops the changes since the last checkpoint, and all later ones.
 	Abandon()
@@ -96,7 +97,7 @@ type Leaving interface {
 	DelayRelease()
 }
 
-// Progress tells how far the commits have got, and changes nothing.
+// Progress reports the state of the room's commits. Its methods change nothing.
 type Progress interface {
 	// Uncommitted reports whether the store may lack a change.
 	Uncommitted() bool
@@ -159,13 +160,13 @@ type Room interface {
 	// AwaitReminder blocks the commit's goroutine until the cluster would load the room for an alarm or posts, or has refused to.
 	AwaitReminder() error
 
-	// Committed follows each commit, with what the store then has.
+	// Committed is called after each commit, with the state that the store then has.
 	Committed(state *store.State)
-	// Deleted follows the room's deletion, once.
+	// Deleted is called once, after the room's deletion from the store.
 	Deleted()
 	// Rejected reports that the bucket keeps rejecting the commits of this room alone.
 	Rejected()
-	// Unsavable reports that the room was abandoned, because its content keeps failing.
+	// Unsavable reports that the room was abandoned, because saving its content keeps failing.
 	Unsavable()
 	// GiveUp releases an abandoned room.
 	GiveUp()

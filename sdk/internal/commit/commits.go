@@ -20,24 +20,24 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A commit passes through the functions of this file in their order. After adds what waits for it, and Advance finds it due. Start
-// takes a checkpoint, and launch gives that to a goroutine, on which write awaits the reminder and calls the store. The goroutine
-// finishes the waiters and wakes the worker. There, AwaitFlight passes the result to succeed, or returns it for handleFailure.
-// The calls that block the room until such a result come last. sdk/js/backend/commit/commits.js is this file's twin.
+// This file lists its functions in the order in which a commit passes through them. After registers a waiter, and Advance decides that a
+// commit is due. Start takes a checkpoint, and launch passes it to a goroutine, on which write awaits the reminder and calls the store. The
+// goroutine finishes the waiters and wakes the worker. There, AwaitFlight passes a success to succeed, or returns an error for handleFailure.
+// The calls that block the room until a commit has ended come last. sdk/js/backend/commit/commits.js is this file's twin.
 
 const (
 	// maxRejections is how many commits in a row the bucket may reject before the room asks for another backend.
 	maxRejections = 4
-	// sharedFaultTime is how long a room waits for its own turn after another room's rejected commit has got through.
+	// sharedFaultTime is how long a rejected room keeps retrying on this backend after the retry of another rejected room has succeeded.
 	sharedFaultTime = 10 * time.Second
 	// maxInvalidSaves is how many commits in a row may fail without a fault of the bucket before the room is reloaded.
 	maxInvalidSaves = 5
 	// maxReleaseDelay limits the backoff of a room that fails before it commits. It is below the node's timeout for a move.
 	maxReleaseDelay = 8 * time.Second
-	// maxEpochGap is the largest lead of the store's epoch that the backend closes by releasing the room. A cluster that replaces
-	// another within a minute shares its generation, and is behind by the few log entries of that minute.
+	// maxEpochGap is how far the stored epoch may be ahead of the room's for the backend to catch up by releasing the room. A cluster
+	// that replaces another within a minute shares its generation, and is behind by the few log entries of that minute.
 	maxEpochGap = 1 << 16
-	// discardTries limits how long a room that is gone waits for its store.
+	// discardTries limits the tries to delete a room whose creation has failed.
 	discardTries = 3
 )
 
@@ -62,11 +62,11 @@ type Config struct {
 	Monitor    *StoreMonitor
 	Goroutines *sync.WaitGroup
 	Log        *slog.Logger
-	Warnings   *loglimit.Logger // for what happens to all rooms at once
+	Warnings   *loglimit.Logger // for failures that affect all rooms at once
 }
 
 // Committer writes a stored room's checkpoints in the background, one at a time. It implements [Commits]. The room's worker owns the
-// fields that do not say otherwise.
+// fields, unless their comments say otherwise.
 type Committer struct {
 	storedRoom
 	schedule commitSchedule
@@ -95,7 +95,7 @@ type Committer struct {
 	deleted   bool // the store has only the room's tombstone
 	skipDelay bool // the room's next backend will not fail in the same way
 
-	// A stopping backend cannot ask through an event, because the worker may be waiting for the lease.
+	// A stopping backend uses these fields instead of a queued event, because the worker may be waiting for the lease.
 	stopping atomic.Bool   // Stop was called
 	stopped  chan struct{} // closed once stopping is set and nothing is left to commit
 }
@@ -108,7 +108,7 @@ type commit struct {
 	needsReminder bool   // nothing would load the room for a new alarm or for posts without a reminder
 	omitsRoom     bool   // the store is left without the room, although the application has not deleted it
 
-	waiters []waiter      // those that the commit confirms
+	waiters []waiter      // the waiters that the commit confirms
 	done    chan struct{} // closed when the write has ended; nil unless writes is set
 	err     error         // set before done is closed
 }
@@ -155,24 +155,28 @@ func (c *Committer) Open(ctx context.Context, purpose Purpose) (store.State, err
 	endStall := c.room.Stall(WaitOpen)
 	state, err := open(ctx)
 	endStall()
+
 	if ahead, ok := errors.AsType[*store.EpochError](err); ok && purpose != ToCreate && ahead.Stored-c.writer.epoch <= maxEpochGap {
 		return state, ErrEpochBehind
 	}
 	if err != nil {
 		return state, err
 	}
+
 	c.restore(state)
 	if state.Content != nil {
 		return state, nil
 	}
-	if purpose == ToWake && len(state.Outbox.Posts) > 0 { // the open has fenced, and RewriteTombstone follows
+
+	if purpose == ToWake && len(state.Outbox.Posts) > 0 { // opening has fenced earlier backends, and RewriteTombstone follows
 		return state, ErrNotStored
 	}
 	if purpose == ToWake {
 		err := c.delete(state.Outbox, state.Senders) // a paused backend may be about to commit the room's first alarm
 		return state, cmp.Or(err, ErrNotStored)
 	}
-	c.keyed.forgetOld() // only a prompt retry is meant for the deleted room, and not for its successor
+
+	c.keyed.forgetOld() // only a prompt retry can be meant for the deleted room; a later request is for its successor
 	return state, nil
 }
 
@@ -184,8 +188,8 @@ func (c *Committer) After(finish func(saved bool)) {
 	c.waiters = append(c.waiters, waiter{change: c.changes, finish: finish})
 }
 
-// Confirm is like After for the application itself. It waits for a new checkpoint, which also has what other goroutines have changed.
-// finish gets false if the commit leaves a new room out of the store.
+// Confirm is like After, for calls of sdk.Room.Committed. It waits for a new checkpoint, which also includes the changes that other
+// goroutines have made. finish gets false if the commit leaves a new room out of the store.
 func (c *Committer) Confirm(finish func(isStored bool)) {
 	c.Changed(Plain)
 	c.waiters = append(c.waiters, waiter{change: c.changes, finish: finish, needsRoom: true})
@@ -197,8 +201,8 @@ func (c *Committer) Received(client ClientKey, size int) { c.schedule.received(c
 func (c *Committer) ExpectAck(client ClientKey)          { c.schedule.expectAck(client) }
 func (c *Committer) Left(client ClientKey)               { c.schedule.left(client) }
 
-// Stop makes the room commit at once from now on, for the backend's stop. The result is closed when nothing is left to commit. Any
-// goroutine may call Stop.
+// Stop makes the room commit without delay from now on, because the backend is stopping. The returned channel is closed when nothing is
+// left to commit. Any goroutine may call Stop.
 func (c *Committer) Stop() <-chan struct{} {
 	c.stopping.Store(true)
 	c.wake()
@@ -211,7 +215,7 @@ func (c *Committer) wake() {
 	c.room.Wake()
 }
 
-// wakeAt replaces the time of the last call.
+// wakeAt schedules a call of wake for the given time, in place of any call that it has scheduled before.
 func (c *Committer) wakeAt(at time.Time) {
 	switch {
 	case c.timer == nil:
@@ -226,15 +230,18 @@ func (c *Committer) Advance() {
 	if c.flight != nil && chans.IsClosed(c.flight.done) {
 		c.handleFailure(c.AwaitFlight())
 	}
+
 	switch {
 	case c.abandoned:
 		c.commitLastCheckpoint()
 	case c.flight == nil && c.Uncommitted() && c.room.Status().Active:
 		c.startIfDue()
 	}
+
 	if c.flight != nil && !c.schedule.behindSince.IsZero() { // an idle room pauses too, so that its clients learn why
 		c.wakeAt(c.schedule.pauseAt())
 	}
+
 	if c.Uncommitted() && !c.finished {
 		return
 	}
@@ -255,12 +262,14 @@ func (c *Committer) startIfDue() {
 	if c.stopping.Load() {
 		c.Hurry()
 	}
+
 	now := lease.Now()
 	due := c.schedule.due(now)
 	if due.After(now) {
 		c.wakeAt(due)
 		return
 	}
+
 	if err := c.Start(); err != nil {
 		c.handleFailure(err)
 		c.wake() // to schedule the retry
@@ -287,6 +296,7 @@ func (c *Committer) launch() {
 		c.succeed(next)
 		return
 	}
+
 	next.waiters = c.waiters[:c.countWaiters(next.change)]
 	next.done = make(chan struct{})
 	c.flight = next
@@ -300,7 +310,7 @@ func (c *Committer) launch() {
 	})
 }
 
-// write runs on the commit's goroutine.
+// write waits for the room's reminder if the commit needs one, and then stores the commit's state. It runs on the commit's goroutine.
 func (c *Committer) write(next *commit) error {
 	if next.needsReminder {
 		if err := c.room.AwaitReminder(); err != nil {
@@ -310,17 +320,19 @@ func (c *Committer) write(next *commit) error {
 	return c.writer.commit(next.state)
 }
 
-// AwaitFlight blocks until no commit is in flight, and returns the error of the one that was.
+// AwaitFlight blocks until the commit in flight has ended, and returns its error. It returns nil if no commit is in flight.
 func (c *Committer) AwaitFlight() error {
 	last := c.flight
 	if last == nil {
 		return nil
 	}
+
 	if !chans.IsClosed(last.done) {
 		defer c.room.Stall(WaitSave)()
 	}
 	<-last.done
 	c.flight = nil
+
 	if last.err != nil {
 		c.schedule.failed(lease.Now())
 		if errors.Is(last.err, store.ErrFenced) {
@@ -328,6 +340,7 @@ func (c *Committer) AwaitFlight() error {
 		}
 		return last.err
 	}
+
 	c.takeWaiters(len(last.waiters))
 	c.succeed(last)
 	return nil
@@ -338,12 +351,15 @@ func (c *Committer) succeed(last *commit) {
 	if !c.rejectedAt.IsZero() {
 		c.monitor.retryWorkedAt.Store(new(time.Now()))
 	}
+
 	c.rejections = 0
 	c.rejectedAt = time.Time{}
 	c.invalidSaves = 0
+
 	c.recordCommit(last)
 	c.skipDelay = c.skipDelay || !c.abandoned
 	c.room.Committed(&c.committed)
+
 	for _, w := range c.takeWaiters(c.countWaiters(last.change)) {
 		w.finish(!w.needsRoom || !last.omitsRoom)
 	}
@@ -374,6 +390,7 @@ func (c *Committer) handleFailure(err error) {
 	if err == nil || c.room.Status().Gone { // Close tries again
 		return
 	}
+
 	_, rejected := errors.AsType[bucketError](err)
 	if !rejected {
 		c.invalidSaves++
@@ -384,6 +401,7 @@ func (c *Committer) handleFailure(err error) {
 		c.Abandon()
 		c.room.Unsavable()
 	}
+
 	switch {
 	case c.abandoned:
 		c.log.Warn("cannot save a room, releasing it", c.logArgs(err)...)
@@ -394,23 +412,25 @@ func (c *Committer) handleFailure(err error) {
 	default:
 		c.rejections = 0
 	}
+
 	warn := c.log.Warn
 	if rejected { // a store that fails does so for all rooms
 		warn = c.warnings.Warn
 	}
 	warn("cannot save a room, retrying", c.logArgs(err)...)
-	if c.rejections >= maxRejections && !c.sharesFault() { // the checks miss this failure, so only this room gives way
+	if c.rejections >= maxRejections && !c.sharesFault() { // the store's checks miss this failure, so only this room moves
 		c.room.Rejected()
 	}
 }
 
-// sharesFault reports whether other rooms get through after rejections. Then this one will too, and a move would only rewind it.
+// sharesFault reports whether another room has recently committed after a rejection. Then this room's retry is likely to succeed too,
+// and a move would only lose its uncommitted changes.
 func (c *Committer) sharesFault() bool {
 	worked := c.monitor.retryWorkedAt.Load()
 	return worked != nil && worked.After(c.rejectedAt) && time.Since(*worked) < sharedFaultTime
 }
 
-// commitLastCheckpoint tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails.
+// commitLastCheckpoint tries once to commit the last checkpoint of an abandoned room. The remaining waiters then fail.
 func (c *Committer) commitLastCheckpoint() {
 	_ = c.AwaitFlight() // the checkpoint includes that commit's changes
 	if !c.finished && c.writer.fenced == nil && c.checkpointUnsaved() {
@@ -437,7 +457,7 @@ func (c *Committer) TryCheckpoint() *store.State {
 	return nil
 }
 
-// IsUnchangedSince compares the room with a result of TryCheckpoint. It returns false if it cannot tell.
+// IsUnchangedSince reports whether the room still equals before, a result of TryCheckpoint. It returns false if it cannot tell.
 func (c *Committer) IsUnchangedSince(before *store.State) bool {
 	if before == nil || c.room.Status().Deleting {
 		return false
@@ -462,8 +482,8 @@ func (c *Committer) Pause(now time.Time, next Message) (waited bool) {
 	return false
 }
 
-// exceedsLead reports whether the reply to m could make its client send more than it can keep. One client's upload never stops a
-// game that has ticks.
+// exceedsLead reports whether the reply to m could make its client send more uncommitted data than its send buffer holds. It returns
+// false for a room with ticks, so that one client's upload never stops a game.
 func (c *Committer) exceedsLead(m Message) bool {
 	if m.Sender == nil || !c.Uncommitted() || c.room.HasTicks() {
 		return false
@@ -472,7 +492,7 @@ func (c *Committer) exceedsLead(m Message) bool {
 	return lead > maxLead || lead > maxLeadOverUDP && m.Sender.UsesUDP()
 }
 
-// pauseWhile commits the room for as long as it is ahead. It reports whether it has waited.
+// pauseWhile blocks the room and commits it until isAhead returns false. It reports whether it has waited.
 func (c *Committer) pauseWhile(why Wait, isAhead func() bool) bool {
 	if !c.isRunning() {
 		return false
@@ -499,6 +519,7 @@ func (c *Committer) Save() error {
 		defer c.room.Stall(WaitSave)()
 		return c.delete(c.content.Outbox(), c.content.Senders(true))
 	}
+
 	if err := c.Start(); err != nil {
 		return err
 	}
@@ -533,6 +554,7 @@ func (c *Committer) delete(outbox store.Outbox, senders store.Senders) error {
 		}
 		c.committed = store.State{Outbox: outbox, Senders: senders, Kind: remains.Kind}
 	}
+
 	c.succeed(&commit{change: c.changes, omitsRoom: !c.room.Status().Deleting})
 	if !c.deleted {
 		c.deleted = true
@@ -575,7 +597,7 @@ func (c *Committer) HasFolder() bool { return c.writer.opened() }
 // fenced, and may still commit one.
 func (c *Committer) KnowsAlarm() bool { return !c.Uncommitted() && c.writer.opened() }
 
-// SkipDelay turns DelayRelease off, after a failure that no one will repeat on the next backend.
+// SkipDelay turns DelayRelease off. It is for a failure that will not recur on the next backend.
 func (c *Committer) SkipDelay() { c.skipDelay = true }
 
 func (c *Committer) DelayRelease() {
@@ -598,7 +620,8 @@ func (c *Committer) Close(how Ending) {
 			c.log.Warn("cannot save the last changes of a room", c.logArgs(err)...)
 		}
 	}
-	_ = c.AwaitFlight() // of a room that was never accepted
+
+	_ = c.AwaitFlight() // a room that was never accepted may still have a commit in flight
 	c.finished = true
 	if c.timer != nil {
 		c.timer.Stop()
@@ -612,6 +635,7 @@ func (c *Committer) discard() {
 	if !c.writer.opened() {
 		return
 	}
+
 	err := c.delete(store.Outbox{}, store.Senders{})
 	for tries := 1; tries < discardTries && err != nil && !errors.Is(err, store.ErrFenced); tries++ {
 		time.Sleep(SaveInterval)
@@ -622,7 +646,7 @@ func (c *Committer) discard() {
 	}
 }
 
-// logArgs returns the attributes of a line about the room's error.
+// logArgs returns the log attributes for an error of this room.
 func (c *Committer) logArgs(err error) []any {
 	return roomnames.LogArgs(c.id, c.content.Name(), "err", err)
 }

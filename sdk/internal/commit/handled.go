@@ -11,7 +11,7 @@ import (
 // MaxEndedSessions is how many clients without a session a room remembers.
 const MaxEndedSessions = 4096
 
-// handledMessages has the last handled message of each client of a stored room.
+// handledMessages records the last handled message of each client of a stored room.
 type handledMessages struct {
 	last     map[ClientKey]handledMessage // nil until the first message
 	clock    int                          // counts the updates of last
@@ -52,6 +52,7 @@ func (h *handledMessages) list(withSession func() map[ClientKey]bool) []store.Me
 	if h.cached != nil {
 		return h.cached
 	}
+
 	clients := slices.SortedFunc(maps.Keys(h.last), func(a, b ClientKey) int { return cmp.Compare(h.last[a].at, h.last[b].at) })
 	limit := max(h.restored, MaxEndedSessions)
 	var sessions map[ClientKey]bool // stays nil if no client can be dropped
@@ -59,6 +60,7 @@ func (h *handledMessages) list(withSession func() map[ClientKey]bool) []store.Me
 		sessions = withSession()
 		limit = max(limit, MaxEndedSessions+len(sessions))
 	}
+
 	h.cached = make([]store.Message, 0, len(clients))
 	for _, client := range clients {
 		if len(h.last) > limit && sessions != nil && !sessions[client] {

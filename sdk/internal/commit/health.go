@@ -11,10 +11,10 @@ import (
 
 // sdk/js/backend/commit/health.js has the same rules and times.
 const (
-	// failAfter is how long a failing store keeps its rooms, from the start of the check. If it fails for all backends, they all
-	// report that meanwhile.
+	// failAfter is how long a backend keeps its rooms while its store fails, counted from the start of the failed check. If the store
+	// fails for all backends, they all report the failure within that time.
 	failAfter = 3 * time.Second
-	// failAfterHang is how long it keeps them after a check that has hung, or has taken long to fail.
+	// failAfterHang is how long the backend keeps its rooms after the end of a check that has hung, or has taken long to fail.
 	failAfterHang = 2 * time.Second
 	// recoverAfter is how long a store must work again before its backend takes rooms. If it has returned for all backends,
 	// none of them is still Failed by then.
@@ -39,10 +39,10 @@ type storeHealth struct {
 
 	mu           sync.Mutex // guards the fields below
 	degraded     bool       // a check has failed, and the store has not worked for recoverAfter since
-	failsAt      time.Time  // zero while the store works
-	failedCall   callKind   // what the last check could not do, or 0 if it has found another store
+	failsAt      time.Time  // when the health becomes Failed; zero while the store works
+	failedCall   callKind   // the kind of call that failed in the last check, or 0 if that check found another store
 	worksSince   time.Time  // the end of the last failure, or zero
-	doubtAt      time.Time  // zero unless such a check is running
+	doubtAt      time.Time  // the end of doubtAfter; zero unless an idle backend is running a check that its node has requested
 	failedChecks int        // never falls
 }
 
@@ -97,7 +97,8 @@ func (h *storeHealth) checkPassed() {
 	h.worksLocked()
 }
 
-// callSucceeded ends a failure if a room has done what the check could not. The next check may wait long behind such calls.
+// callSucceeded ends the store's failure if a room's call of the kind that failed in the last check has succeeded. Waiting for the next
+// check could take long, because that check may be queued behind the rooms' calls.
 func (h *storeHealth) callSucceeded(kind callKind) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

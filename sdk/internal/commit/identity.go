@@ -17,7 +17,7 @@ import (
 
 const (
 	storeFolder, idFile = "store", "id"
-	// maxSampleRooms limits the rooms in which a backend looks for a sign of its store.
+	// maxSampleRooms limits the number of rooms that a backend reads to recognize its store.
 	maxSampleRooms = 32
 	// closedPrefix begins the text that 'trunkline store copy' puts in place of the ID. The rest says what to do.
 	closedPrefix = "not for backends: "
@@ -26,8 +26,8 @@ const (
 var errStoreChanged = errors.New("the file store/id is missing or has changed, and the rooms are gone too; mount the store again, " +
 	"or restart the backend and run 'trunkline apps adopt-store'")
 
-// storeIdentity tells whether a bucket is still the store with which the backend has started. The file store/id is the quick way
-// to tell. If that is missing or has changed, the rooms decide. sdk/js/backend/commit/identity.js has the same rules.
+// storeIdentity checks whether a bucket is still the store with which the backend has started. It first compares the file store/id. If that
+// file is missing or has changed, it looks for known rooms in the bucket. sdk/js/backend/commit/identity.js has the same rules.
 type storeIdentity struct {
 	id      wire.StoreID       // constant while rooms run
 	folders store.FolderLister // nil if the bucket cannot list its folders
@@ -56,6 +56,7 @@ func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted
 	if err != nil {
 		return err
 	}
+
 	text := strings.TrimSpace(string(data))
 	found, _ := strconv.ParseUint(text, 16, 32)
 	err = s.acceptID(ctx, bucket, wire.StoreID(found), wanted)
@@ -65,7 +66,7 @@ func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted
 	return err
 }
 
-// restoreID writes the missing ID again, unless the bucket is empty, like the directory below a lost mount.
+// restoreID writes the missing ID file again. It fails if the bucket shows no earlier use, like the empty directory below a lost mount.
 func (s *storeIdentity) restoreID(ctx context.Context, bucket store.Bucket, wanted []wire.Held) error {
 	opened, _ := s.known()
 	err := requireAnyRoom(ctx, bucket, slices.Concat(wanted, opened))
@@ -75,6 +76,7 @@ func (s *storeIdentity) restoreID(ctx context.Context, bucket store.Bucket, want
 	if err != nil {
 		return err
 	}
+
 	err = bucket.Create(ctx, storeFolder, idFile, fmt.Appendf(nil, "%08x\n", uint32(s.id)))
 	if errors.Is(err, fs.ErrExist) { // another backend was faster
 		return nil
@@ -85,12 +87,14 @@ func (s *storeIdentity) restoreID(ctx context.Context, bucket store.Bucket, want
 	return err
 }
 
-// requireEarlierUse looks for any room, or for the ID's folder, which a directory keeps when the file is deleted.
+// requireEarlierUse returns errStoreChanged unless the bucket contains an intact room or the folder of the ID file. A directory keeps
+// that folder when the file is deleted.
 func (s *storeIdentity) requireEarlierUse(ctx context.Context, bucket store.Bucket) error {
 	folders, err := s.folders.Folders(ctx)
 	if err != nil || slices.Contains(folders, storeFolder) {
 		return err
 	}
+
 	var rooms []wire.Held
 	for _, folder := range folders {
 		id, err := wire.ParseRoomID(strings.TrimPrefix(folder, "room-"))
@@ -101,19 +105,21 @@ func (s *storeIdentity) requireEarlierUse(ctx context.Context, bucket store.Buck
 	return requireAnyRoom(ctx, bucket, rooms)
 }
 
-// acceptID accepts another ID if the store has a room as this backend has opened it. A wrong store may have rooms too, so the wanted
-// room counts only for a backend that has opened none.
+// acceptID checks the ID that was found in the store. It accepts a changed ID if the store still has a room that this backend has opened.
+// A wrong store may have rooms too, so the wanted room counts as evidence only if the backend has opened no room yet.
 func (s *storeIdentity) acceptID(ctx context.Context, bucket store.Bucket, found wire.StoreID, wanted []wire.Held) error {
 	rooms, laterID := s.known()
 	if found == s.id || found != 0 && found == laterID {
 		return nil
 	}
+
 	if len(rooms) == 0 {
 		rooms = wanted
 	}
 	if err := requireAnyRoom(ctx, bucket, rooms); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.laterID != found {
@@ -141,8 +147,8 @@ func requireAnyRoom(ctx context.Context, bucket store.Bucket, rooms []wire.Held)
 	return errStoreChanged
 }
 
-// findEpoch answers the node's question for one room. A deleted room counts only if it has no row. With one, its deletion may
-// have failed below a lost mount.
+// findEpoch returns the stored epoch of a room that the node asks about, or 0 if the store lacks the room. A deleted room counts only if it
+// has no row in the node's table. If it has a row, its deletion may have failed below a lost mount.
 func findEpoch(ctx context.Context, bucket store.Bucket, room wire.Held) (wire.Epoch, error) {
 	epoch, err := ignoreDamage(store.IntactEpoch(ctx, bucket, room.Room))
 	if err != nil || epoch != 0 || room.Epoch != 0 {
@@ -151,7 +157,7 @@ func findEpoch(ctx context.Context, bucket store.Bucket, room wire.Held) (wire.E
 	return ignoreDamage(store.DeletedEpoch(ctx, bucket, room.Room))
 }
 
-// ignoreDamage takes a damaged room for a missing one.
+// ignoreDamage treats a damaged room as a missing one: it drops any error that is not a failure of the bucket.
 func ignoreDamage(epoch wire.Epoch, err error) (wire.Epoch, error) {
 	if _, ofBucket := errors.AsType[bucketError](err); ofBucket {
 		return 0, err

@@ -6,9 +6,9 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// keyedRequests has the last requests of a room that had an Idempotency-Key, oldest first.
+// keyedRequests holds the last requests of a room that had an Idempotency-Key, oldest first.
 type keyedRequests struct {
-	listed []store.Request // up to the last commit that has started, which shares the array; so it is replaced, never modified
+	listed []store.Request // the requests up to the last started commit, which shares the array, so the slice is never modified in place
 	added  []store.Request // the later ones
 }
 
@@ -35,7 +35,7 @@ func (k *keyedRequests) remove(key [16]byte) {
 	k.listed = slices.DeleteFunc(slices.Clone(k.listed), func(r store.Request) bool { return r.Key == key })
 }
 
-// recent returns the keys that outlive the room's deletion. Their responses are the room's data, and go with it.
+// recent returns the keys that outlive the room's deletion. It omits their responses, which are room data and are deleted with the room.
 func (k *keyedRequests) recent() (recent []store.Request) {
 	for _, entry := range addKeys(k.listed, k.added) {
 		if isRecent(&entry) {

@@ -22,7 +22,7 @@ import (
 const (
 	// checkInterval is the pause between two checks of the store, and the age at which a room's call counts as slow.
 	checkInterval = time.Second
-	// hangAfter is how long a check waits for a store that answers nobody.
+	// hangAfter is how long a check's call waits while no call of a room makes progress either.
 	hangAfter = 5500 * time.Millisecond
 	// maxCallTime limits a call that ignores its context while all checks pass. Otherwise the limit is storeTimeout.
 	maxCallTime = time.Minute
@@ -41,8 +41,8 @@ type bucketError struct {
 
 func (e bucketError) Unwrap() error { return e.error }
 
-// StoreMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from it. Only its own checks can fail the
-// store, because a room's call may fail for a reason of that room. A room's call that succeeds does count, in the store's favor.
+// StoreMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from the store's. Only the monitor's own checks can
+// mark the store as failed, because a room's call may fail for a reason specific to that room. A room's successful call can end a failure.
 //
 // A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
 // works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
@@ -54,13 +54,13 @@ type StoreMonitor struct {
 	mustWrite  atomic.Bool   // a room's call has failed or is slow, and no room has written since
 	due        chan struct{} // starts a check before its time
 	requested  atomic.Bool   // the node wants a check, even without rooms
-	idle       atomic.Bool   // the last check was left out
+	idle       atomic.Bool   // the last check was skipped, because the backend had no rooms
 	hungChecks atomic.Int64  // calls of checks that have not returned
 
 	retryWorkedAt atomic.Pointer[time.Time] // when a room has last committed after the bucket had rejected it; the rooms set it
 
 	mu          sync.Mutex           // guards the next two fields, and checkCall.progressAt
-	succeededAt [callKinds]time.Time // the last call of a room, for each kind
+	succeededAt [callKinds]time.Time // when a room's call of each kind has last succeeded
 	waiting     *checkCall           // nil between the calls of checks
 
 	checkFile string // owned by Run; checks share a file until one has deleted it, so that a failing store does not fill up
@@ -70,8 +70,8 @@ type StoreMonitor struct {
 type checkCall struct {
 	kind  callKind
 	start time.Time
-	// progressAt is when a room's call has last shown that the wait is not in vain. Such a call is of the same kind, or has begun
-	// earlier, and so was ahead in the queue for a connection.
+	// progressAt is when a room's call has last succeeded that shows the store to be working through its queue. Such a call is of the
+	// same kind as the check's, or has begun earlier, and so was ahead in the queue for a connection.
 	progressAt time.Time
 }
 
@@ -91,6 +91,7 @@ func NewStoreMonitor(bucket store.Bucket, log *slog.Logger) *StoreMonitor {
 func (m *StoreMonitor) Check(ctx context.Context) (wire.StoreID, error) {
 	ctx, cancel := context.WithCancel(ctx) // without a deadline, a bucket on a server limits each of its calls
 	defer cancel()
+
 	var id wire.StoreID
 	checked := make(chan error, 1)
 	go func() { // a directory on a hung mount ignores ctx
@@ -101,6 +102,7 @@ func (m *StoreMonitor) Check(ctx context.Context) (wire.StoreID, error) {
 		}
 		checked <- err
 	}()
+
 	select {
 	case err := <-checked:
 		m.identity.id = id
@@ -112,12 +114,12 @@ func (m *StoreMonitor) Check(ctx context.Context) (wire.StoreID, error) {
 	}
 }
 
-// A versionedBucket can tell whether it keeps what is deleted.
+// A versionedBucket can report whether it keeps old versions of deleted files.
 type versionedBucket interface{ IsVersioned(context.Context) bool }
 
 var _ versionedBucket = store.S3{}
 
-// warnIfVersioned warns if a bucket that has passed its check keeps what is deleted.
+// warnIfVersioned logs a warning if the bucket keeps old versions of deleted files. The bucket must have passed its check.
 func warnIfVersioned(ctx context.Context, bucket store.Bucket, log *slog.Logger) {
 	s3, ok := bucket.(versionedBucket)
 	if ok && s3.IsVersioned(ctx) {
@@ -126,7 +128,7 @@ func warnIfVersioned(ctx context.Context, bucket store.Bucket, log *slog.Logger)
 	}
 }
 
-// FindRooms answers the node's question for the rooms that the store has, by setting their epochs.
+// FindRooms sets the epoch of each given room to the one in the store, so that the node learns which of the rooms the store has.
 func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []tunnel.StoredRoom) error {
 	var reads sync.WaitGroup
 	errs := make([]error, len(rooms))
@@ -152,7 +154,7 @@ func (m *StoreMonitor) CreateAndPeek(ctx context.Context, folder, name string, d
 // Health returns the result of the checks so far.
 func (m *StoreMonitor) Health() Health { return m.health.get() }
 
-// confirmID precedes the opening of a room, and fails if the bucket is no longer the store of the start.
+// confirmID fails if the bucket is no longer the store with which the backend started. It is called when a room is opened.
 func (m *StoreMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
 	err := m.identity.confirm(ctx, m, wire.Held{Room: room})
 	if err != nil {
@@ -161,7 +163,8 @@ func (m *StoreMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
 	return err
 }
 
-// confirmNewRoom precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
+// confirmNewRoom checks the store's ID before a room's first state is written. If the store's mount was lost during the load, that state
+// would land in the directory below the mount, and look like an intact room there.
 func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID) error {
 	if err := m.confirmID(ctx, room); err != nil {
 		return bucketError{error: err}
@@ -177,6 +180,7 @@ func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 		if !goesOn {
 			return
 		}
+
 		requested := m.requested.Swap(false)
 		mustWrite := m.mustWrite.Swap(false)
 		wrote = mustWrite || requested || m.Health() != Healthy
@@ -185,9 +189,11 @@ func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 		if needless {
 			continue
 		}
+
 		m.health.setDoubt(wasIdle && requested)
 		start := time.Now()
 		err := m.check(ctx, wrote)
+
 		conclusive := ctx.Err() == nil && !errors.Is(err, errStoreBusy)
 		if conclusive && err != nil {
 			m.health.checkFailed(err, time.Since(start))
@@ -204,17 +210,19 @@ func (m *StoreMonitor) RequestCheck() {
 	chans.TrySend(m.due, struct{}{})
 }
 
-// pause ends early for the first check after a room's call has failed or is slow, and for the first one on request. It grows while
-// checks hang, because each call to a hung mount keeps a thread.
+// pause waits until the next check is due, and returns false if ctx ends. It ends early for the first check after a room's call has failed
+// or is slow, and for the first one on request. The pause grows while checks hang, because each call to a hung mount keeps a thread.
 func (m *StoreMonitor) pause(ctx context.Context, wrote bool) bool {
 	pause := checkInterval
 	due := m.due
+
 	if m.Health() != Healthy {
 		pause *= time.Duration(1 + m.hungChecks.Load()/8)
 	}
 	if wrote {
 		due = nil
 	}
+
 	for end := time.After(pause); ; {
 		select {
 		case <-end:
@@ -240,6 +248,7 @@ func (m *StoreMonitor) check(ctx context.Context, writes bool) error {
 	if err := m.identity.confirm(ctx, bucket); err != nil || !writes {
 		return err
 	}
+
 	if _, err := bucket.List(ctx, storeFolder); err != nil {
 		return err
 	}
@@ -254,7 +263,8 @@ func (m *StoreMonitor) check(ctx context.Context, writes bool) error {
 	return nil
 }
 
-// limitCall sets no deadline for PostgreSQL, whose bucket limits each statement, and can tell a long queue from a silent server.
+// limitCall returns the context for one call of the bucket, which ends after storeTimeout. It sets no deadline for PostgreSQL, whose
+// bucket limits each statement, and can tell a long queue from a silent server.
 func (m *StoreMonitor) limitCall(ctx context.Context) (context.Context, context.CancelFunc) {
 	switch m.bucket.(type) {
 	case store.Postgres, *store.Postgres:
@@ -263,19 +273,22 @@ func (m *StoreMonitor) limitCall(ctx context.Context) (context.Context, context.
 	return context.WithTimeout(ctx, storeTimeout)
 }
 
-// watchCheckCall waits for as long as the rooms' calls make progress. It returns errStoreBusy if they disprove a failure.
+// watchCheckCall runs a call of a check, and waits for it as long as the rooms' calls make progress. It returns errStoreBusy instead of
+// a failure if those calls show that the store works.
 func (m *StoreMonitor) watchCheckCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
 	c := &checkCall{kind: kind, start: time.Now(), progressAt: time.Now()}
 	m.setWaiting(c)
 	defer m.setWaiting(nil)
 	callCtx, cancel := m.limitCall(ctx)
 	defer cancel()
+
 	done := make(chan error, 1)
 	m.hungChecks.Add(1)
 	go func() { // a directory on a hung mount ignores ctx
 		defer m.hungChecks.Add(-1)
 		done <- call(callCtx)
 	}()
+
 	for left := hangAfter; left > 0; left = m.timeLeft(c) {
 		select {
 		case err := <-done:
@@ -284,7 +297,7 @@ func (m *StoreMonitor) watchCheckCall(ctx context.Context, kind callKind, call f
 		case <-ctx.Done():
 			return bucketError{ctx.Err(), kind}
 		}
-		if time.Since(c.start) >= maxCallTime { // its connection may be dead, while the others work
+		if time.Since(c.start) >= maxCallTime { // this call's connection may be dead, while the others work
 			return bucketError{errStoreBusy, kind}
 		}
 	}
@@ -303,7 +316,8 @@ func (m *StoreMonitor) timeLeft(c *checkCall) time.Duration {
 	return hangAfter - time.Since(c.progressAt)
 }
 
-// judge excuses the error of a check's call if a room has just done the same, or if the call was in a queue, which may time out.
+// judge returns the result of a check's call. It replaces a failure with errStoreBusy if a room's call of the same kind has just succeeded,
+// or if the check's call was waiting in a queue, where it may have timed out.
 func (m *StoreMonitor) judge(c *checkCall, err error) error {
 	if c.kind.isAnswer(err) {
 		return err
@@ -316,14 +330,16 @@ func (m *StoreMonitor) judge(c *checkCall, err error) error {
 	return bucketError{err, c.kind}
 }
 
-// watchRoomCall gives up a call that hangs. A store.Writer expects that such a call may still take effect.
+// watchRoomCall runs a room's call, and stops waiting for it if it hangs. A store.Writer expects that such a call may still take effect.
 func (m *StoreMonitor) watchRoomCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
 	ctx, cancel := m.limitCall(ctx)
 	defer cancel()
+
 	start := time.Now()
 	failures := m.health.failures()
 	done := make(chan error, 1)
 	go func() { done <- call(ctx) }()
+
 	for tick := time.Tick(checkInterval); ; {
 		select {
 		case err := <-done:
@@ -345,10 +361,12 @@ func (m *StoreMonitor) recordRoomCall(kind callKind, start time.Time, err error)
 		m.requestWrite()
 		return bucketError{err, kind}
 	}
+
 	if kind == callCreate {
 		m.mustWrite.Store(false)
 	}
 	m.health.callSucceeded(kind)
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.succeededAt[kind] = time.Now()

@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// openingBucket is the store.Bucket with which a room is opened. It saves two calls in a row, each of which is a round trip to a
+// openingBucket is the store.Bucket with which a room is opened. It avoids two sequential calls, each of which is a round trip to a
 // distant store. It is not safe for concurrent use.
 type openingBucket struct {
 	*cleaner
-	// confirm checks the store's ID beside each listing, unless it is nil.
+	// confirm, unless it is nil, checks the store's ID concurrently with each listing.
 	confirm func() error
 	// repeatsListing makes the next List return the last listing, or at first an empty one. The first listing of store.Open may be
 	// of any age, because an opener can pause after it.
@@ -22,6 +22,7 @@ func (b *openingBucket) List(ctx context.Context, folder string) (_ []string, er
 		b.repeatsListing = false
 		return b.listing, nil
 	}
+
 	var confirming sync.WaitGroup
 	var unconfirmed error
 	if b.confirm != nil {
@@ -29,6 +30,7 @@ func (b *openingBucket) List(ctx context.Context, folder string) (_ []string, er
 	}
 	b.listing, err = b.cleaner.List(ctx, folder)
 	confirming.Wait()
+
 	if unconfirmed != nil {
 		return nil, unconfirmed
 	}

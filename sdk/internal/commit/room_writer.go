@@ -13,8 +13,8 @@ import (
 
 const (
 	storeTimeout = 10 * time.Second
-	// A load tries to open the room at least minOpenAttempts times, by when the store's checks have shown whether the fault is the
-	// room's. It goes on while they fail, up to maxOpenAttempts.
+	// A load tries to open the room at least minOpenAttempts times, by when the store's checks have shown whether the fault affects only
+	// this room. The load keeps trying while the checks fail, up to maxOpenAttempts.
 	minOpenAttempts, maxOpenAttempts = 3, 30
 )
 
@@ -27,7 +27,7 @@ type roomWriter struct {
 	id      wire.RoomID
 	epoch   wire.Epoch
 	writer  *store.Writer  // nil until the first commit of a room that the store does not have
-	left    *store.Remains // of the last tombstone that writer has tried, or nil
+	left    *store.Remains // the contents of the last tombstone that writer has tried to write, or nil
 	fenced  error          // set once no write can succeed any more
 
 	triedFolder bool // createFolder has run, so the folder may not be as empty as open has found it
@@ -49,8 +49,8 @@ func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	return state, err
 }
 
-// openWithRetries is open for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a
-// refusal would disconnect them. If another backend works, the node takes the room once this one has failed.
+// openWithRetries is like open, for a room whose clients wait. It retries if the store was healthy until now, because the store may be failing
+// for all backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this one has failed.
 func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
 	wasHealthy := w.bucket.Health() == Healthy
 	for attempt := 1; ; attempt++ {
@@ -74,7 +74,7 @@ func (w *roomWriter) commit(state store.State) error {
 	return w.write(func(ctx context.Context) error { return w.writer.Commit(ctx, state) })
 }
 
-// delete returns when the room's files are gone, because they contain its data.
+// delete writes the room's tombstone. It returns only when the room's other files are gone, because they contain the room's data.
 func (w *roomWriter) delete(remains store.Remains) error {
 	if err := w.write(func(ctx context.Context) error { return w.replaceTombstone(ctx, remains) }); err != nil {
 		return err
@@ -82,7 +82,8 @@ func (w *roomWriter) delete(remains store.Remains) error {
 	return w.cleaner.await(0)
 }
 
-// replaceTombstone opens the room again if this writer has begun a tombstone with other posts, because a deletion ends its seal.
+// replaceTombstone writes a tombstone with the given remains. If this writer has already begun a tombstone with other posts, it first
+// opens the room again, because a deletion ends the writer's seal.
 func (w *roomWriter) replaceTombstone(ctx context.Context, remains store.Remains) error {
 	if w.left != nil && !w.left.Outbox.Equal(remains.Outbox) {
 		if err := w.cleaner.await(0); err != nil {
@@ -98,7 +99,7 @@ func (w *roomWriter) replaceTombstone(ctx context.Context, remains store.Remains
 	return w.writer.DeleteLeaving(ctx, remains)
 }
 
-// write calls f once the room has a writer.
+// write calls f, after creating the room's folder and writer if necessary. Once the room is fenced, each call fails.
 func (w *roomWriter) write(f func(context.Context) error) error {
 	ctx := context.Background() // the bucket limits each call
 	err := w.fenced
@@ -118,6 +119,7 @@ func (w *roomWriter) createFolder(ctx context.Context) error {
 	bucket := &openingBucket{cleaner: &w.cleaner, repeatsListing: !w.triedFolder}
 	bucket.confirm = func() error { return w.bucket.confirmNewRoom(ctx, w.id) }
 	w.triedFolder = true
+
 	writer, found, err := store.Open(ctx, store.Checked{Bucket: bucket}, w.id, w.epoch)
 	bucket.confirm = nil
 	if err != nil {
@@ -125,6 +127,7 @@ func (w *roomWriter) createFolder(ctx context.Context) error {
 	} else if found.Content != nil || found.Outbox.LastCounter > 0 || !found.Senders.Equal(store.Senders{}) {
 		return errStoredMeanwhile
 	}
+
 	w.bucket.identity.remember(w.id, w.epoch)
 	w.writer = writer
 	return nil

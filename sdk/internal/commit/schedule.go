@@ -7,15 +7,15 @@ const (
 	// SaveInterval is the delay of a commit that nothing waits for, and the pause after a failed commit.
 	SaveInterval      = time.Second
 	defaultPauseAfter = 5 * time.Second
-	// maxUnsaved is the size of a client's messages at which BackendConfig.SaveEvery yields. Each counts messageCost bytes more. The
-	// smallest send buffers of the clients have space for four times as much.
+	// maxUnsaved is the size of a client's uncommitted messages at which a commit starts despite BackendConfig.SaveEvery. Each message
+	// counts as its size plus messageCost. The smallest send buffers of the clients have space for four times as much.
 	maxUnsaved  = 16 << 10
 	messageCost = 64
 	// maxLead limits the size of a client's messages that the room has handled but not committed. It is half of the smallest default
 	// send buffer, which must also have space for the client's next message. The clients that use UDP have much smaller buffers.
 	maxLead, maxLeadOverUDP = 512 << 10, 32 << 10
 	// A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two
-	// commits is latenessFactor times what ticks are late on average beyond normalLateness, up to MaxSpacing.
+	// commits is latenessFactor times the amount by which the ticks' average lateness exceeds normalLateness, up to MaxSpacing.
 	normalLateness = 1500 * time.Microsecond
 	latenessFactor = 100
 	MaxSpacing     = 500 * time.Millisecond
@@ -27,13 +27,13 @@ type commitSchedule struct {
 
 	// These describe the changes since the last commit started.
 	urgent    bool              // the next commit starts as soon as none is in flight
-	awaited   bool              // a client waits for its acknowledgement, so saveEvery yields
-	changedAt time.Time         // when due has first seen them, or zero
+	awaited   bool              // a client waits for its acknowledgement, which overrides saveEvery
+	changedAt time.Time         // when the method due was first called for these changes, or zero
 	unsaved   map[ClientKey]int // bytes of reliable messages
 
 	committing map[ClientKey]int // like unsaved, for the commits that have started since the last success
 
-	lateness    time.Duration // the moving average of the room's ticks
+	lateness    time.Duration // the moving average of how late the room's ticks start
 	startedAt   time.Time     // the start of the last commit, or zero
 	retryAt     time.Time     // zero unless the last commit has failed
 	behindSince time.Time     // the start of the first commit since the last success, or zero
@@ -93,6 +93,7 @@ func (s *commitSchedule) started(now time.Time) {
 	for client, size := range s.unsaved {
 		s.committing[client] += size
 	}
+
 	s.clear()
 	s.ticked(0) // without this, the average would stay high after the ticks have stopped
 	s.startedAt = now

@@ -15,7 +15,7 @@ import (
 const MaxFailedMessages = 64
 
 // storedRoom numbers a room's changes and copies them into checkpoints, which its Committer writes. It makes no call to the store.
-// The room's worker owns the fields that do not say otherwise.
+// The room's worker owns the fields, unless their comments say otherwise.
 type storedRoom struct {
 	content Content // never changes
 
@@ -50,7 +50,7 @@ type checkpoint struct {
 	newKeys int         // how many of keyedRequests.added it includes
 }
 
-// restore takes what the store had when the room was opened.
+// restore initializes the room with the state that the store had when the room was opened.
 func (st *storedRoom) restore(state store.State) {
 	st.committed = state
 	st.hasState = state.Content != nil
@@ -111,16 +111,19 @@ func (st *storedRoom) TakeCheckpoint() error {
 	if st.latest.change == st.changes {
 		return nil
 	}
+
 	content, err := st.content.Save()
 	if err != nil {
 		return fmt.Errorf("call Save: %w", err)
 	}
+
 	before := st.latest.state
 	if bytes.Equal(content, before.Content) {
 		content = before.Content
 	} else {
 		content = bytes.Clone(content) // the room goes on changing its bytes
 	}
+
 	st.latest = checkpoint{change: st.changes, newKeys: len(st.keyed.added), state: store.State{
 		Content: content, Name: st.content.Name(), Alarm: st.content.Alarm(), Failed: before.Failed,
 		Handled: st.handled.list(st.content.Clients), Connected: st.content.Players(before.Connected),
@@ -129,13 +132,15 @@ func (st *storedRoom) TakeCheckpoint() error {
 	return nil
 }
 
-// nextCommit returns the commit of the newest checkpoint. After a failure, the store may have any earlier one.
+// nextCommit returns the commit of the newest checkpoint. If the previous commit has failed, the store may have any earlier checkpoint,
+// so a room that has a state is then written even if it looks unchanged.
 func (st *storedRoom) nextCommit(afterFailure, unwanted bool) *commit {
 	st.keyed.list(st.latest.newKeys)
 	st.latest.newKeys = 0
 	c := &commit{state: st.latest.state, change: st.latest.change}
 	c.state.Requests = st.keyed.listed
 	c.needsReminder = c.state.Alarm.Time != 0 && c.state.Alarm != st.committed.Alarm || len(c.state.Outbox.Posts) > 0
+
 	if st.hasState {
 		c.writes = afterFailure || st.requiredAt > st.saved || !sameRoom(&c.state, &st.committed)
 	} else {
@@ -201,10 +206,10 @@ func (st *storedRoom) RecordFailure(client ClientKey, seq uint64) {
 	st.amend().Failed = append(failed[max(0, len(failed)+1-MaxFailedMessages):], client.message(seq))
 }
 
-// RecordAlarmFailure leaves the next try of a failed alarm to the next backend of an abandoned room.
+// RecordAlarmFailure stores the next try of a failed alarm, so that the next backend of an abandoned room makes that try.
 func (st *storedRoom) RecordAlarmFailure(next store.Alarm) { st.amend().Alarm = next }
 
-// RecordDroppedPost keeps a post from the next backend of an abandoned room.
+// RecordDroppedPost removes a post from the last checkpoint, so that the next backend of an abandoned room does not send it.
 func (st *storedRoom) RecordDroppedPost(number wire.PostNumber) {
 	outbox := &st.amend().Outbox
 	outbox.Posts = slices.DeleteFunc(slices.Clone(outbox.Posts), func(p store.Post) bool { return p.Number == number })
@@ -213,7 +218,7 @@ func (st *storedRoom) RecordDroppedPost(number wire.PostNumber) {
 	}
 }
 
-// amend returns the state that an abandoned room leaves to its next backend, for a change.
+// amend returns the state that an abandoned room leaves to its next backend, so that the caller can modify it, and forces its commit.
 func (st *storedRoom) amend() *store.State {
 	st.Changed(MustWrite)
 	st.amended = true

@@ -17,10 +17,10 @@ const (
 	avoidWait = 500 * time.Millisecond
 	// searchStagger is the time after which a search also dials its next address.
 	searchStagger = 150 * time.Millisecond
-	// avoidedStagger is that time before the first avoided address.
+	// avoidedStagger replaces searchStagger before the first avoided address.
 	avoidedStagger = time.Second
 	searchTimeout  = 3 * time.Second
-	// unclaimedTimeout is how long a search keeps its connection. A node closes a silent connection after 5 seconds.
+	// unclaimedTimeout is how long a search keeps a connection that no dial takes. A node closes a silent connection after 5 seconds.
 	unclaimedTimeout = 2 * time.Second
 )
 
@@ -61,7 +61,7 @@ type Nodes[T Endpoint] struct {
 	origin  string           // the configured address that has led to addrs
 	addrs   []netip.AddrPort // the learned addresses; replaced, but never changed in place
 	lists   int              // number of calls to Learn
-	avoided []netip.AddrPort // those of addrs that have failed or sent the SDK away since Accepted, the most recent last
+	avoided []netip.AddrPort // the learned addresses that have failed or sent the SDK away since Accepted, the most recent last
 	search  *search[T]       // nil if none is running
 	missed  bool             // the last search succeeded, but no dial took its connection
 }
@@ -135,6 +135,7 @@ func (n *Nodes[T]) Dial(ctx context.Context, addr string) Result[T] {
 	defer cancel()
 	result := make(chan Result[T], 1)
 	go func() { result <- n.DialOne(ctx, addr, netip.AddrPort{}) }()
+
 	var own Result[T]
 	select {
 	case own = <-result:
@@ -151,9 +152,11 @@ func (n *Nodes[T]) Dial(ctx context.Context, addr string) Result[T] {
 			own = <-result
 		}
 	}
+
 	if own.Err == nil && !n.avoids(own.Remote) {
 		return own
 	}
+
 	found, ok := n.awaitSearch(ctx, own.Err == nil)
 	if !ok {
 		return own
@@ -204,6 +207,7 @@ func (n *Nodes[T]) awaitSearch(ctx context.Context, reachedAvoided bool) (d Resu
 		return d, ok
 	default:
 	}
+
 	wait := n.beginWait(reachedAvoided)
 	select {
 	case d, ok = <-found:
@@ -213,8 +217,8 @@ func (n *Nodes[T]) awaitSearch(ctx context.Context, reachedAvoided bool) (d Resu
 	return d, ok
 }
 
-// beginWait returns how long a dial waits for the search. Only one dial waits for each search, and none does after a connection
-// has merely broken.
+// beginWait returns how long a dial waits for the search. Only one dial waits for each search. No dial waits after a connection has
+// merely broken, when no node is avoided and no connection of a search was missed.
 func (n *Nodes[T]) beginWait(reachedAvoided bool) (wait time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -228,6 +232,7 @@ func (n *Nodes[T]) beginWait(reachedAvoided bool) (wait time.Duration) {
 	case len(n.avoided) > 0:
 		wait = headStart
 	}
+
 	n.search.awaited = wait > 0
 	n.missed = false
 	return wait
@@ -240,12 +245,14 @@ func (n *Nodes[T]) startSearch() <-chan Result[T] {
 	if n.search != nil {
 		return n.search.found
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &search[T]{found: make(chan Result[T]), cancel: cancel}
 	origin := n.origin
 	preferred := without(n.addrs, n.avoided...)
 	addrs := slices.Concat(preferred, n.avoided)
 	n.search = s
+
 	n.searches.Go(func() {
 		defer close(s.found)
 		defer cancel()
@@ -254,6 +261,7 @@ func (n *Nodes[T]) startSearch() <-chan Result[T] {
 		if ok {
 			missed = !s.offer(ctx, d)
 		}
+
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if n.search == s {
@@ -276,10 +284,11 @@ func (s *search[T]) offer(ctx context.Context, d Result[T]) bool {
 	return false
 }
 
-// dialAny returns the first connection to one of addrs. Those from the index avoided on are a last resort.
+// dialAny returns the first connection to one of addrs. The addresses from addrs[avoided] on are a last resort.
 func (n *Nodes[T]) dialAny(ctx context.Context, origin string, addrs []netip.AddrPort, avoided int) (d Result[T], ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
+
 	results := make(chan Result[T])
 	var next, pending int
 	for next < len(addrs) || pending > 0 {
@@ -296,6 +305,7 @@ func (n *Nodes[T]) dialAny(ctx context.Context, origin string, addrs []netip.Add
 				}
 			})
 		}
+
 		stagger := searchStagger
 		if next == avoided {
 			stagger = avoidedStagger

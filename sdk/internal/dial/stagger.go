@@ -15,11 +15,13 @@ func Staggered[T any](ctx context.Context, addrs []string, try func(context.Cont
 		value       T
 		ok, isFirst bool
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	outcomes := make(chan outcome)
 	var started, pending int
 	var due <-chan time.Time // nil if no further call will start
+
 	start := func() {
 		addr := addrs[started]
 		isFirst := started == 0
@@ -34,6 +36,7 @@ func Staggered[T any](ctx context.Context, addrs []string, try func(context.Cont
 			outcomes <- outcome{value, ok, isFirst}
 		}()
 	}
+
 	var result outcome
 	start()
 	for pending > 0 {

@@ -88,18 +88,21 @@ func (d *Dialer) Connect(ctx context.Context, addr string, at netip.AddrPort) (T
 	if err != nil {
 		return nil, fmt.Errorf("invalid address %q: %w", addr, err)
 	}
+
 	tlsConfig := d.TLSFor(u)
 	learned := ""
 	if at.IsValid() {
 		learned = at.String()
 	}
 	host := cmp.Or(learned, u.Host)
+
 	switch u.Scheme {
 	case "quic":
 		return d.connectQUIC(ctx, &url.URL{Scheme: u.Scheme, Host: host}, tlsConfig)
 	case "ws", "wss":
 		return d.connectWebSocket(ctx, u, websocket.Options{TLS: tlsConfig, Addr: learned, Dial: d.TCP})
 	}
+
 	nc, err := d.TCP(ctx, "tcp", host)
 	if err == nil && u.Scheme == "tls" {
 		nc, err = handshakeTLS(ctx, nc, tlsConfig)
@@ -110,7 +113,7 @@ func (d *Dialer) Connect(ctx context.Context, addr string, at netip.AddrPort) (T
 	return OverConn(nc), nil
 }
 
-// handshakeTLS closes nc if it fails.
+// handshakeTLS runs a client's TLS handshake on nc, and closes nc if the handshake fails.
 func handshakeTLS(ctx context.Context, nc net.Conn, tlsConfig *tls.Config) (net.Conn, error) {
 	secure := tls.Client(nc, tlsConfig)
 	if err := secure.HandshakeContext(ctx); err != nil {
@@ -147,7 +150,7 @@ func receive(s socket, b []byte) ([]byte, error) {
 	return appendRead(b, s)
 }
 
-// appendRead reads once from r, and appends the bytes to b. It returns an error only without bytes.
+// appendRead reads once from r, and appends the bytes to b. It returns an error only if it has read no bytes.
 func appendRead(b []byte, r io.Reader) ([]byte, error) {
 	if cap(b)-len(b) < max(minRead, cap(b)/2) {
 		b = append(make([]byte, 0, 2*max(cap(b), minRead)), b...)

@@ -42,7 +42,7 @@ func (c *timedConn) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n, err := c.r.Read(p)
-	if n > 0 { // the next read fails again, and until then the frames may have a better reason
+	if n > 0 { // the next read repeats the error, and these bytes may contain a close frame with a better reason
 		return n, nil
 	}
 	return 0, err
@@ -64,12 +64,14 @@ func (d *Dialer) connectWebSocket(ctx context.Context, u *url.URL, options webso
 	if errors.Is(err, websocket.StatusError(http.StatusNotFound)) && strings.Trim(u.Path, "/") != "" {
 		conn, err = websocket.Dial(ctx, root.JoinPath("connect", d.App), options)
 	}
+
 	if status, refused := errors.AsType[websocket.StatusError](err); refused {
 		err = d.CloseError(wire.CodeOfStatus(int(status)), status.Error())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
+
 	if conn.Protocol != subprotocol {
 		conn.Conn.Close()
 		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s; check that the address belongs to a Trunkline node", u, subprotocol)
@@ -111,6 +113,7 @@ func (t *wsTransport) Receive(b []byte) ([]byte, error) {
 	if t.stream.Truncated() {
 		return b, io.ErrUnexpectedEOF
 	}
+
 	payload, ok := t.stream.CloseFrame()
 	if !ok {
 		return b, io.EOF
@@ -136,6 +139,7 @@ func (t *wsTransport) Send(b []byte) error {
 			}
 			n += size
 		}
+
 		if err := t.stream.WriteFrame(ws.OpBinary, b[:n]); err != nil {
 			return err
 		}

@@ -1,7 +1,7 @@
 // Package homing decides when an SDK returns to a nearer node: which nodes it probes, and how long one must have been ready.
 // sdk/js/backend/network/homing.js has the same rules.
 //
-// [Survey] (survey.go) has the results of one connection's probes, and [NewWait] (homing.go) the figures for the wait before a return.
+// [Survey] (survey.go) holds the results of one connection's probes, and [NewWait] (homing.go) creates the wait before a return.
 //
 // The package has no I/O and no clock, and starts no goroutines. Its types are not safe for concurrent use.
 package homing
@@ -24,11 +24,11 @@ const (
 	spread     = 4 * time.Second
 	// Each setback doubles steadyTime, up to maxSteadyTime.
 	maxSteadyTime = 32 * steadyTime
-	// LastingTime is how long a return must last so that its end is no setback.
+	// LastingTime is how long the connection after a return must last. If it ends sooner, that counts as a setback.
 	LastingTime = 2 * time.Minute
 )
 
-// Nearer reports whether the round trip a is so much shorter than b that a move pays.
+// Nearer reports whether the round trip a is so much shorter than b that a move is worthwhile.
 func Nearer(a, b time.Duration) bool { return b-a > max(Near, b/5) }
 
 // FirstDelay returns the time from a connection's start to its first round. It is random, because SDKs lose a node together.

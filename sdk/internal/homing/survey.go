@@ -10,13 +10,13 @@ const (
 	samples = 8
 	// enoughSamples is the number of probes after which a node that has always been ready is plainly far.
 	enoughSamples = 3
-	// A node that is no nearer, or not ready, is probed again after a share of the time for which that has been so. A busy node
+	// A node that is no nearer, or not ready, is probed again after a fraction of the time that it has been in that state. A busy node
 	// looks far too, so the first pauses are short.
 	farShare, maxFarPause         = 2, 30 * time.Minute
 	failureShare, maxFailurePause = 16, 30 * time.Second
 )
 
-// Survey has what one connection's probes have found out about other nodes. A is a node's address. The zero value is ready for use.
+// Survey records what one connection's probes have found out about other nodes. A is a node's address. The zero value is ready for use.
 type Survey[A comparable] struct {
 	nodes map[A]*candidate // exactly the addresses of the last call to Due
 	own   time.Duration    // the round trip to the current node at that call
@@ -25,7 +25,7 @@ type Survey[A comparable] struct {
 type candidate struct {
 	roundTrips []time.Duration // of the last successful probes, at most samples; not empty if ready
 	ready      bool            // in the last probe
-	wasDown    bool            // in any probe, so that it may be busy after a restart
+	wasDown    bool            // some probe found the node not ready, so it may be busy after a restart
 	far        bool            // it is measured, and no nearer than the current node
 	since      time.Time       // the last change of ready or far
 	probedAt   time.Time       // zero before the first probe
@@ -41,7 +41,7 @@ func (c *candidate) pause() time.Duration {
 	return min(c.probedAt.Sub(c.since)/failureShare, maxFailurePause)
 }
 
-// Due returns those of addrs that this round probes, and forgets all other nodes. own is the round trip to the current node.
+// Due returns the addresses in addrs that this round probes, and forgets all nodes outside addrs. own is the round trip to the current node.
 func (s *Survey[A]) Due(now time.Time, addrs []A, own time.Duration) (due []A) {
 	known := s.nodes
 	s.own = own
@@ -59,7 +59,7 @@ func (s *Survey[A]) Due(now time.Time, addrs []A, own time.Duration) (due []A) {
 	return due
 }
 
-// Record takes the result of a probe that Due has asked for at the time now. roundTrip counts only if the node is ready.
+// Record stores the result of a probe that Due has asked for at the time now. roundTrip is ignored unless the node is ready.
 func (s *Survey[A]) Record(now time.Time, addr A, ready bool, roundTrip time.Duration) {
 	c := s.nodes[addr]
 	far := c.far
@@ -68,6 +68,7 @@ func (s *Survey[A]) Record(now time.Time, addr A, ready bool, roundTrip time.Dur
 		c.roundTrips = c.roundTrips[max(len(c.roundTrips)-samples, 0):]
 		far = !Nearer(slices.Min(c.roundTrips), s.own)
 	}
+
 	if ready != c.ready || far != c.far || c.since.IsZero() {
 		c.ready = ready
 		c.far = far
@@ -83,7 +84,7 @@ func (s *Survey[A]) IsPlainlyFar(addr A) bool {
 	return c.far && !c.wasDown && len(c.roundTrips) >= enoughSamples
 }
 
-// Changed records that the cluster's nodes have changed, so that those that were not ready are probed at once.
+// Changed records that the cluster's nodes have changed, so that the nodes that were not ready are probed at once.
 func (s *Survey[A]) Changed() {
 	for _, c := range s.nodes {
 		if !c.ready {

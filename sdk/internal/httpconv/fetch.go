@@ -13,12 +13,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// FetchRequest converts a room's request to the room target. The caller has read the body of req.
+// FetchRequest converts an HTTP request that a room makes to the room named target. The caller has read the body of req.
 func FetchRequest(target string, req *http.Request, body []byte) (*wire.FetchRequest, error) {
 	path := "/" + strings.TrimPrefix(rawurl.EscapedPath(req.URL), "/")
 	if req.URL.RawQuery != "" {
 		path += "?" + req.URL.RawQuery
 	}
+
 	q := &wire.FetchRequest{Room: target, Method: []byte(cmp.Or(req.Method, http.MethodGet)), Target: []byte(path), Body: body}
 	for name, values := range req.Header {
 		for _, value := range values {

@@ -11,12 +11,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ParseHeaders converts valid lines. All names and values share two allocations.
+// ParseHeaders converts valid header lines to an http.Header, and returns Host separately. All names and values share two allocations.
 func ParseHeaders(lines wire.Headers) (header http.Header, host string) {
 	text := string(lines)
 	count := strings.Count(text, "\n")
 	header = make(http.Header, count)
 	values := make([]string, 0, count)
+
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
 		name = http.CanonicalHeaderKey(name)

@@ -12,7 +12,7 @@ import (
 // The limits of one room's unsent posts. Each commit writes them all.
 const maxOutboxPosts, maxOutboxBytes = 4096, 1 << 20
 
-// Outbox has a room's posts, from the call of Room.Post until their target has confirmed them or they are given up. It is a part of the
+// Outbox holds a room's posts, from the call of Room.Post until their target has confirmed them or they are given up. It is a part of the
 // room's checkpoints. The zero value is empty.
 type Outbox struct {
 	lastCounter uint64       // only rises
@@ -53,7 +53,7 @@ func (o *Outbox) Add(epoch wire.Epoch, target string, data []byte) {
 	o.posts = append(o.posts, store.Post{BatchedPost: post, Target: target})
 }
 
-// Remove drops some posts, which must be in order.
+// Remove drops the given posts, which must be in the order of the outbox.
 func (o *Outbox) Remove(gone []store.Post) {
 	if len(gone) == 0 {
 		return
