@@ -27,7 +27,7 @@ type Client struct {
 	node  string // node to which read requests are forwarded, if any
 	http  *http.Client
 
-	addr     string // base, or the socket, for errors
+	addr     string // the base URL or the socket's address, for error messages
 	onSocket bool
 }
 
@@ -38,6 +38,7 @@ func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Cl
 		u := &url.URL{Scheme: "http", Host: "localhost:7180"} // where `trunkline console` serves the links
 		return &Client{base: u, token: token, http: &http.Client{Transport: socketTransport(path)}, addr: base, onSocket: true}, nil
 	}
+
 	if base == SocketPrefix {
 		return nil, fmt.Errorf("invalid admin address %q: add the path of the socket", base)
 	}
@@ -84,6 +85,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	if strings.Contains(path+"/", "/../") { // JoinPath would resolve ".." and reach a different endpoint
 		return nil, errors.New(`invalid name or ID "..": check the command's arguments`)
 	}
+
 	params := url.Values{}
 	maps.Copy(params, query)
 	if rest, ok := strings.CutPrefix(path+"/", roomPath("/")+"/"); ok { // no ServeMux wildcard matches a lone escaped slash
@@ -93,6 +95,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	if c.node != "" && method == http.MethodGet {
 		params.Set("node", c.node)
 	}
+
 	var payload io.Reader
 	if body != nil {
 		b, err := json.Marshal(body)
@@ -101,6 +104,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 		}
 		payload = bytes.NewReader(b)
 	}
+
 	u := c.base.JoinPath(path)
 	u.RawQuery = params.Encode()
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), payload)
@@ -113,6 +117,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+string(c.token))
 	}
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, c.unreachable(errors.Unwrap(err))
@@ -152,10 +157,12 @@ func (c *Client) readFailure(resp *http.Response) error {
 		errorBody
 		Code string // set only in responses from the client port, which has a different error format
 	}
+
 	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
 	if resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusMethodNotAllowed {
 		body.Error.Message += "; if its version is older than this command, upgrade it"
 	}
+
 	_ = c.decodeResponse(resp, &body) // keep the generic message if the body is unreadable
 	if body.Code == "not_found" {
 		body.Error.Message = "this is the node's client port; use its admin port (default 7180)"
@@ -168,7 +175,7 @@ func (c *Client) readFailure(resp *http.Response) error {
 
 func appPath(app string) string { return "/v1/apps/" + url.PathEscape(app) }
 
-// queryOf omits the parameters that are empty.
+// queryOf converts parameters to a URL query, and omits those that are empty.
 func queryOf(parameters map[string]string) url.Values {
 	values := url.Values{}
 	for name, value := range parameters {
@@ -208,6 +215,7 @@ func (c *Client) CheckHealth(ctx context.Context) error {
 	if failure, ok := errors.AsType[*Failure](err); !ok || failure.Status != http.StatusServiceUnavailable {
 		return err
 	}
+
 	reasons := []string{"the node is not ready"}
 	if r, err := c.Readiness(ctx); err == nil {
 		for _, check := range r.Checks {

@@ -206,6 +206,7 @@ func (c *ClusterStatus) Summarize() {
 		committed = max(committed, n.CommitIndex)
 		responded[n.NodeID] = n.Error == ""
 	}
+
 	c.Unreachable = []NodePair{}
 	for i := range c.Nodes {
 		n := &c.Nodes[i]

@@ -29,7 +29,7 @@ const (
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; frame-ancestors 'none'; " +
 	"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'"
 
-// originPattern keeps the syntax of a hostile Host header out of the policy.
+// originPattern matches a plain origin. It keeps a hostile Host header from injecting syntax into the content policy.
 var originPattern = regexp.MustCompile(`^https?://[\w.-]+(:\d+)?`)
 
 // contentTypes takes priority over the system's table, which maps .js to text/plain on some Windows machines.
@@ -55,6 +55,7 @@ func (s *Server) fileHandler(extension string, content []byte) http.HandlerFunc 
 		if origin := originPattern.FindString(s.cfg.ClientURL(r)); origin != "" {
 			policy += " " + origin + " ws" + strings.TrimPrefix(origin, "http")
 		}
+
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Content-Type", cmp.Or(contentTypes[extension], mime.TypeByExtension(extension)))
@@ -70,11 +71,13 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.streams.release(owner)
+
 	live, err := s.cfg.NextLive(r.Context(), app, time.Time{})
 	if err != nil {
 		s.writeError(w, r, err)
 		return
 	}
+
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise delay the events
 	for err == nil && r.Method != http.MethodHead {
@@ -110,6 +113,7 @@ type streamCounts struct {
 func (c *streamCounts) acquire(app string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	full := c.byApp[""] >= maxOperatorStreams
 	if app != "" {
 		ofApps := c.total - c.byApp[""]
@@ -118,6 +122,7 @@ func (c *streamCounts) acquire(app string) error {
 	if full {
 		return TooMany.Errorf("open live stream: too many consoles are open on this node; close a window or use another node")
 	}
+
 	if c.byApp == nil {
 		c.byApp = make(map[string]int)
 	}

@@ -18,7 +18,7 @@ type RoomCrash struct {
 	RetryAt time.Time `json:"retryAt,omitzero"`
 }
 
-// RoomSuspect describes a handler of a room that was running in a crash, and has not ended since. It may be harmless.
+// RoomSuspect describes a room's handler that was running when a backend crashed, and has not finished since. It may be harmless.
 type RoomSuspect struct {
 	Handler string    `json:"handler"` // as in RoomCrash
 	Time    time.Time `json:"time"`    // of the last crash of the room's backend

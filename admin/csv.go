@@ -94,6 +94,7 @@ func (u Usage) WriteCSV(w io.Writer, withHeader bool) error {
 		}
 		rows = append(rows, append(header, "silentNodes"))
 	}
+
 	for i, t := range u.Times {
 		row := make([]string, 1+len(u.Series))
 		row[0] = t.UTC().Format(time.RFC3339)
@@ -112,6 +113,7 @@ func (l EventList) describeCSV(h http.Header) string {
 	for _, day := range l.Missing {
 		missing += day.MissingUsers
 	}
+
 	h.Set("Trunkline-Cursor", l.Cursor)
 	h.Set("Trunkline-More", strconv.FormatBool(l.More))
 	h.Set("Trunkline-Missing-Users", strconv.Itoa(missing))

@@ -74,6 +74,7 @@ func Decode(r *http.Request, v any) error {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return Code{http.StatusUnsupportedMediaType, "content_type"}.Errorf("content type must be application/json")
 	}
+
 	body, err := io.ReadAll(r.Body)
 	if err == nil {
 		err = decodeStrictly(body, v)
@@ -95,6 +96,7 @@ func decodeStrictly(body []byte, v any) error {
 	if text[0] == '\'' {
 		return errors.New("it begins with a single quote, which cmd.exe does not remove; send it from a file, as in curl -d @FILE")
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(v); err != nil {

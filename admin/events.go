@@ -30,10 +30,10 @@ const (
 	EventBackendEnded    = "backend-ended"
 
 	// These describe the process that an agent runs for a room.
-	EventProcessStarted     = "process-started"      // it is ready; Reason is like "PID 4711"
+	EventProcessStarted     = "process-started"      // the process is ready; Reason is like "PID 4711"
 	EventProcessEnded       = "process-ended"        // without a failure; Reason is a ProcessEnd.Cause
 	EventProcessStartFailed = "process-start-failed" // Reason is like "exit status 7"
-	EventProcessCrashed     = "process-crashed"      // the same, after it was ready
+	EventProcessCrashed     = "process-crashed"      // the process failed after it was ready; Reason is like "exit status 7"
 )
 
 // EventKinds returns the values of Event.Kind.
@@ -95,9 +95,9 @@ type EventList struct {
 type MissingDay struct {
 	App          string    `json:"appId"`
 	Day          time.Time `json:"day"`
-	KeptOneOf    int       `json:"keptOneOf"`    // the log has kept one of this many users, each with all events
+	KeptOneOf    int       `json:"keptOneOf"`    // the log has kept the events of one in this many users, each user's completely
 	MissingUsers int       `json:"missingUsers"` // an estimate
-	UserMissing  bool      `json:"userMissing"`  // whether EventQuery.User is among them, provided that it is an ID
+	UserMissing  bool      `json:"userMissing"`  // whether EventQuery.User is among the missing users, provided that it is an ID
 
 	RoomsKeptOneOf int `json:"roomsKeptOneOf"` // like KeptOneOf, for the events of rooms, which have their own budget
 }

@@ -22,11 +22,13 @@ func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 		s.writeError(w, r, BadRequest.Errorf("a request for CSV cannot be forwarded; remove the 'node' parameter"))
 		return
 	}
+
 	query.Del("node")
 	path := r.URL.EscapedPath()
 	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
+
 	status, body, err := s.cfg.Forward(r.Context(), node, path)
 	if err == nil && (status < 200 || status > 599) {
 		err = Unreachable.Errorf("node %s returned invalid HTTP status %d for a forwarded request; query that node directly", node, status)
@@ -35,6 +37,7 @@ func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 		s.writeError(w, r, err)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(body)
@@ -54,6 +57,7 @@ func (s *Server) ServeForwarded(ctx context.Context, path string) (status int, b
 			s.forwardableMux.ServeHTTP(out, r)
 		}()
 	}
+
 	if out.Len() > maxForwardedBytes {
 		out = newResponseBuffer()
 		const text = "response is too large to forward (at most %d bytes); lower the limit or query the node directly"

@@ -18,11 +18,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.recoverPanic(w, r)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
+
 	authorized, err := s.authorize(r)
 	if err != nil {
 		s.writeError(w, r, err)
 		return
 	}
+
 	defer s.protectConn(authorized)()
 	authorized.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	s.mux.ServeHTTP(w, authorized)
@@ -35,6 +37,7 @@ func (s *Server) protectConn(r *http.Request) (release func()) {
 	if !authenticated {
 		return func() {}
 	}
+
 	isApp, limit := caller.App != "", 0
 	if isApp {
 		limit = maxAppRequests
@@ -42,6 +45,7 @@ func (s *Server) protectConn(r *http.Request) (release func()) {
 	if !s.protected.Acquire(isApp, limit) {
 		return func() {}
 	}
+
 	unprotect := connlimit.Protect(r.Context())
 	return func() {
 		unprotect()

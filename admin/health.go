@@ -48,6 +48,7 @@ func (s *Server) monitoringHandler() http.Handler {
 	mux.Handle("GET /metrics", s.metricsHandler())
 	mux.Handle("GET /livez", plainTextHandler(http.StatusOK, "ok"))
 	mux.HandleFunc("GET /readyz", s.serveReadyz)
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer s.recoverPanic(w, r)
 		w.Header().Set("Cache-Control", "no-store")

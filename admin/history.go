@@ -60,8 +60,8 @@ type Assignment struct {
 	// PauseMillis is the longest time that a node held its sessions between this backend and the next. It is 0 if no node
 	// has measured a pause.
 	PauseMillis float64 `json:"pauseMillis,omitempty"`
-	// FailedHandler is the last handler whose failure has made the backend release or refuse the room. It has its name in the
-	// JavaScript SDK, such as "message". The error's text stays on the backend, because it may hold game data.
+	// FailedHandler is the last handler whose failure has made the backend release or refuse the room. The value is the handler's name
+	// in the JavaScript SDK, such as "message". The error's text stays on the backend, because it may hold game data.
 	FailedHandler string    `json:"failedHandler,omitempty"`
 	FailedAt      time.Time `json:"failedAt,omitzero"`
 	// Detail says why an agent has given up the room, such as "its process crashed (exit status 7)".
@@ -71,7 +71,7 @@ type Assignment struct {
 // Cause tells why a room has left a backend.
 type Cause string
 
-// causeSentences describes each cause, and docs/operations/troubleshooting.md those with more than one meaning.
+// These are the values of Cause. causeSentences describes each one, and docs/operations/troubleshooting.md the ambiguous ones.
 const (
 	CauseDisconnected  Cause = "backend-disconnected"
 	CauseSilent        Cause = "backend-silent"

@@ -39,6 +39,7 @@ type pendingLogin struct {
 func (c *loginCodes) issue(app, cookie string) (LoginCode, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now, unused := time.Now(), 0
 	maps.DeleteFunc(c.byHash, func(_ [sha256.Size]byte, login pendingLogin) bool { return now.After(login.expires) })
 	for _, login := range c.byHash {
@@ -49,6 +50,7 @@ func (c *loginCodes) issue(app, cookie string) (LoginCode, error) {
 	if unused >= maxCodesPerApp {
 		return LoginCode{}, TooMany.Errorf("create login code: %d earlier codes are unused; retry in a minute", unused)
 	}
+
 	if c.byHash == nil {
 		c.byHash = make(map[[sha256.Size]byte]pendingLogin)
 	}
@@ -91,6 +93,7 @@ func (s *Server) logIn(r *http.Request) (cookie string, lifetime time.Duration, 
 	if err := Decode(r, &req); err != nil {
 		return "", 0, err
 	}
+
 	switch req {
 	case LoginRequest{}:
 	case LoginRequest{Code: req.Code}:
@@ -148,12 +151,14 @@ func (s *Server) verifyCookie(value string) (caller Caller, expires time.Time, o
 	if err != nil || len(fields) != 4 || time.Now().Unix() >= expiry {
 		return Caller{}, expires, false
 	}
+
 	ok = true
 	if id, isShare := strings.CutPrefix(fields[2], sharePrefix); isShare {
 		caller, ok = Caller{App: fields[1], ReadOnly: true, fingerprint: fields[2]}, s.cfg.HasShare(fields[1], id)
 	} else if fingerprint, err := wire.ParseAppID(fields[2]); err == nil {
 		caller, ok = s.callerByFingerprint(fingerprint)
 	}
+
 	return caller, time.Unix(expiry, 0), ok && slices.ContainsFunc(s.cfg.CookieKeys(), func(key []byte) bool {
 		return hmac.Equal([]byte(value), []byte(s.signCookie(key, caller, expiry)))
 	})

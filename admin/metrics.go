@@ -32,7 +32,7 @@ const (
 // forbiddenLabels lists the labels that are rejected because they would create one series per user, room or connection.
 var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", "conn", "token"}
 
-// roomMetric alone may have the label "room". It has only a few series for each app, and an alert must name the room.
+// roomMetric is the only metric that may have the label "room". It has few series for each app, and an alert must name the room.
 const roomMetric = "crashing_room"
 
 // collector adapts Config.Collect to Prometheus.
@@ -70,6 +70,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		if open.addBucket(name, value, pairs) {
 			return
 		}
+
 		var metric prometheus.Metric
 		if base, isSum := strings.CutSuffix(name, "_sum"); isSum && base == open.name {
 			metric = s.admit(base, pairs, len(open.buckets)+3, func(desc *prometheus.Desc, values []string) (prometheus.Metric, error) {
@@ -85,6 +86,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			out <- metric
 		}
 	})
+
 	metrics.Collect(func(name string, value float64, label ...string) {
 		out <- prometheus.MustNewConstMetric(newDesc(name, label[:1]), prometheus.GaugeValue, value, label[1])
 	}, &metrics.Scrape{Refused: s.refused})
@@ -113,6 +115,7 @@ type sampleFilter struct {
 func (s *sampleFilter) admit(name string, pairs []string, series int, build func(*prometheus.Desc, []string) (prometheus.Metric, error)) prometheus.Metric {
 	names, values, ok := splitLabels(name, pairs)
 	key, reason := name+"\xff"+strings.Join(pairs, "\xff"), "labels"
+
 	switch {
 	case !ok:
 	case s.seen[key]:
@@ -121,11 +124,13 @@ func (s *sampleFilter) admit(name string, pairs []string, series int, build func
 		reason = "excess"
 	default:
 		if metric, err := build(newDesc(name, names), values); err == nil {
-			s.seen[key], s.series = true, s.series+series
+			s.seen[key] = true
+			s.series += series
 			s.perName[name]++
 			return metric
 		}
 	}
+
 	s.refused[reason]++
 	return nil
 }
@@ -137,7 +142,8 @@ func splitLabels(metric string, pairs []string) (names, values []string, ok bool
 		if len(pair) != 2 || slices.Contains(forbiddenLabels, pair[0]) && !isException || slices.Contains(names, pair[0]) {
 			return nil, nil, false
 		}
-		names, values = append(names, pair[0]), append(values, strings.ToValidUTF8(pair[1], "?"))
+		names = append(names, pair[0])
+		values = append(values, strings.ToValidUTF8(pair[1], "?"))
 	}
 	return names, values, true
 }
@@ -159,6 +165,7 @@ func (h *histogram) addBucket(name string, value float64, pairs []string) bool {
 	if err != nil {
 		return false
 	}
+
 	if h.name != base {
 		*h = histogram{name: base, buckets: make(map[float64]uint64)}
 	}

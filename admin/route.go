@@ -20,8 +20,8 @@ const (
 	CertificateTLSOff  = "tls-off" // a proxy must have the certificate
 )
 
-// RouteRequest is the body of POST /v1/apps/{app}/routes. It needs a rule or a default room, unless its host is a wildcard such
-// as *.notes.example.com. That gives each room a host, and has only the rule "host", which is its default.
+// RouteRequest is the body of POST /v1/apps/{app}/routes. It needs a rule or a default room, unless its host is a wildcard such as
+// *.notes.example.com. A wildcard gives each room its own host, and allows only the rule "host", which is also its default.
 type RouteRequest struct {
 	Host        string   `json:"host"`
 	Rules       []string `json:"rules"`                 // path:/docs/{room}, query:NAME or header:NAME; the first match names the room
@@ -39,7 +39,7 @@ type HostRoute struct {
 	Certificate string `json:"certificate"` // at the node that has responded
 	// Advice names the next step towards a wildcard's certificate, while that is pending or missing.
 	Advice string `json:"advice,omitempty"`
-	// Warning is set if the route opens rooms that need a token for one room at their own hosts. It names the next step.
+	// Warning is set if the route exposes rooms whose own hosts require a token for that one room. The text names the next step.
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -10,7 +10,7 @@ type Scaling struct {
 	App string `json:"appId"`
 	// WantedBackends is Load rounded up. It is at least 1 while RecentlyRejected is set.
 	WantedBackends int `json:"wantedBackends"`
-	// Load is the work of the app, including what waits, in backends of average capacity.
+	// Load is the app's work, including waiting work, measured in backends of average capacity.
 	Load float64 `json:"load"`
 	// Backends and Capacity count the live backends that take new rooms. A backend that declares no capacity counts as 1,000.
 	Backends int `json:"backends"`

@@ -154,6 +154,7 @@ func (s *Server) serve(ctx context.Context, g *errgroup.Group, name string, hand
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 	}
+
 	for _, ln := range listeners {
 		g.Go(func() error {
 			if err := server.Serve(connlimit.Listener(ln, maxConnsPerPort)); !errors.Is(err, http.ErrServerClosed) {
@@ -162,6 +163,7 @@ func (s *Server) serve(ctx context.Context, g *errgroup.Group, name string, hand
 			return nil
 		})
 	}
+
 	g.Go(func() error {
 		<-ctx.Done()
 		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
@@ -196,6 +198,7 @@ func (s *Server) addRoutes() {
 	s.handle(routeForwardable, s.serveOrForward)
 	s.handle("GET /readyz", s.serveOrForward)
 	s.forwardableMux.HandleFunc("GET /readyz", s.serveReadyz)
+
 	for pattern, endpoint := range s.cfg.Endpoints {
 		if strings.HasPrefix(pattern, "GET ") {
 			s.routes = append(s.routes, pattern)
@@ -204,6 +207,7 @@ func (s *Server) addRoutes() {
 			s.handle(pattern, s.endpointHandler(endpoint))
 		}
 	}
+
 	if s.cfg.Pprof {
 		s.handle("GET /debug/pprof/", pprof.Index)
 		s.handle("GET /debug/pprof/cmdline", http.NotFound) // the command line may contain an invite

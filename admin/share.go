@@ -38,7 +38,8 @@ func (s *Server) SignShare(app, id string, expires time.Time) Share {
 	return Share{Token: token, App: app, Expires: expires}
 }
 
-// callerByShare rejects the cookies of other logins, which would gain rights as bearer tokens.
+// callerByShare authenticates the token of a share link. It rejects the cookies of other logins, which have the same format and would
+// gain rights as bearer tokens.
 func (s *Server) callerByShare(token string) (caller Caller, expires time.Time, ok bool) {
 	caller, expires, ok = s.verifyCookie(token)
 	return caller, expires, ok && caller.ReadOnly

@@ -51,7 +51,7 @@ func (c *Client) mayBeDev() bool {
 	return c.base.Scheme == "http" && (strings.EqualFold(c.Host(), "localhost") || net.ParseIP(c.Host()).IsLoopback())
 }
 
-// unreachable adds the next step to a connection error.
+// unreachable wraps a connection error with advice on what to do next.
 func (c *Client) unreachable(err error) error {
 	advice := "check --admin, or start a node with 'trunkline dev'"
 	if c.onSocket && errors.Is(err, fs.ErrPermission) {

@@ -178,7 +178,7 @@ type Backend struct {
 	GraceMillis float64 `json:"graceMillis,omitempty"`
 	// Health is "degraded" while the backend wants no new rooms, and "failed" while it also gives up its rooms.
 	Health string `json:"health,omitempty"`
-	// OtherStore means that the backend lacks its app's store, so it gets none of the rooms in there.
+	// OtherStore means that the backend lacks its app's store, so it gets none of the rooms that are kept in that store.
 	OtherStore bool `json:"otherStore,omitempty"`
 }
 
@@ -202,7 +202,7 @@ type Room struct {
 	Tainted     string `json:"taintedBackendName,omitempty"` // name of the previous backend, which may have a stale copy of the room
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
 
-	// Failing is nil unless the room cannot load, or keeps failing without a client's doing. Status does not show that.
+	// Failing is nil unless the room cannot load, or keeps failing without any client input. Status does not show such failures.
 	Failing *RoomFailure `json:"failing,omitempty"`
 	// Cause says how the backend of a "free" room has ended. With CauseShutdown, nothing has failed.
 	Cause Cause `json:"cause,omitempty"`
@@ -221,7 +221,7 @@ type Room struct {
 
 // RoomAlarm describes a room's next alarm.
 type RoomAlarm struct {
-	// Time is zero if only the room's store has it. Of a loaded room, only a RoomExplanation has the time.
+	// Time is zero if only the room's store knows it. For a loaded room, it is set only in a RoomExplanation.
 	Time time.Time `json:"time,omitzero"`
 	// Retry is when a resting room tries a failed post or alarm again, or zero. Time is then zero if the room has no other alarm.
 	Retry time.Time `json:"retry,omitzero"`
@@ -262,7 +262,8 @@ type Token struct {
 	User    string    `json:"user"`
 	Expires time.Time `json:"expires"`
 	Link    string    `json:"link,omitempty"` // logs a browser in, if the token is for one room that has a host of its own
-	// NeedsRoom means that the token is for all rooms, which the app refuses except at its ordinary routes, because its rooms have hosts.
+	// NeedsRoom means that the token is for all rooms, although the app's rooms have their own hosts. The app then accepts the token
+	// only at its ordinary routes.
 	NeedsRoom bool `json:"needsRoom,omitempty"`
 }
 

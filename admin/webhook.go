@@ -29,10 +29,10 @@ type WebhookNode struct {
 	NodeID   string `json:"nodeId"`
 	UsageOff bool   `json:"usageOff,omitempty"` // whether the node runs with --usage off, and so has no events
 
-	Delivered uint64 `json:"delivered"` // events
-	Queued    int    `json:"queued"`    // events
-	Dropped   uint64 `json:"dropped"`   // events
-	Failures  uint64 `json:"failures"`  // requests
+	Delivered uint64 `json:"delivered"` // number of events
+	Queued    int    `json:"queued"`    // number of events
+	Dropped   uint64 `json:"dropped"`   // number of events
+	Failures  uint64 `json:"failures"`  // number of requests
 
 	LastError   string    `json:"lastError,omitempty"`
 	LastErrorAt time.Time `json:"lastErrorAt,omitzero"`

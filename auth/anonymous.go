@@ -43,6 +43,7 @@ func (p *Providers) macAndSeed(random string) (mac [anonymousMAC]byte, seed uint
 	_, _ = h.Write([]byte("trunkline anonymous id 1\x00"))
 	_, _ = h.Write([]byte(random))
 	sum := h.Sum(nil)
+
 	v := binary.BigEndian.Uint64(sum)
 	for i := range mac {
 		mac[i] = base36[v%36]

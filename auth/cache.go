@@ -46,6 +46,7 @@ func (c *tokenCache) get(sum [32]byte) (cachedToken, bool) {
 func (c *tokenCache) put(sum [32]byte, e cachedToken) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if _, ok := c.index[sum]; ok {
 		return
 	}
@@ -54,10 +55,13 @@ func (c *tokenCache) put(sum [32]byte, e cachedToken) {
 		c.slots = append(c.slots, &cacheSlot{sum: sum, cachedToken: e})
 		return
 	}
+
+	// The cache is full. Advance the hand to the first slot that was not read since the last scan.
 	for c.slots[c.hand].used {
 		c.slots[c.hand].used = false
 		c.hand = (c.hand + 1) % len(c.slots)
 	}
+
 	delete(c.index, c.slots[c.hand].sum)
 	*c.slots[c.hand] = cacheSlot{sum: sum, cachedToken: e}
 	c.index[sum] = c.hand
@@ -67,16 +71,20 @@ func (c *tokenCache) put(sum [32]byte, e cachedToken) {
 func (c *tokenCache) drop(sum [32]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	i, ok := c.index[sum]
 	if !ok {
 		return
 	}
+
+	// Fill the gap with the last slot.
 	last := len(c.slots) - 1
 	c.slots[i] = c.slots[last]
 	c.index[c.slots[i].sum] = i
 	c.slots[last] = nil
 	c.slots = c.slots[:last]
 	delete(c.index, sum)
+
 	if c.hand >= last {
 		c.hand = 0
 	}

@@ -104,6 +104,7 @@ func (c *idClaims) check(src *issuerConfig, now time.Time) error {
 	if err := c.checkIssuer(src); err != nil {
 		return err
 	}
+
 	limit := maxSubject
 	if src.tenants != nil {
 		limit -= len(c.tenant()) + 1
@@ -116,6 +117,7 @@ func (c *idClaims) check(src *issuerConfig, now time.Time) error {
 	case c.ExpiresAt.Sub(now) > maxIDTokenTTL+Leeway:
 		return reject("exp", "is more than 24 h ahead; shorten the lifetime of the issuer's tokens")
 	}
+
 	return c.checkAudience(src)
 }
 
@@ -128,9 +130,11 @@ func (c *idClaims) checkIssuer(src *issuerConfig) error {
 		}
 		names = []string{c.withTenant(names[0])}
 	}
+
 	if slices.Contains(names, c.Issuer) {
 		return nil
 	}
+
 	var advice string
 	if strings.TrimSuffix(c.Issuer, "/") == strings.TrimSuffix(names[0], "/") {
 		advice = "; the final slash must match too"
@@ -154,6 +158,7 @@ func (c *idClaims) checkAudience(src *issuerConfig) error {
 		}
 		return nil
 	}
+
 	isClient := func(id string) bool { return slices.Contains(src.audience, id) }
 	switch {
 	case len(c.Audience) == 0 && src.parties == nil:

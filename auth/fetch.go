@@ -36,6 +36,7 @@ func newFetcher(allowHosts []string) *fetcher {
 		publicClient:       newClient(refusePrivate),
 		unrestrictedClient: newClient(nil),
 	}
+
 	for _, host := range allowHosts {
 		host = strings.ToLower(host)
 		if _, _, err := net.SplitHostPort(host); err == nil {
@@ -112,6 +113,7 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid issuer URL: %w", err)
 	}
+
 	host, port := strings.ToLower(u.Hostname()), u.Port()
 	if port == "" {
 		port = "443"
@@ -119,17 +121,20 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 			port = "80"
 		}
 	}
+
 	client := f.publicClient
 	if f.allowedHosts[net.JoinHostPort(host, port)] {
 		client = f.unrestrictedClient
 	} else if u.Scheme != "https" {
 		return nil, fmt.Errorf("issuer host %q uses plain HTTP; use HTTPS, or add the host to --issuer-hosts", u.Host)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, fmt.Errorf("create request to issuer: %w", err)
 	}
 	req.Header.Set("Accept", "application/json")
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err
@@ -138,6 +143,7 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("issuer %s returned HTTP status %d, want 200", u.Host, resp.StatusCode)
 	}
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxKeySet+1))
 	if err != nil {
 		return nil, err
@@ -152,12 +158,14 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
+
 	if address == "" {
 		base := strings.Replace(issuer, tenantPlaceholder, "common", 1)
 		raw, err := f.get(ctx, strings.TrimSuffix(base, "/")+"/.well-known/openid-configuration")
 		if err != nil {
 			return nil, fmt.Errorf("fetch discovery document: %w", err)
 		}
+
 		var doc struct {
 			Issuer string `json:"issuer"`
 			JWKS   string `json:"jwks_uri"`
@@ -165,6 +173,7 @@ func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[
 		if err := json.Unmarshal(raw, &doc); err != nil {
 			return nil, fmt.Errorf("parse discovery document: %w", err)
 		}
+
 		if doc.Issuer != issuer {
 			return nil, fmt.Errorf("discovery document names issuer %q, want %q; correct the issuer URL in the login configuration", doc.Issuer, issuer)
 		}
@@ -173,6 +182,7 @@ func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[
 		}
 		address = doc.JWKS
 	}
+
 	raw, err := f.get(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("fetch key set: %w", err)

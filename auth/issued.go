@@ -27,6 +27,7 @@ func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) 
 	if len(keys) == 0 {
 		return nil, RefusedKey
 	}
+
 	signed := token.Raw[:strings.LastIndexByte(token.Raw, '.')]
 	last := len(keys) - 1
 	for _, key := range keys[:last] {

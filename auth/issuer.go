@@ -83,12 +83,14 @@ func (s *issuerCache) verify(ctx context.Context, src issuerConfig, token, nonce
 	if token == "" || len(token) > MaxToken {
 		return nil, reject("token", "has %d bytes, want 1 to %d; send it as idToken", len(token), MaxToken)
 	}
+
 	var keyErr error
 	var c idClaims
 	_, err := s.parser.ParseWithClaims(token, &c, func(t *jwt.Token) (key any, _ error) {
 		key, keyErr = s.keyFor(ctx, src, t, &c)
 		return key, keyErr
 	})
+
 	switch {
 	case keyErr != nil:
 		return nil, keyErr
@@ -109,6 +111,7 @@ func (s *issuerCache) keyFor(ctx context.Context, src issuerConfig, t *jwt.Token
 	if err := c.check(&src, s.clock()); err != nil {
 		return nil, err
 	}
+
 	kid, _ := t.Header["kid"].(string)
 	key, err := s.publicKey(ctx, src, kid)
 	switch {
@@ -128,6 +131,7 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 	if !s.contains(src) && !s.allowApp(src.app) {
 		return issuerKey{}, ErrUnavailable
 	}
+
 	is := s.getOrAdd(src)
 	for {
 		is.mu.Lock()
@@ -138,6 +142,8 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 			is.mu.Unlock()
 			return key, nil
 		}
+
+		// Another login is fetching the key set, so wait for its result.
 		if wait := is.fetchDone; wait != nil {
 			is.mu.Unlock()
 			select {
@@ -147,6 +153,8 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 				return issuerKey{}, ErrUnavailable
 			}
 		}
+
+		// If a rate limit forbids a fetch, answer from the cached keys.
 		if !is.attemptedAt.IsZero() && now.Sub(is.attemptedAt) < minFetchInterval || !s.allowApp(src.app) || !s.limit.AllowN(now, 1) {
 			usable := !is.fetchedAt.IsZero() && now.Sub(is.fetchedAt) < maxKeyAge
 			is.mu.Unlock()
@@ -158,7 +166,9 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 			}
 			return issuerKey{}, ErrUnavailable
 		}
-		is.attemptedAt, is.fetchDone = now, make(chan struct{})
+
+		is.attemptedAt = now
+		is.fetchDone = make(chan struct{})
 		is.mu.Unlock()
 		s.refreshKeys(ctx, is, src)
 	}
@@ -184,10 +194,12 @@ func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerCon
 		s.stats.FetchFailures.Add(1)
 		s.log.Warn("cannot fetch the keys of an issuer", "issuer", truncateForLog(src.names[0]), "err", truncateForLog(err.Error()))
 	}
+
 	is.mu.Lock()
 	defer is.mu.Unlock()
 	if err == nil {
-		is.keys, is.fetchedAt = keys, s.clock()
+		is.keys = keys
+		is.fetchedAt = s.clock()
 	}
 	close(is.fetchDone)
 	is.fetchDone = nil
@@ -222,12 +234,14 @@ func (s *issuerCache) getOrAdd(src issuerConfig) *issuer {
 	name := src.cacheKey()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if is, ok := s.entries[name]; ok {
 		if i := slices.Index(s.lru, name); i >= 0 {
 			s.lru = append(slices.Delete(s.lru, i, i+1), name)
 		}
 		return is
 	}
+
 	if len(s.lru) >= maxCachedIssuers {
 		delete(s.entries, s.lru[0])
 		s.lru = slices.Delete(s.lru, 0, 1)

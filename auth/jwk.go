@@ -50,6 +50,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 	if err := json.Unmarshal(raw, &set); err != nil {
 		return nil, fmt.Errorf("parse key set: %w", err)
 	}
+
 	keys := make(map[string]issuerKey)
 	for i := range set.Keys[:min(len(set.Keys), maxKeys)] {
 		k := &set.Keys[i]
@@ -61,6 +62,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 			keys[k.Kid] = key
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil, errors.New("parse key set: no supported signing key; want RSA (2048 to 8192 bits), P-256, P-384 or Ed25519")
 	}
@@ -90,6 +92,7 @@ func (k *jwk) publicKey() (issuerKey, bool) {
 			key.public = ed25519.PublicKey(x)
 		}
 	}
+
 	return key, key.public != nil && (k.Alg == "" || k.Alg == key.alg)
 }
 

@@ -105,12 +105,15 @@ func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 	if len(raw) > maxLoginConfig {
 		return LoginConfig{}, fmt.Errorf("parse login configuration: size is %d bytes, limit is %d", len(raw), maxLoginConfig)
 	}
+
 	var in rawLogin
 	if err := json.Unmarshal(raw, &in); err != nil {
 		return LoginConfig{}, errors.New("parse login configuration: expected a JSON object")
 	}
+
 	c := LoginConfig{Anonymous: isEnabled(in.Anonymous), Nickname: isEnabled(in.Nickname)}
 	c.Configured = c.Anonymous || c.Nickname || isEnabled(in.Google) || isEnabled(in.Email) || isEnabled(in.OIDC)
+
 	if c.Anonymous {
 		c.parseAnonymous(in.Anonymous)
 	}
@@ -136,6 +139,7 @@ func (c *LoginConfig) parseAnonymous(raw json.RawMessage) {
 	if json.Unmarshal(raw, &a) != nil || a.Separator == nil {
 		return
 	}
+
 	if len(*a.Separator) > maxSeparator {
 		c.ignore("anonymous: separator has %d bytes, limit is %d", len(*a.Separator), maxSeparator)
 		return
@@ -168,9 +172,11 @@ func parseList(field string, raw json.RawMessage) ([]string, error) {
 	} else if json.Unmarshal(raw, &many) != nil {
 		return nil, fmt.Errorf("%s must be a string or a list of strings", field)
 	}
+
 	if len(many) == 0 || len(many) > maxClients {
 		return nil, fmt.Errorf("%s has %d entries, want 1 to %d", field, len(many), maxClients)
 	}
+
 	for i := range many {
 		many[i] = usertext.Trim(many[i])
 	}
@@ -190,6 +196,7 @@ func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 		c.ignore("oidc: %d issuers configured, limit is %d", len(in), maxIssuers)
 		return
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(in)) {
 		if !isEnabled(in[name]) {
 			continue
@@ -198,11 +205,13 @@ func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 			c.ignore("oidc: invalid issuer name %q: must be 1 to 32 lowercase letters, digits or hyphens, and not a built-in login type", truncateForLog(name))
 			continue
 		}
+
 		login, err := parseIssuer(in[name])
 		if err != nil {
 			c.ignore("oidc %s: %v", name, err)
 			continue
 		}
+
 		if c.OIDC == nil {
 			c.OIDC = make(map[string]OIDCLogin)
 		}
@@ -222,6 +231,7 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	if err := json.Unmarshal(raw, &in); err != nil {
 		return OIDCLogin{}, errors.New("invalid issuer entry: expected an object with issuer and clientId")
 	}
+
 	var err error
 	optionalList := func(field string, raw json.RawMessage) (list []string) {
 		if err == nil && isEnabled(raw) {
@@ -229,13 +239,15 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 		}
 		return list
 	}
+
 	o := OIDCLogin{
 		Issuer: usertext.Trim(in.Issuer), JWKS: usertext.Trim(in.JWKS), Audience: optionalList("clientId", in.ClientID),
 		Parties: optionalList("authorizedParty", in.Party), Tenants: optionalList("tenants", in.Tenants),
 	}
-	if o.Audience == nil { // entries with a clientId may have an audience field of another meaning, as Auth0's SDKs do
+	if o.Audience == nil { // next to a clientId, the audience field may have another meaning, as it has in Auth0's SDKs
 		o.RequiredAudience = optionalList("audience", in.Audience)
 	}
+
 	switch {
 	case err != nil:
 		return OIDCLogin{}, err
@@ -244,6 +256,7 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	case o.RequiredAudience != nil && o.Parties != nil:
 		return OIDCLogin{}, errors.New("audience and authorizedParty exclude each other")
 	}
+
 	if err := checkURL(o.Issuer); err != nil {
 		return OIDCLogin{}, fmt.Errorf("invalid issuer: %w", err)
 	}
@@ -252,6 +265,7 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 			return OIDCLogin{}, fmt.Errorf("invalid jwks: %w", err)
 		}
 	}
+
 	err = o.normalizeTenants()
 	return o, err
 }
@@ -264,8 +278,10 @@ func (o *OIDCLogin) normalizeTenants() error {
 	if strings.Contains(o.Issuer, tenantPlaceholder) != (o.Tenants != nil) {
 		return errors.New(`tenants and an issuer with {tenantid} need each other; tenants is a list of tenant IDs, or "*" for all`)
 	}
+
 	for i := range o.Tenants {
-		if o.Tenants[i] = strings.ToLower(o.Tenants[i]); o.Tenants[i] != anyTenant && !tenantID.MatchString(o.Tenants[i]) {
+		o.Tenants[i] = strings.ToLower(o.Tenants[i])
+		if o.Tenants[i] != anyTenant && !tenantID.MatchString(o.Tenants[i]) {
 			return fmt.Errorf(`tenants contains %.80q, want a tenant's GUID or "*"`, o.Tenants[i])
 		}
 	}

@@ -68,6 +68,7 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	if cfg.Log == nil {
 		return nil, errors.New("auth: ProvidersConfig.Log is required")
 	}
+
 	cfg.GoogleKeys = cmp.Or(cfg.GoogleKeys, googleKeys)
 	p := &Providers{cfg: cfg}
 	p.issuers, p.unlistedIssuers = newIssuerCache(cfg, &p.stats), newIssuerCache(cfg, &p.stats)
@@ -111,6 +112,7 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	if !r.Config.Enabled(r.Method) {
 		return Identity{}, ErrLoginDisabled
 	}
+
 	switch r.Method {
 	case TypeAnonymous:
 		return p.newAnonymous(r.Config.NameSeparator()), nil
@@ -124,6 +126,7 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 		}
 		return c.identity(TypeGoogle, ""), nil
 	}
+
 	o := r.Config.OIDC[r.Method]
 	c, err := p.verify(ctx, r, issuerConfig{
 		app: r.App, names: []string{o.Issuer}, audience: o.Audience, keysURL: o.JWKS,
@@ -132,6 +135,7 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 	if err != nil {
 		return Identity{}, err
 	}
+
 	// Two issuers or tenants may use the same subject. Prefixing their names keeps user IDs unique.
 	prefix := r.Method + ":"
 	if o.Tenants != nil {

@@ -17,6 +17,7 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	if token == "" || len(token) > MaxToken {
 		return Identity{}, t.refuse(RefusedSize)
 	}
+
 	var c claims
 	_, err := jwt.ParseWithClaims(token, &c, t.renewalKey,
 		jwt.WithValidMethods([]string{"EdDSA"}), jwt.WithStrictDecoding(), jwt.WithAudience(app),
@@ -24,6 +25,7 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	if err != nil {
 		return Identity{}, t.refuse(refusalOf(err))
 	}
+
 	id := Identity{Type: c.Type, ID: c.User, Name: c.Name, Renewable: string(c.Renewable) == "true"}
 	if _, ok := c.validate(); !ok || !id.IsGuest() || !id.Renewable {
 		return Identity{}, t.refuse(RefusedClaims)
@@ -34,7 +36,8 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 // renewalKey returns the key of the node that has issued a token, and never an app's key.
 func (t *Tokens) renewalKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
-	if c.kid, _ = token.Header["kid"].(string); c.kid == "" || c.Issuer != t.cfg.Issuer {
+	c.kid, _ = token.Header["kid"].(string)
+	if c.kid == "" || c.Issuer != t.cfg.Issuer {
 		return nil, RefusedClaims
 	}
 	key, ok := t.cfg.Renewing(c.kid)

@@ -38,10 +38,12 @@ func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
 	if len(cursor) == cursorLength && [16]byte(cursor[:16]) == storeID {
 		seq = binary.BigEndian.Uint64(cursor[16:])
 	}
+
 	records, reached, err := s.file.changesSince(seq, maxExportRecords)
 	if err != nil {
 		return nil, nil, fmt.Errorf("export logins: %w", err)
 	}
+
 	next = binary.BigEndian.AppendUint64(storeID[:], reached)
 	if len(records) == 0 {
 		return nil, next, nil
@@ -89,7 +91,7 @@ func (s *Store) skips() func(record) bool {
 	return func(r record) bool { return expired(&r) || r.lastSeen > latest }
 }
 
-// merge keeps the newer of two records for a user, and leaves out those that the store skips.
+// merge writes a peer's batches, and keeps the newer of two records for a user. It drops expired and future-dated records.
 func (s *Store) merge(batches ...batch) (changed int, err error) {
 	skips := s.skips()
 	for i := range batches {
@@ -98,6 +100,7 @@ func (s *Store) merge(batches ...batch) (changed int, err error) {
 	if changed, err = s.file.write(batches...); err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)
 	}
+
 	s.stats.Imported.Add(uint64(changed))
 	if changed > 0 {
 		s.changed.Broadcast()
@@ -113,16 +116,21 @@ func decodeBatch(b []byte) ([]record, error) {
 	if magic := b[:len(batchMagic)]; string(magic) != batchMagic {
 		return nil, fmt.Errorf("%w: unsupported format %q, want %q", errBatch, magic, batchMagic)
 	}
+
 	sum := binary.BigEndian.Uint32(b[len(batchMagic):])
 	b = b[batchHead:]
 	if crc32.Checksum(b, castagnoli) != sum {
 		return nil, fmt.Errorf("%w: checksum mismatch", errBatch)
 	}
+
 	var out []record
 	for in := (unpack.Reader{Rest: b}); in.More(); {
 		var r record
-		r.app, r.id, r.kind = [32]byte(in.Fixed(32)), string(in.Field8()), string(in.Field8())
-		r.name, r.lastSeen = string(in.Field16()), int64(in.U64())
+		r.app = [32]byte(in.Fixed(32))
+		r.id = string(in.Field8())
+		r.kind = string(in.Field8())
+		r.name = string(in.Field16())
+		r.lastSeen = int64(in.U64())
 		if in.Failed || !r.valid() {
 			return nil, fmt.Errorf("%w: record %d is malformed", errBatch, len(out))
 		}

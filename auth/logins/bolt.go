@@ -66,10 +66,11 @@ type boltFile struct {
 	maxSize   int64 // file size limit in bytes
 
 	isListed func(app [32]byte) bool // may be nil
-	// listedBefore is the key in bucketChanges before which eviction has left only listed apps. Write transactions guard it.
+	// listedBefore is a key in bucketChanges. Eviction has removed all earlier entries of unlisted apps. Write transactions guard the
+	// field.
 	listedBefore []byte
 
-	used    atomic.Int64 // bytes at the latest write transaction
+	used    atomic.Int64 // the bytes in use at the latest write transaction
 	evicted atomic.Uint64
 }
 
@@ -82,9 +83,12 @@ func openBolt(path string) (*boltFile, error) {
 			return nil, fmt.Errorf("create login file: %w; check TMPDIR, or set --data-dir", err)
 		}
 		_ = f.Close()
-		b.path, b.temporary, b.maxSize = f.Name(), true, maxTemporarySize
+		b.path = f.Name()
+		b.temporary = true
+		b.maxSize = maxTemporarySize
 		defer b.removeIfTemporary() // so that a crash leaves nothing behind
 	}
+
 	err := b.open()
 	if err == nil {
 		if err = b.update(b.initBuckets); err != nil {
@@ -118,6 +122,7 @@ func (b *boltFile) initBuckets(tx *bbolt.Tx) error {
 			return err
 		}
 	}
+
 	meta := tx.Bucket(bucketMeta)
 	if v := meta.Get(keyVersion); v != nil {
 		if !bytes.Equal(v, fileVersion) {
@@ -128,6 +133,7 @@ func (b *boltFile) initBuckets(tx *bbolt.Tx) error {
 		}
 		return boltIndex{tx}.adoptUnindexed(b.id)
 	}
+
 	_, _ = rand.Read(b.id[:]) // never returns an error
 	return errors.Join(meta.Put(keyStoreID, b.id[:]), meta.Put(keyVersion, fileVersion))
 }
@@ -222,7 +228,8 @@ func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	return p, true
 }
 
-// write merges the batches that it has not seen, keeping the newer record for each key. It returns the number of changed records.
+// write merges the batches that the file does not have yet, keeping the newer record for each key. It returns the number of changed
+// records.
 func (b *boltFile) write(batches ...batch) (changed int, err error) {
 	err = b.update(func(tx *bbolt.Tx) error {
 		x, changes := boltIndex{tx}, tx.Bucket(bucketChanges)
@@ -231,6 +238,7 @@ func (b *boltFile) write(batches ...batch) (changed int, err error) {
 			if next.seq != 0 && next.seq <= seen {
 				continue
 			}
+
 			for i := range next.records {
 				if err := b.put(tx, &next.records[i]); err != nil {
 					return fmt.Errorf("write login: %w", err)
@@ -241,6 +249,7 @@ func (b *boltFile) write(batches ...batch) (changed int, err error) {
 					return fmt.Errorf("write login: %w", err)
 				}
 			}
+
 			changed += int(changes.Sequence() - from)
 		}
 		return b.evictOldest(tx, 2*changed) // evict twice as many as were written, because bbolt frees only whole pages
@@ -259,6 +268,7 @@ func (b *boltFile) put(tx *bbolt.Tx, r *record) error {
 			return err
 		}
 	}
+
 	seq, err := changes.NextSequence()
 	if err != nil {
 		return err
@@ -310,7 +320,8 @@ func (b *boltFile) changesSince(seq uint64, max int) (out []record, reached uint
 	return out, reached, err
 }
 
-// removeExpired also removes the segments that have become empty. It uses short transactions, to avoid blocking writes.
+// removeExpired removes the expired identities, and the segments that have become empty. It uses short transactions, to avoid blocking
+// writes.
 func (b *boltFile) removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error) {
 	for from := []byte{}; from != nil && ctx.Err() == nil; {
 		err := b.update(func(tx *bbolt.Tx) error {

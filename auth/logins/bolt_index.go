@@ -71,8 +71,9 @@ func (x boltIndex) add(s segment) error {
 	)
 }
 
-// adoptUnindexed adds segments for what a release up to 0.2.0 has written, before an upgrade or during a rollback. The origin of
-// such changes is the store, and they keep their numbers. A saved cursor thus tells which of a peer's changes need no copy.
+// adoptUnindexed adds segments for the changes that a release up to 0.2.0 has written, before an upgrade or during a rollback. Such
+// changes get the store's ID as their origin, and keep their sequence numbers. A saved cursor thus tells which of a peer's changes
+// need not be copied again.
 func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 	end := x.Bucket(bucketChanges).Sequence()
 	for from := x.Bucket(bucketSegments).Sequence(); from < end; from += maxExportRecords {
@@ -81,6 +82,7 @@ func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 			return err
 		}
 	}
+
 	return x.Bucket(bucketPeers).ForEach(func(_, cursor []byte) error {
 		if origin, seq := positionOf(cursor); seq > x.seen(origin) {
 			return x.add(segment{origin, seq, end, end})
@@ -89,11 +91,13 @@ func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 	})
 }
 
-// removeEmptySegments keeps the last segment of each origin, which passes the origin's number on to other stores.
+// removeEmptySegments removes the segments that have no records left. It keeps the last segment of each origin, because that segment
+// tells other stores the origin's sequence number.
 func (b *boltFile) removeEmptySegments(ctx context.Context) (err error) {
 	for from := []byte{}; from != nil && err == nil && ctx.Err() == nil; {
 		err = b.update(func(tx *bbolt.Tx) error {
 			x, segments, changes := boltIndex{tx}, tx.Bucket(bucketSegments), tx.Bucket(bucketChanges).Cursor()
+
 			var empty []segment
 			c := segments.Cursor()
 			k, v := c.Seek(from)
@@ -105,6 +109,7 @@ func (b *boltFile) removeEmptySegments(ctx context.Context) (err error) {
 				k, v = c.Next()
 			}
 			from = bytes.Clone(k)
+
 			for _, s := range empty {
 				if err := segments.Delete(numbers(s.origin, s.seq)); err != nil {
 					return err

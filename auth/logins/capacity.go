@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// warnAtShare is the share of its limit from which a store warns. The alert TrunklineLoginStoreFilling uses the same value.
+// warnAtShare is the fraction of the size limit at which a store begins to warn. The alert TrunklineLoginStoreFilling uses it too.
 const warnAtShare = 0.8
 
 // fill describes how full the file is.
@@ -17,12 +17,13 @@ type fill struct {
 	evicted uint64  // identities that were removed to make room
 }
 
-// warnIfFull logs at most once an hour, and again at the first eviction.
+// warnIfFull logs that the store is full or nearly full. It does so at most once an hour, and again at the first eviction.
 func (s *Store) warnIfFull() {
 	f := s.file.fill()
 	if f.share < warnAtShare && f.evicted == 0 {
 		return
 	}
+
 	s.mu.Lock()
 	now, last := s.cfg.Clock(), s.warnedOf
 	due := now.Sub(s.warnedAt) >= time.Hour || last.evicted == 0 && f.evicted > 0
@@ -30,6 +31,7 @@ func (s *Store) warnIfFull() {
 		s.warnedAt, s.warnedOf = now, f
 	}
 	s.mu.Unlock()
+
 	switch {
 	case due && f.evicted > last.evicted:
 		s.cfg.Log.Error("the login store is full and drops its oldest logins; lower --nickname-retention or --login-retention", "dropped", f.evicted)
@@ -39,11 +41,12 @@ func (s *Store) warnIfFull() {
 }
 
 // evictOldest removes up to count of the least recently changed identities if the file has reached its size limit. It removes
-// those of listed apps only if unlisted apps have none.
+// identities of listed apps only if unlisted apps have none left.
 func (b *boltFile) evictOldest(tx *bbolt.Tx, count int) error {
 	if b.used.Load() < b.maxSize {
 		return nil
 	}
+
 	var old []sequencedRecord
 	if b.isListed != nil {
 		old, b.listedBefore = findOldest(tx, b.listedBefore, count, b.isListed)
@@ -51,6 +54,7 @@ func (b *boltFile) evictOldest(tx *bbolt.Tx, count int) error {
 	if len(old) == 0 {
 		old, _ = findOldest(tx, nil, count, func([32]byte) bool { return false })
 	}
+
 	if err := deleteLogins(tx, old); err != nil {
 		return fmt.Errorf("evict old logins: %w", err)
 	}

@@ -21,11 +21,13 @@ func (s *Store) Delete(app, id string) error {
 	if !ok {
 		return nil // Put rejects the same keys
 	}
+
 	old, _ := s.newest(k) // may be dated by a node whose clock is ahead
 	tombstone := []record{{key: k, kind: kindDeleted, lastSeen: max(s.cfg.Clock().UnixMilli(), old.lastSeen+1)}}
 	if err := s.writeOwn(tombstone); err != nil {
 		return fmt.Errorf("delete login: %w", err)
 	}
+
 	s.mu.Lock()
 	s.queued.remove(tombstone)
 	s.writing.remove(tombstone)

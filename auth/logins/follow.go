@@ -43,6 +43,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) != 0 && len(request) != cursorLength {
 		return nil, fmt.Errorf("serve login poll: %w: cursor has %d bytes, want 0 or %d", errBatch, len(request), cursorLength)
 	}
+
 	timer := time.NewTimer(pollWait)
 	defer timer.Stop()
 	for over := false; ; {
@@ -51,10 +52,12 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		// Respond to the first poll immediately, so that the peer gets a cursor.
 		if batch != nil || over || len(request) == 0 {
 			return append(next, batch...), nil
 		}
+
 		select {
 		case <-changed:
 		case <-timer.C:
@@ -71,6 +74,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{})) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	followed := map[string]context.CancelFunc{}
 	for {
 		list, changed := peers()
@@ -84,12 +88,14 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 			one, followed[p.Name] = context.WithCancel(ctx)
 			wg.Go(func() { s.follow(one, p) })
 		}
+
 		for name, stop := range followed {
 			if !alive[name] {
 				stop()
 				delete(followed, name)
 			}
 		}
+
 		if !chans.Wait(ctx, changed) {
 			return nil
 		}
@@ -114,6 +120,7 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 		case !failing:
 			s.cfg.Log.Warn("cannot fetch logins from peer; retrying", "peer", p.Name, "err", err)
 		}
+
 		failing = true
 		s.pollFailures.Add(1)
 		chans.Sleep(ctx, pollRetryDelay)
@@ -124,6 +131,7 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
+
 	answer, err := p.Poll(ctx, cursor)
 	if err != nil {
 		return nil, err
@@ -131,6 +139,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, er
 	if len(answer) < cursorLength {
 		return nil, fmt.Errorf("login poll response has %d bytes, want at least %d", len(answer), cursorLength)
 	}
+
 	next, batch := slices.Clone(answer[:cursorLength]), answer[cursorLength:]
 	if len(batch) > 0 {
 		if _, err := s.Import(batch, next); err != nil {
@@ -139,6 +148,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, er
 	} else if bytes.Equal(cursor, next) {
 		return next, nil
 	}
+
 	if err := s.file.saveCursor(p.Name, next); err != nil {
 		return nil, fmt.Errorf("save login cursor for %s: %w", p.Name, err)
 	}

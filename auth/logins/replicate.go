@@ -13,18 +13,19 @@ import (
 // maxPageSegments keeps a page with maxExportRecords of the longest records below 1 MiB.
 const maxPageSegments = 1000
 
-// A batch has up to maxExportRecords records of one origin. A store that has written it has all earlier ones of that origin.
+// A batch has up to maxExportRecords records of one origin. A store that has written a batch also has the origin's earlier batches.
 type batch struct {
 	origin  uint64
 	seq     uint64 // 0 selects the origin's next number
 	records []record
 }
 
-// A segment tells where a store has written a batch: its records have the changes after from, up to and including to. A record
-// leaves its segment when it is replaced or removed.
+// A segment tells where a store has written a batch: the batch's records have the change numbers after from, up to and including to.
+// A record leaves its segment when it is replaced or removed.
 type segment struct{ origin, seq, from, to uint64 }
 
-// segment returns the segment of a batch that was written after the origin's batch seen. An own batch without changes needs none.
+// segment returns the segment for a batch that was written after the origin's batch number seen. The store's own batch needs no
+// segment if it has changed nothing.
 func (b batch) segment(seen, from, to uint64) (s segment, needed bool) {
 	return segment{b.origin, cmp.Or(b.seq, seen+1), from, to}, b.seq != 0 || to > from
 }
@@ -53,8 +54,8 @@ func (r replica) Vector() (v spread.Vector, err error) {
 	return v, err
 }
 
-// Read returns the segments in the order in which this store has written them. Two origins can have the same record, and only
-// the earlier segment holds it. In this order, a peer that continues at another store has missed no such record.
+// Read returns the segments in the order in which this store has written them. Two origins can have the same record, and only the
+// earlier segment holds it. This order ensures that a peer misses no such record if it continues to read from another store.
 func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
 	err = r.file.view(func(x boltIndex) {
 		origins, heads := spread.Vector{r.origin: 0}, map[uint64]segment{}
@@ -66,6 +67,7 @@ func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error
 				heads[origin] = s
 			}
 		}
+
 		for segments, count := 0, 0; len(heads) > 0; segments++ {
 			s := earliest(heads)
 			records := x.records(s)
@@ -73,6 +75,7 @@ func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error
 				page.More = true
 				return
 			}
+
 			if segments == 0 {
 				page.Data = numbers(uint64(r.cfg.Clock().UnixMilli()))
 			}
@@ -80,6 +83,7 @@ func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error
 			if s.origin == r.origin {
 				page.Last = s.seq
 			}
+
 			delete(heads, s.origin)
 			if next, ok := x.next(s.origin, s.seq); ok {
 				heads[s.origin] = next
@@ -104,8 +108,8 @@ func appendEntry(data []byte, b batch) []byte {
 	return append(binary.BigEndian.AppendUint32(data, uint32(len(records))), records...)
 }
 
-// Write refuses a page if a wrong clock may be the reason to skip a record. The vector would claim that record for good, and so
-// would the vector of every store that pulls from this one.
+// Write imports a peer's page. It refuses the page if a wrong clock may be the reason to skip a record. Otherwise this store's vector
+// would claim the skipped record forever, and so would the vector of every store that pulls from this one.
 func (r replica) Write(_ string, data []byte) error {
 	if len(data) == 0 {
 		return nil
@@ -113,6 +117,7 @@ func (r replica) Write(_ string, data []byte) error {
 	if len(data) < pageHead {
 		return fmt.Errorf("import logins: %w: the page is truncated", errBatch)
 	}
+
 	difference, skips := r.cfg.Clock().Sub(time.UnixMilli(int64(numberAt(data, 0)))).Abs(), r.skips()
 	var batches []batch
 	for data = data[pageHead:]; len(data) > 0; {
@@ -124,6 +129,7 @@ func (r replica) Write(_ string, data []byte) error {
 		if err != nil {
 			return fmt.Errorf("import logins: %w", err)
 		}
+
 		b := batch{binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:]), records}
 		if b.seq == 0 || len(records) > maxExportRecords {
 			return fmt.Errorf("import logins: %w: entry %d has no number or too many records", errBatch, len(batches))
@@ -131,8 +137,10 @@ func (r replica) Write(_ string, data []byte) error {
 		if difference > maxClockDifference && slices.ContainsFunc(records, skips) {
 			return fmt.Errorf("import logins: the clocks of the two nodes differ by %v; set the wrong one", difference.Round(time.Minute))
 		}
+
 		batches, data = append(batches, b), data[end:]
 	}
+
 	_, err := r.merge(batches...)
 	return err
 }

@@ -1,7 +1,8 @@
 // Package logins stores the type, ID, name and last login time of each app's users. Anonymous users are never stored.
 //
-// Identities are queued and written in batches. Lookups also find queued identities. An identity expires after [Config.Retention]. Each
-// node's store gets the identities of the other nodes through package spread, and keeps the newest record for each user. A deletion is such a record.
+// Identities are queued and written in batches. Lookups also find queued identities. An identity expires after [Config.Retention].
+// Each node's store gets the identities of the other nodes through package spread, and keeps the newest record for each user.
+// A deletion is replicated as such a record.
 //
 // The store rejects invalid IDs and corrupt batches. Its file must not be a symbolic link or be readable by other users.
 //
@@ -125,11 +126,13 @@ func Open(path string, cfg Config) (*Store, error) {
 	case cfg.Log == nil:
 		return nil, errors.New("open login store: Config.Log is required")
 	}
+
 	file, err := openBolt(path)
 	if err != nil {
 		return nil, err
 	}
 	file.isListed = cfg.IsListed
+
 	s := &Store{cfg: cfg, file: file, wake: make(chan struct{}, 1), origin: rand.Uint64(), queued: newQueue(), writing: newQueue()}
 	s.topic = cfg.Spread.Add("logins", replica{s})
 	return s, nil
@@ -139,9 +142,11 @@ func Open(path string, cfg Config) (*Store, error) {
 func (s *Store) Put(app string, id auth.Identity) bool {
 	k, ok := keyOf(app, id.ID)
 	r := record{key: k, kind: id.Type, name: id.Name, lastSeen: s.cfg.Clock().UnixMilli()}
+
 	s.mu.Lock()
 	ok = ok && r.valid() && !s.closed && s.queued.add(r)
 	s.mu.Unlock()
+
 	if !ok {
 		s.stats.Refused.Add(1)
 		return false
@@ -186,6 +191,7 @@ func (s *Store) newest(k key) (record, bool) {
 	}
 	closed := s.closed
 	s.mu.Unlock()
+
 	if !ok && !closed {
 		r, ok = s.file.get(k)
 	}
@@ -197,6 +203,7 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 	if id == "" || len(id) > maxID {
 		return auth.Identity{}, false
 	}
+
 	s.mu.Lock()
 	owners := append(s.queued.appsWithUser(id), s.writing.appsWithUser(id)...)
 	closed := s.closed
@@ -204,10 +211,12 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 	if closed {
 		return auth.Identity{}, false
 	}
+
 	owners = append(owners, s.file.appsWithUser(id)...)
 	if len(slices.Compact(owners)) != 1 {
 		return auth.Identity{}, false
 	}
+
 	r, ok := s.lookup(key{app: owners[0], id: id})
 	return r.identity(), ok
 }
@@ -232,6 +241,7 @@ func (s *Store) Run(ctx context.Context) error {
 	if err := s.removeExpired(ctx); err != nil {
 		return err
 	}
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -269,11 +279,13 @@ func (s *Store) flush() error {
 		if len(batch) == 0 {
 			return nil
 		}
+
 		if err := s.writeOwn(batch); err != nil {
 			s.stats.Failed.Add(1)
 			return err
 		}
 		s.stats.Written.Add(uint64(len(batch)))
+
 		s.mu.Lock()
 		s.writing.remove(batch)
 		s.mu.Unlock()
