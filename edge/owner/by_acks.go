@@ -16,25 +16,25 @@ const (
 	maxDeparted = 10_000
 )
 
-// departedMessages has the unacknowledged messages of a backend's closed sessions.
+// departedMessages holds the unacknowledged messages of a backend's closed sessions.
 type departedMessages = env.Expiring[room.Sender, room.InFlight]
 
-// byAcks finds a message that crashes its backends, from what one tunnel's backend has not acknowledged. It is the owner node's
-// part in the rules of edge/room/by_acks.go, and is safe for concurrent use.
+// byAcks identifies a message that crashes its backends, by looking at what one tunnel's backend has not acknowledged. It is the owner
+// node's part of the rules in edge/room/by_acks.go, and is safe for concurrent use.
 //
-// A traced tunnel has one too, because it may get messages that are suspect from the crashes of other backends.
+// A traced tunnel has a byAcks too, because it may get messages that the crashes of other backends have made suspect.
 type byAcks struct {
 	// These fields are constant before any room uses the tunnel.
 	conn     *backendConn
 	deps     *Deps
-	log      *room.InFlightLog // this node's
+	log      *room.InFlightLog // this node's log
 	isolator *room.Isolator    // lets one suspect message at a time reach the backend
-	departed *departedMessages // the backend's, so they outlast the tunnel; nil until Tunnel.bind
+	departed *departedMessages // shared with the backend, so that they outlast the tunnel; nil until Tunnel.bind
 }
 
 // suspectTurn is a session's state in byAcks. The room's lock guards it, except for the Isolation.
 type suspectTurn struct {
-	room.Isolation           // has the tunnel's turn while a suspect message is in flight
+	room.Isolation           // holds the tunnel's turn while a suspect message is in flight
 	wait           *turnWait // nil until a suspect message has waited on the current tunnel
 }
 
@@ -44,7 +44,7 @@ type turnWait struct {
 	ready chan struct{} // closed when the message has its turn, or waits no longer
 }
 
-// resumed marks the suspect messages of a session that returns, and forgets its wait on an earlier tunnel.
+// resumed marks the suspect messages of a resumed session, and forgets the session's wait on an earlier tunnel.
 func (x *byAcks) resumed(info *tunnel.Session, messages *delivery.ToBackend, turn *suspectTurn) {
 	messages.Suspect(x.log.LastSuspect(x.conn.process.App, info))
 	turn.wait = nil
@@ -66,6 +66,7 @@ func (x *byAcks) awaitTurn(turn *suspectTurn, seq uint64) <-chan struct{} {
 			}
 		})
 	}
+
 	select {
 	case <-turn.wait.ready:
 		return nil
@@ -80,14 +81,16 @@ func (x *byAcks) noteDeparture(f room.InFlight) {
 	x.departed.Add(f.Sender, merge(earlier, f), departedTTL)
 }
 
-// report tells all nodes which messages count as in flight on a tunnel that has ended. open returns those of its open sessions. None
-// count if the trace has judged the crash. An empty report keeps the clients' nodes from counting the crash themselves.
+// report tells all nodes which messages were in flight on a tunnel that has ended. open returns the in-flight messages of the tunnel's
+// open sessions. If the trace has judged the crash, the report is empty. It is still sent, so that the clients' nodes do not count the
+// crash themselves.
 func (x *byAcks) report(wasTraced bool, open func() []room.InFlight) {
 	c := x.conn
 	var report []room.InFlight
 	if !wasTraced && !x.isolator.GaveUp() && !c.env.Config.NameCrashesOnly {
 		report = x.takeUnacknowledged(open)
 	}
+
 	x.log.Add(c.process.App, c.Backend, report)
 	x.deps.Remote.AnnounceInFlight(c.process.App, c.Backend, report)
 }
@@ -98,6 +101,7 @@ func (x *byAcks) takeUnacknowledged(open func() []room.InFlight) (report []room.
 	for _, f := range open() {
 		all[f.Sender] = merge(all[f.Sender], f)
 	}
+
 	for _, f := range all {
 		if f.First <= f.Last {
 			report = append(report, f)
@@ -106,7 +110,7 @@ func (x *byAcks) takeUnacknowledged(open func() []room.InFlight) (report []room.
 	return report
 }
 
-// merge combines the ranges of two sessions of one client. An old that is zero or from another epoch has no effect.
+// merge combines the ranges of two sessions of one client. It ignores old if that is zero or from another epoch.
 func merge(old, f room.InFlight) room.InFlight {
 	if old.Epoch == f.Epoch {
 		f.First = max(f.First, old.First)

@@ -15,13 +15,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxRenewalGap exceeds the time between two frames of a backend that runs.
+// maxRenewalGap is longer than the time between two frames from a backend that is running normally.
 const maxRenewalGap = 600 * time.Millisecond
 
-// byTrace finds a room that crashes its backends, from the calls that one tunnel's backend reports. It runs the rules of package
+// byTrace identifies a room that crashes its backends, from the calls that one tunnel's backend reports. It applies the rules of package
 // crashes, and is safe for concurrent use, also under a room's lock.
 //
-// A tunnel that cannot be traced has one too, because it must refuse the calls that other tunnels have shown to be fatal.
+// A tunnel that cannot be traced has a byTrace too, because it must refuse the calls that other tunnels have shown to be fatal.
 type byTrace struct {
 	// These fields are constant.
 	conn      *backendConn
@@ -55,13 +55,14 @@ type clearance struct {
 
 func (c clearance) allowsFrame() bool { return c.refusal == "" && (c.tryAt.IsZero() || c.onlyMessages) }
 
-// clearToLoad must precede each frame that can load a room. s is the session that the frame opens, or nil. If the frame may be sent, clearToLoad
-// starts the room's trace if it needs one.
+// clearToLoad decides whether a frame that can load a room may be sent, and must be called before each such frame. s is the session that
+// the frame opens, or nil. If the frame may be sent, clearToLoad starts the room's trace if the room needs one.
 func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
 	c := x.lookup(id)
 	if c.TraceFor == 0 {
 		return result
 	}
+
 	now := time.Now()
 	call := callOf(s)
 	if c.Refuses(call, x.conn.Backend, x.conn.Version, now) {
@@ -71,6 +72,7 @@ func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Sessio
 	if !x.isOn() {
 		return result
 	}
+
 	isSender := s != nil && c.PostponesMessages(room.SenderOf(s))
 	tryAt := c.TryAt(x.upSince)
 	if (c.Postpones(call) || isSender) && now.Before(tryAt) && !x.conn.env.Config.NameCrashesOnly {
@@ -81,6 +83,7 @@ func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Sessio
 		x.addWaiting(id)
 		return result
 	}
+
 	x.startTrace(c, epoch, isSender || c.HasSuspect() && call == c.Suspect)
 	if s != nil && c.HasFatalCall() {
 		for _, seq := range c.Dropped(room.SenderOf(s)) {
@@ -96,25 +99,27 @@ func (x *byTrace) addWaiting(id wire.RoomID) {
 	x.trace.AddWaiting(id)
 }
 
-// startTrace traces a room once in an epoch, and again for the try of its suspect.
+// startTrace tells the backend to trace a room. It does so once per epoch, and again if isTry says that the suspect call is tried now.
 func (x *byTrace) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.trace.Has(c.Room, epoch) && !isTry {
 		return
 	}
+
 	x.trace.Add(c.Record, epoch, time.Now())
 	on := tunnel.Trace{Kind: wire.TraceOn, Room: c.Room, Epoch: epoch, Index: uint64(c.TraceFor.Milliseconds())}
 	if c.HasBlocked() && !x.conn.env.Config.NameCrashesOnly {
 		on.Code = wire.TraceHasBlocked
 	}
 	x.send(on)
+
 	if at := c.FailedAlarm(); at != 0 {
 		x.send(tunnel.Trace{Kind: wire.TraceAlarmFailed, Room: c.Room, Epoch: epoch, Index: at, Code: uint16(c.AlarmCrashes)})
 	}
 }
 
-// announcePostponement tells the backend why a room's suspect does not arrive.
+// announcePostponement tells the backend that a room's suspect call is postponed until tryAt.
 func (x *byTrace) announcePostponement(id wire.RoomID, epoch wire.Epoch, tryAt time.Time) {
 	handler := x.lookup(id).Suspect.Handler
 	wait := max(time.Until(tryAt), 0)
@@ -140,7 +145,7 @@ func (x *byTrace) callIn(f tunnel.Trace) crashes.Call {
 	return c
 }
 
-// answerAsk lets a room go on. An older node has made it ask, before the backend came here.
+// answerAsk lets a room continue that asks for permission. An older node told the room to ask, before the backend attached to this node.
 func (x *byTrace) answerAsk(f tunnel.Trace) {
 	x.send(tunnel.Trace{Kind: wire.TraceGoOn, Room: f.Room, Epoch: f.Epoch})
 	x.conn.Conn.Flush()
@@ -153,6 +158,7 @@ func (x *byTrace) started(f tunnel.Trace) {
 	x.heardAt = time.Now()
 	maybeSuspect := x.trace.Start(f.Room, call, x.heardAt)
 	x.mu.Unlock()
+
 	if !maybeSuspect {
 		return
 	}
@@ -162,7 +168,8 @@ func (x *byTrace) started(f tunnel.Trace) {
 	}
 }
 
-// probeAfterStart learns whether the backend has survived the start of a try. Its own heartbeats are too rare to show that.
+// probeAfterStart probes whether the backend has survived the start of a suspect call's try. The backend's own heartbeats are too rare
+// to show that.
 func (x *byTrace) probeAfterStart(ctx context.Context) {
 	if !chans.Sleep(ctx, crashes.Sudden) {
 		return
@@ -172,7 +179,7 @@ func (x *byTrace) probeAfterStart(ctx context.Context) {
 	}
 }
 
-// ended tells all nodes if the call was a suspect.
+// ended records the end of a room's running call. If that clears a suspect call, it tells all nodes.
 func (x *byTrace) ended(id wire.RoomID) {
 	x.mu.Lock()
 	x.heardAt = time.Now()
@@ -181,6 +188,7 @@ func (x *byTrace) ended(id wire.RoomID) {
 	if !maybeSuspect {
 		return
 	}
+
 	record := x.lookup(id).Record
 	isCleared := record.CallEnded(call)
 	if isCleared {
@@ -212,13 +220,15 @@ func (x *byTrace) report(orderly bool) {
 	x.reports.publish(report)
 }
 
-// judgeCrash takes a backend that has been silent before its tunnel's end as blocked since its last frame.
+// judgeCrash returns the records for the rooms that may have caused the tunnel's end. A backend that was silent before that end counts
+// as blocked since its last frame.
 func (x *byTrace) judgeCrash() []crashes.Record {
 	c := x.conn
 	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: c.Backend, OnlySuspects: c.env.Config.NameCrashesOnly}
 	for _, b := range c.env.Table.Candidates(c.process.App, nil) {
 		end.Newest = max(end.Newest, b.ID)
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if end.At.Sub(x.heardAt) > maxRenewalGap {
@@ -236,6 +246,7 @@ func callOf(s *tunnel.Session) crashes.Call {
 	if !s.Kind.IsRequest() {
 		return joinCall(s.Room, s.User)
 	}
+
 	var join wire.JoinBody
 	var head wire.RequestHead
 	_ = join.Decode(s.Join) // a node has encoded both
@@ -244,7 +255,7 @@ func callOf(s *tunnel.Session) crashes.Call {
 	return crashes.Call{Handler: wire.HandlerRequest, Source: [16]byte(sum[:])}
 }
 
-// joinCall ignores the client, because a user who reloads a page returns as another one.
+// joinCall returns the call for a user's join. It ignores the client ID, because a user who reloads a page returns with a new one.
 func joinCall(id wire.RoomID, user string) crashes.Call {
 	return crashes.Call{Handler: wire.HandlerJoin, Source: room.SenderOf(&tunnel.Session{Room: id, User: user})}
 }

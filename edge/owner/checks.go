@@ -20,7 +20,7 @@ var errNoTunnel = errors.New("the backend has no tunnel; check 'trunkline backen
 type CheckQuestion struct {
 	Check wire.Check
 	Room  wire.RoomID
-	ID    uint64 // the operator's choice, which keeps it from getting the answer to an earlier question
+	ID    uint64 // chosen by the operator, so that a new question does not get the answer to an earlier one
 }
 
 // A CheckAnswer is a backend's answer to a CheckQuestion.
@@ -43,7 +43,7 @@ type checkRelay struct {
 	mu         sync.Mutex
 	lastNumber uint64                       // guarded by mu, like the maps
 	open       map[CheckQuestion]*openCheck // until the answer is fetched
-	unanswered map[uint64]*openCheck        // by their numbers
+	unanswered map[uint64]*openCheck        // keyed by openCheck.number
 }
 
 type openCheck struct {
@@ -57,12 +57,13 @@ func newCheckRelay(conn *backendConn) *checkRelay {
 	return &checkRelay{conn: conn, open: map[CheckQuestion]*openCheck{}, unanswered: map[uint64]*openCheck{}}
 }
 
-// Abilities fails unless the backend is attached to this node, and responds.
+// Abilities returns what a backend can do in a rollout. It fails unless the backend is attached to this node and responds.
 func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, error) {
 	t := o.Tunnel(id)
 	if t == nil {
 		return Abilities{}, errNoTunnel
 	}
+
 	can := Abilities{Saves: tunnel.SupportsMoves(t.Conn) && tunnel.SavesRooms(t.Conn)}
 	if !can.Saves || !t.byTrace.hasFeature() {
 		return can, nil
@@ -78,7 +79,8 @@ func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, er
 	return can, nil
 }
 
-// Check asks a backend of this node, unless the same question is open. It returns nil if ctx ends before the answer has come.
+// Check sends a question to a backend of this node, unless the same question is already open, and waits for the answer. It returns nil
+// if ctx ends first.
 func (o *Owner) Check(ctx context.Context, id wire.BackendID, q CheckQuestion) (*CheckAnswer, error) {
 	t := o.Tunnel(id)
 	if t == nil {

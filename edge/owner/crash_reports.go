@@ -15,14 +15,14 @@ import (
 type crashReports struct {
 	env  *env.Env
 	deps *Deps
-	log  *crashes.Log // this node's
+	log  *crashes.Log // this node's log
 }
 
 func (cr *crashReports) caseOf(key room.Key) crashes.Case {
 	return cr.log.Lookup(key.App, key.ID, time.Now())
 }
 
-// publish adds a report to the logs of all nodes, if all of them know such reports.
+// publish adds a report to the logs of all nodes. It does nothing until the feature level shows that all nodes support such reports.
 func (cr *crashReports) publish(report crashes.Report) {
 	if cr.env.Table.Level() >= placement.CrashesLevel {
 		cr.log.Add(report, time.Now())
@@ -30,12 +30,12 @@ func (cr *crashReports) publish(report crashes.Report) {
 	}
 }
 
-// publishRecord publishes a change that no crash has caused, so it counts at once.
+// publishRecord publishes a change of a room's record that no crash has caused. Such a change takes effect at once.
 func (cr *crashReports) publishRecord(app wire.AppID, record crashes.Record) {
 	cr.publish(crashes.Report{Header: crashes.Header{App: app}, Records: []crashes.Record{record}})
 }
 
-// LiftRefusals lets a room's calls reach its backends again, on all nodes. It returns false if none is refused.
+// LiftRefusals lets a room's refused calls reach its backends again, on all nodes. It returns false if the room has no refused call.
 func (cr *crashReports) LiftRefusals(key room.Key) bool {
 	record := cr.caseOf(key).Record
 	if !record.HasFatalCall() || record.Lifted {

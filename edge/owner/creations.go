@@ -11,8 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Creations follows each created room of this node's backends from the commit of its firm row until the backend accepts it. Meanwhile
-// the room takes no session and does not move. If its creator never finishes, Creations removes the row. It is safe for concurrent use.
+// Creations tracks each created room of this node's backends from the commit of its firm row until the backend accepts the room. In that
+// time, the room takes no session and does not move. If the creator never finishes, Creations removes the row. It is safe for
+// concurrent use.
 type Creations struct {
 	// These fields are constant.
 	env   *env.Env
@@ -30,10 +31,10 @@ type assignment struct {
 	epoch wire.Epoch
 }
 
-// creation has the events of one create. The commit and the backend's answer may be noticed in either order.
+// creation records the events of one create. The commit and the backend's answer may be noticed in either order.
 type creation struct {
-	gen       wire.Gen  // another tunnel of the backend may accept the room unseen
-	since     time.Time // of the first event
+	gen       wire.Gen  // of the tunnel; this node may not see another tunnel of the backend accept the room
+	since     time.Time // the time of the first event
 	committed bool      // the table has the firm row
 	waits     bool      // the backend has been sent the room, and has not accepted it
 	accepted  bool      // the backend has the room
@@ -49,6 +50,7 @@ func (c *Creations) NoteCommit(key room.Key, epoch wire.Epoch, gen wire.Gen) {
 // begin makes the room wait for its backend's answer. It reports false if the room has begun to leave that backend.
 func (c *Creations) begin(conn *backendConn, a assignment) bool {
 	c.update(a, conn.Gen, func(e *creation) { e.waits = true })
+
 	isLeaving := false
 	if r := c.rooms.Find(a.Key); r != nil {
 		r.Update(func() {
@@ -56,10 +58,11 @@ func (c *Creations) begin(conn *backendConn, a assignment) bool {
 			isLeaving = r.Frozen() || h != nil && h.move != nil
 		})
 	}
+
 	return !isLeaving && conn.isAssigned(a.ID, a.epoch)
 }
 
-// accept lets the room's sessions through. The caller must not hold the room's lock.
+// accept records that the backend has accepted the room, and opens the waiting sessions. The caller must not hold the room's lock.
 func (c *Creations) accept(gen wire.Gen, a assignment) {
 	c.update(a, gen, func(e *creation) {
 		e.waits = false
@@ -77,22 +80,25 @@ func (c *Creations) reconcile(key room.Key) {
 func (c *Creations) update(a assignment, gen wire.Gen, change func(*creation)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	e := c.entries[a]
 	if e == nil {
 		e = &creation{gen: gen, since: time.Now()}
 	}
+
 	c.remove(a)
 	change(e)
 	if e.committed && e.accepted {
 		return
 	}
+
 	c.entries[a] = e
 	if e.waits {
 		c.waiting.Add(1)
 	}
 }
 
-// remove requires c.mu.
+// remove deletes an entry, and keeps c.waiting in step. The caller must hold c.mu.
 func (c *Creations) remove(a assignment) {
 	if e := c.entries[a]; e != nil && e.waits {
 		c.waiting.Add(-1)
@@ -111,18 +117,20 @@ func (c *Creations) waits(a assignment) bool {
 	return e != nil && e.waits
 }
 
-// sweep forgets the creates that have ended, and removes the rows of those that their creator has left unfinished.
+// sweep forgets the creates that have ended, and removes the rows of the creates that their creator has left unfinished.
 func (c *Creations) sweep() {
 	ended, unfinished := c.takeOld()
 	for _, a := range ended {
 		c.reconcile(a.Key)
 	}
+
 	for _, a := range unfinished {
 		c.rows.proposeOnce(proposal{command: "abandon", key: a.Key, epoch: a.epoch}, func(ctx context.Context) error {
 			err := c.env.Placer.Abandon(ctx, a.App, a.ID, a.epoch)
 			if err != nil {
 				return err
 			}
+
 			mayLog := c.env.MayLog("abandon", a.App.String())
 			if mayLog {
 				c.env.Log.Info("removed a new room whose create was never finished", "app", a.App.String(), "room", a.ID.String())
@@ -132,11 +140,12 @@ func (c *Creations) sweep() {
 	}
 }
 
-// takeOld removes the entries that have ended. The unfinished ones stay until their row is gone.
+// takeOld removes and returns the entries that have ended. It also returns the unfinished entries, which stay until their row is gone.
 func (c *Creations) takeOld() (ended, unfinished []assignment) {
 	cfg := &c.env.Config
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for a, e := range c.entries {
 		row := c.rooms.Row(a.Key)
 		isOld := time.Since(e.since) > 2*cfg.AcceptWait+cfg.TentativeTTL

@@ -11,9 +11,9 @@ import (
 
 const (
 	maxFaults = 100_000
-	// loadFaultTTL only frees the memory of a room that nobody asks for any more. A good load ends the fault at once.
+	// loadFaultTTL only serves to free the entry of a room that nobody asks for any more. A successful load ends the fault at once.
 	loadFaultTTL = 24 * time.Hour
-	// commitFaultTTL exceeds a backend's longest pause between two tries. It reports each rejection, but no success.
+	// commitFaultTTL exceeds a backend's longest pause between two tries to commit. The backend reports each rejection, but no success.
 	commitFaultTTL = 10 * time.Second
 )
 
@@ -24,7 +24,7 @@ type Fault struct {
 	At       time.Time
 }
 
-// Faults has the Fault of each room, for operators. Unlike a handler's failure, the end of a fault changes nothing in the table, so only
+// Faults holds the Fault of each room, for operators. Unlike a handler's failure, the end of a fault changes nothing in the table, so only
 // this node learns of it. It is safe for concurrent use.
 type Faults struct {
 	mu    sync.Mutex // makes a change of rooms atomic
@@ -43,7 +43,7 @@ func (f *Faults) Of(key room.Key) (Fault, bool) {
 	return f.rooms.Get(key)
 }
 
-// refused takes a backend's refusal to load a room. Unless the load has failed, the game has decided so.
+// refused records a backend's refusal to load a room. If the load has not failed, the game refused on purpose, which ends any fault.
 func (f *Faults) refused(key room.Key, epoch wire.Epoch, hasFailed bool) {
 	if !hasFailed {
 		f.end(key, epoch)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// fetchTimeout is above the longest time that the SDKs wait, so that their own error, which names both rooms, comes first.
+	// fetchTimeout is longer than the SDKs ever wait, so that the caller gets the SDK's own error, which names both rooms.
 	fetchTimeout = 65 * time.Second
 	// maxOpenFetches limits the cost of one tunnel's fetches. Each costs its request, its response, and fetchCost for its goroutine.
 	maxOpenFetches = 64 << 20
@@ -24,8 +24,8 @@ const (
 
 var errFetchTimeout = errors.New("the room has not answered in time")
 
-// fetchRelay passes the HTTP requests of one tunnel's rooms to other rooms of its app. It does not ask which room sends a request, because
-// the backend has the app's secret. It is safe for concurrent use.
+// fetchRelay passes the HTTP requests of one tunnel's rooms to other rooms of its app. It does not check which room sends a request,
+// because the backend has the app's secret. It is safe for concurrent use.
 type fetchRelay struct {
 	// These fields are constant.
 	conn  *backendConn
@@ -69,6 +69,7 @@ func (r *fetchRelay) begin(part tunnel.FetchPart) {
 		r.conn.Conn.Close(tunnel.ReasonFrame)
 		return
 	}
+
 	fetch := new(relayedFetch)
 	reserved := r.reserve(fetch, fetchCost+part.Size)
 	if !reserved {
@@ -91,7 +92,7 @@ func (r *fetchRelay) start(id uint64, fetch *relayedFetch, request []byte) {
 		defer cancel()
 		response, err := r.respond(ctx, fetch, request)
 		switch {
-		case ctx.Err() != nil: // the backend waits no more
+		case ctx.Err() != nil: // the backend is no longer waiting
 		case err != nil:
 			r.conn.Conn.AbortFetch(id, err.Error())
 			r.conn.Conn.Flush()
@@ -101,12 +102,13 @@ func (r *fetchRelay) start(id uint64, fetch *relayedFetch, request []byte) {
 	})
 }
 
-// respond counts a fetch as a request of its app, until it has a response.
+// respond performs a fetch and returns the encoded response. Meanwhile the fetch counts against its app's limits as a request.
 func (r *fetchRelay) respond(ctx context.Context, fetch *relayedFetch, request []byte) (response []byte, err error) {
 	var q wire.FetchRequest
 	if err := q.Decode(request); err != nil {
 		return nil, err
 	}
+
 	app := r.conn.process.App
 	prepared, problem := room.NewFetch(app, &q)
 	if problem != nil {

@@ -16,8 +16,8 @@ import (
 // accepts them.
 const outageGrace = 10 * time.Second
 
-// A graceKeeper runs the grace period of each backend that has lost its tunnel to this node, and marks it as gone at the end. It is
-// safe for concurrent use.
+// A graceKeeper runs the grace period of each backend that has lost its tunnel to this node, and marks the backend as gone when the
+// period ends. It is safe for concurrent use.
 type graceKeeper struct {
 	// These fields are constant.
 	env           *env.Env
@@ -35,10 +35,11 @@ func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool
 	if g.env.Stopped() || !b.isCurrent(t.Gen) {
 		return
 	}
+
 	switch {
 	case b.shuttingDown.Load() || !t.named: // the backend will not reconnect under this name
 		g.markGone(ctx, b, t.Gen)
-	case lostRooms: // nothing is left that a grace period could keep
+	case lostRooms: // the backend has no rooms left for a grace period to preserve
 		g.markGone(ctx, b, t.Gen)
 	case !g.env.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
 		g.startGrace(b, t.Gen, t.CurrentGrace())
@@ -54,11 +55,13 @@ func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration) 
 	b.runningGraces.Add(1)
 	g.env.Go(func(ctx context.Context) {
 		defer b.runningGraces.Add(-1)
+
 		// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
 		if err := g.env.Placer.Barrier(ctx); err != nil {
 			g.env.ReportProposal("start grace", b.App, err, "backend", uint64(b.id))
 			return
 		}
+
 		end := time.Now().Add(grace + g.afterOutage(time.Now()))
 		g.replacements.await(ctx, b, gen)
 		expired := chans.Sleep(ctx, time.Until(end))
@@ -90,6 +93,7 @@ func (g *graceKeeper) markGone(ctx context.Context, b *backend, gen wire.Gen) {
 		g.env.Stats.BackendsGone.Add(1)
 		return
 	}
+
 	hasRegisteredAgain := errors.Is(err, placement.ErrStale)
 	if !hasRegisteredAgain && ctx.Err() == nil {
 		g.env.Stats.ProposalsFailed.Add(1)

@@ -34,7 +34,7 @@ type HostedRoom struct {
 	audiences  []Audience                    // one for each peer that has sessions in the room
 	loading    bool                          // the driver waits for the backend to load the room; false without a tunnel
 	local      bool                          // this node's own sessions have a path to the room
-	handedOver bool                          // the backend has got the list of its predecessor, if there was one; never cleared
+	handedOver bool                          // the backend has received the handover list from the room's previous backend, if any; never cleared
 
 	move       *move     // nil unless the room is moving
 	saveSentOn *Tunnel   // the tunnel that carried an unanswered SaveRoom, or nil; outlasts a move that times out
@@ -54,19 +54,23 @@ func (o *Owner) HostedRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *H
 	if !row.Assigns(id, epoch) || row.Node != o.env.Node {
 		return nil
 	}
+
 	if h := hostedRoomOf(r); h != nil {
 		if !h.Stale(row) {
 			return h
 		}
 		h.End()
 	}
+
 	b := o.findOrAdd(id)
 	if b == nil {
 		return nil
 	}
+
 	h := &HostedRoom{owner: o, room: r, backend: b, epoch: epoch, sessions: make(map[sessionKey]*HostedSession)}
 	h.tentative.Store(row.Tentative)
 	r.Hosted = h
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rooms[r.ID] = h
@@ -101,6 +105,7 @@ func (h *HostedRoom) SwitchTunnel() {
 	if t == nil {
 		return
 	}
+
 	h.tunnel = t
 	h.downlink = &room.Downlink{
 		Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, Tunnel: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Acks,
@@ -108,6 +113,7 @@ func (h *HostedRoom) SwitchTunnel() {
 	if t.debug != nil {
 		h.downlink.InDebugger = t.debug.isStopped
 	}
+
 	h.driver = t.driver.DriveRoom(h, h.room, h.epoch, h.downlink.Downlink)
 	h.driver.Start()
 }
@@ -116,9 +122,11 @@ func (h *HostedRoom) leaveTunnel() {
 	if h.tunnel == nil {
 		return
 	}
+
 	for _, s := range h.sessions {
 		s.pause()
 	}
+
 	h.driver.Stop()
 	h.probation.stop()
 	h.tunnel = nil
@@ -198,19 +206,22 @@ func (l localPath) Open(e room.Endpoint, _ room.Channel) room.Channel {
 	return s
 }
 
-// RemoveRoom closes the room's clients with wire.CodeRoomNotFound, and deletes its row. The backend learns nothing of it.
+// RemoveRoom closes the room's clients with wire.CodeRoomNotFound, and deletes its row. The backend is not notified.
 func (h *HostedRoom) RemoveRoom() {
 	o := h.owner
 	r := h.room
 	refusal := room.Refusal(wire.CodeRoomNotFound)
+
 	if h.ended.Load() || r.Frozen() {
 		return
 	}
+
 	o.rooms.Deny(r.Key, room.Denial{})
 	for _, s := range h.sessions {
 		s.Discard()
 		s.Kick(refusal.Code, refusal.Reason)
 	}
+
 	o.rowKeeper.freezeWhile(r, &room.Denial{}, func(ctx context.Context) {
 		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {
 			o.env.LogFailedProposal("release", r.App, r.ID, err)
@@ -235,7 +246,7 @@ func (h *HostedRoom) requests() requestWaiter {
 	return requestWaiter{rooms: func() []*HostedRoom { return []*HostedRoom{h} }, pauses: &h.requestPauses, lastSerial: h.owner.lastSerial.Load()}
 }
 
-// isMoving locks the room.
+// isMoving reports whether the room has a move. It locks the room.
 func (h *HostedRoom) isMoving() bool {
 	h.room.Lock()
 	defer h.room.Unlock()
@@ -256,7 +267,7 @@ func (l localPath) WaitReason() wire.WaitReason {
 // confirmRow records in the table that the backend has the room, if the row is still tentative. It does not require the
 // room's lock.
 func (h *HostedRoom) confirmRow() {
-	if !h.tentative.Load() { // spares most messages a write
+	if !h.tentative.Load() { // avoids an atomic write for most messages
 		return
 	}
 	wasTentative := h.tentative.Swap(false)

@@ -36,7 +36,7 @@ type Client interface {
 	Kick(code wire.Code, reason string)
 }
 
-// localPath.Open takes any endpoint that is no Client for a request.
+// localPath.Open treats any endpoint that does not implement Client as a request, so room.Session must implement it.
 var _ Client = (*room.Session)(nil)
 
 type sessionState uint8
@@ -49,7 +49,7 @@ const (
 )
 
 // HostedSession is the owner node's state of one session or request. It implements room.Channel. Its methods require the room's lock,
-// unless they say otherwise, and that lock guards the fields that name no other rule.
+// unless they say otherwise. That lock also guards each field whose comment gives no other rule.
 type HostedSession struct {
 	// These fields are constant after HostedRoom.Add.
 	info   *tunnel.Session // each Open updates the value
@@ -92,16 +92,19 @@ func (h *HostedRoom) Add(s *HostedSession) {
 	s.hosted = h
 	s.filter = h.backend.protocol.NewFilter(h.backend.id, s.info)
 	h.backend.protocol.AddSession(h.backend.Process, s.info)
+
 	first := len(h.sessions) == 0
 	duplicate := h.sessions[s.key()]
 	if duplicate != nil && duplicate.serial > s.serial {
 		s.closeSuperseded()
 		return
 	}
+
 	h.sessions[s.key()] = s
 	if s.info.Kind.IsRequest() {
 		h.room.Linger()
 	}
+
 	if h.tunnel != nil && !h.loading && h.move == nil {
 		h.driver.Join(s, first)
 	}
@@ -110,7 +113,7 @@ func (h *HostedRoom) Add(s *HostedSession) {
 	}
 }
 
-// closeSuperseded removes s after a newer one of the same connection has replaced it. It queues no leave notification, because
+// closeSuperseded removes s after a newer session of the same connection has replaced it. It queues no leave notification, because
 // the client stays.
 func (s *HostedSession) closeSuperseded() {
 	if s.state != sessionOpen {
@@ -146,10 +149,12 @@ func (s *HostedSession) Open(sendFrame bool) {
 			return
 		}
 	}
+
 	isCleared := s.passCrashCheck()
 	if !isCleared {
 		return
 	}
+
 	if s.announced {
 		s.info.Resumed = true
 		s.reportLosses()
@@ -157,6 +162,7 @@ func (s *HostedSession) Open(sendFrame bool) {
 			return
 		}
 	}
+
 	s.announced = true
 	s.state = sessionLoading
 	s.info.Gen = h.tunnel.Gen
@@ -167,6 +173,7 @@ func (s *HostedSession) Open(sendFrame bool) {
 			h.tunnel.byAcks.resumed(s.info, &s.toBackend, &s.turn)
 		}
 	}
+
 	if !h.loading || !s.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
 		s.resume()
 	}
@@ -175,18 +182,20 @@ func (s *HostedSession) Open(sendFrame bool) {
 	}
 }
 
-// sendOpen tells the backend of the session.
+// sendOpen announces the session to the backend with an Open frame.
 func (s *HostedSession) sendOpen() {
 	h := s.hosted
 	if lease, ok := h.tunnel.env.Table.Lease(s.info.Conn.Node); ok {
 		s.info.Region = lease.Region
 	}
+
 	h.owner.players.noteSession(s)
 	h.owner.mover.sendHandover(h)
 	h.driver.Sending()
-	if h.backend.Epochs { // any other backend learns no names, and answers no load
+	if h.backend.Epochs { // other backends are not told names, and do not answer loads
 		h.tunnel.loads.opened(h.room.ID, h.epoch, s.info)
 	}
+
 	h.downlink.Open(s.info)
 	h.downlink.RoundTrip(s.info, s.roundTrip.Load())
 	if s.bodyPending {
@@ -223,6 +232,7 @@ func (s *HostedSession) pause() {
 		s.endRequest()
 		return
 	}
+
 	if h.backend.Sessions && s.state == sessionOpen {
 		h.tunnel.channels.Remove(s.info.Channel)
 		if s.info.Conn.Node == h.owner.env.Node { // each node counts its own clients
@@ -230,6 +240,7 @@ func (s *HostedSession) pause() {
 			h.owner.env.Stats.Unacked.Add(count)
 		}
 	}
+
 	s.state = sessionWaiting
 	s.client.Pause()
 }
@@ -248,6 +259,7 @@ func (s *HostedSession) Close(code wire.Code) {
 	if s.state == sessionClosed {
 		return
 	}
+
 	wasOpen := s.isOpen()
 	s.remove()
 	neverOpened := b.Sessions && !s.Returns()
@@ -255,10 +267,12 @@ func (s *HostedSession) Close(code wire.Code) {
 	if neverOpened || mayResume {
 		return
 	}
+
 	if !wasOpen || h.loading || h.tunnel.defersLeaves.Load() {
 		h.owner.Leaves.Later(h.room, b.Process, s.info)
 		return
 	}
+
 	mustSend := b.protocol.Leave(b.Process, s.info, h.tunnel.TunnelID)
 	if mustSend {
 		h.driver.Sending()
@@ -284,6 +298,7 @@ func (s *HostedSession) remove() {
 			h.tunnel.byAcks.noteDeparture(s.inFlight())
 		}
 	}
+
 	if h.sessions[s.key()] == s {
 		delete(h.sessions, s.key())
 		h.owner.players.noteSession(s)

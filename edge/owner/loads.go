@@ -8,12 +8,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file decides whom a backend's refusal of a room concerns. The first Open of a room starts its load, and other callers may
-// follow before the answer:
+// This file decides which callers are affected when a backend refuses a room. The first Open of a room starts its load, and other
+// callers may follow before the answer. The refusal applies to all of them, with two exceptions:
 //
-//   - A load that no name has started decides nothing for callers by name. The room is placed again for them, and the new epoch
-//     sets their load apart from any that an Open under way has started.
-//   - A load whose handler has failed decides nothing for posts, whose senders must try again.
+//   - If a caller by ID started the load, the refusal does not apply to callers by name. The room is placed again for them, and the new
+//     epoch distinguishes their load from any load that an Open still in transit has started.
+//   - If the load's handler has failed, the refusal does not apply to posts, whose senders must try again.
 
 // reasonLoadFailed is what the sender of a post learns instead of the refusal that clients get.
 const reasonLoadFailed = "The room's load handler has failed; see the backend's log"
@@ -36,7 +36,7 @@ const (
 	loaded
 )
 
-// roomLoads follows the loads of one native tunnel's rooms. It is safe for concurrent use, also under a room's lock.
+// roomLoads tracks the loads of one native tunnel's rooms. It is safe for concurrent use, also under a room's lock.
 type roomLoads struct {
 	conn  *backendConn // constant
 	rooms roomStates[loadState]
@@ -96,7 +96,7 @@ func (l *roomLoads) sweep() { l.rooms.sweep(l.conn.isAssigned) }
 // RoomRefused moves the room, or closes its sessions.
 func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
 	load := t.loads.end(id, epoch)
-	if load.failed && code != wire.CodeRoomNotFound { // any error is how a Go backend says that a room does not exist
+	if load.failed && code != wire.CodeRoomNotFound { // a Go backend returns an error to say that a room does not exist
 		t.handlerFailed(failure{id, epoch, wire.HandlerLoad})
 	}
 
@@ -109,9 +109,10 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	if t.isAssigned(id, epoch) {
 		o.Faults.refused(t.key(id), epoch, load.failed || code == wire.CodeInternal)
 	}
+
 	why := o.mover.noteRefused(t, id, epoch, code, reason)
 	why.failed = load.failed
-	why.onlyByID = load.wasByID && code != wire.CodeInternal // that code is no decision, and every caller may try again
+	why.onlyByID = load.wasByID && code != wire.CodeInternal // CodeInternal is a failure and not a decision, so every caller may try again
 
 	notFound := false
 	o.rooms.Update(t.key(id), func(r *room.Room) {
@@ -130,7 +131,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	}
 }
 
-// refuse closes the sessions that a backend's refusal concerns. If others are left, the room is placed again for them.
+// refuse closes the sessions to which a backend's refusal applies. If other sessions remain, the room is placed again for them.
 func (h *HostedRoom) refuse(why *refusal) {
 	t := h.tunnel
 	for _, s := range h.Sessions() {
@@ -142,26 +143,28 @@ func (h *HostedRoom) refuse(why *refusal) {
 			s.Kick(why.code, why.reason)
 		}
 	}
+
 	hasCallersByName := len(h.sessions) > 0
 	h.leaveTunnel() // later sessions get a new downlink
 
 	if t != nil && (why.unproven || hasCallersByName) {
-		t.loads.forget(h.room.ID, h.epoch) // if the release fails, the next refusal is for all
+		t.loads.forget(h.room.ID, h.epoch) // if the release fails, the next refusal applies to all callers
 		h.owner.rowKeeper.freezeWhile(h.room, nil, func(ctx context.Context) { t.releaser.commit(ctx, h.room.ID, h.epoch) })
 	}
 }
 
-// awaitsLoadByID reports whether a request by name must wait for the answer to a load that no name has started. After a refusal, the
-// node could not tell whether a handler has seen an open request, and so could not repeat it.
+// awaitsLoadByID reports whether a request by name must wait for the answer to a load that a caller by ID has started. After a refusal,
+// the node could not tell whether a handler has seen an open request, and so could not repeat that request.
 //
-// Only a tentative row proves that the room is not running, and only a backend that can be woken has to answer each load.
+// The request waits only if the row is tentative, which proves that the room is not running, and if the backend supports alarms,
+// because only such a backend must answer each load.
 func (s *HostedSession) awaitsLoadByID() bool {
 	h := s.hosted
 	return h.tentative.Load() && tunnel.SupportsAlarms(h.tunnel.Conn) &&
 		h.tunnel.loads.phase(h.room.ID, h.epoch) == loadingByID && room.IsByName(s.info)
 }
 
-// noteLoaded opens the requests that have waited for a room's load.
+// noteLoaded records that the backend has loaded a room, and opens the requests that have waited for that load.
 func (t *Tunnel) noteLoaded(id wire.RoomID, epoch wire.Epoch) {
 	wasLoadingByID := t.loads.accepted(id, epoch)
 	if h := t.backend.hostedRoom(id); h != nil && wasLoadingByID {

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file moves a room that has failed on its backend. The fault may be the backend's or the room's, and only another backend can
-// tell. Each backend gets one try, so a room that fails everywhere comes to rest.
+// This file moves a room that has failed on its backend. The fault may be the backend's or the room's, and only a try on another backend
+// can tell. Each backend gets one try, so a room that fails everywhere stops moving.
 //
 // Every such move is a failureMove. The causes differ in who reports them, and in how the next backend is chosen:
 //   - The backend cannot load or commit the room, or its handlers keep failing. The room goes to a healthy backend.
@@ -54,11 +54,11 @@ type refusal struct {
 	code     wire.Code
 	reason   string // never empty for a code that has a text
 	unproven bool   // no backend has ever loaded the room, so its row must go
-	failed   bool   // the load's handler has failed, so the refusal is no answer to posts
-	onlyByID bool   // no name has started the load, so the refusal is no answer to callers by name
+	failed   bool   // the load's handler has failed, so the refusal does not apply to posts
+	onlyByID bool   // a caller by ID started the load, so the refusal does not apply to callers by name
 }
 
-// reasonIfNotFound returns "" for any other code than wire.CodeRoomNotFound.
+// reasonIfNotFound returns the refusal's reason if its code is wire.CodeRoomNotFound, and otherwise "".
 func (r *refusal) reasonIfNotFound() string {
 	if r.code != wire.CodeRoomNotFound {
 		return ""
@@ -66,22 +66,26 @@ func (r *refusal) reasonIfNotFound() string {
 	return r.reason
 }
 
-// loadFailed reports whether a room that its backend has refused leaves for another one, so that its clients need not learn of
-// the refusal. The caller must hold the room's lock.
+// loadFailed handles a backend's refusal to load a room. It reports whether the room moves to another backend, in which case its clients
+// need not learn of the refusal. The caller must hold the room's lock.
 func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
 	returns := h.move == nil && mv.isOnTrial(h)
 	if returns {
 		mv.returnFromTrial(h)
 	}
-	if why.code != wire.CodeInternal && (h.move == nil || !h.move.endsTrial) { // the backend's code has chosen any other
+
+	// Any code other than CodeInternal is a deliberate refusal by the user's handler. Such a refusal stands, except in a trial.
+	if why.code != wire.CodeInternal && (h.move == nil || !h.move.endsTrial) {
 		return false
 	}
+
 	if h.move == nil {
 		mv.takeFromBackend(h, why.unproven, false)
 	}
 	if h.move == nil || !h.move.forced {
 		return false
 	}
+
 	h.move.refusal = why
 	chans.Wake(h.move.saveFailed)
 	return true
@@ -107,22 +111,25 @@ func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 	})
 }
 
-// handlerFailed counts a handler's failure. After each, the backend releases the room, and the cluster usually places it there again.
+// handlerFailed counts a handler's failure, and moves the room after maxHandlerFailures in a row. After each failure the backend releases
+// the room, and the cluster usually places it on the same backend again.
 func (mv *mover) handlerFailed(t *Tunnel, failed failure) {
 	if failureGaps[failed.handler] == 0 {
 		return
 	}
+
 	key := t.key(failed.room)
 	series := mv.failures.update(key, failed.handler, func(s *failureSeries) { s.count++ })
-	if series.movedTo != 0 { // the room has failed there too, which only that backend's node may know
+	if series.movedTo != 0 { // the room has also failed on that backend, which perhaps only that backend's node knows
 		mv.tried.add(key, series.movedTo)
 	}
 	if series.count < maxHandlerFailures {
 		return
 	}
+
 	mv.updateUnmovedRoom(t, failed.room, failed.epoch, func(h *HostedRoom) {
 		_, getsWake := mv.env.Table.Reminder(key.App, key.ID)
-		if len(h.sessions) > 0 || getsWake { // nothing would load any other room on its next backend
+		if len(h.sessions) > 0 || getsWake { // without a session or a reminder, nothing would load the room on its next backend
 			mv.moveWithRelease(h, failed.handler)
 		}
 	})
@@ -165,7 +172,7 @@ type failureMove struct {
 	hosted   *HostedRoom
 	move     *move    // always forced
 	fault    string   // what has failed, for the log
-	handover Handover // for the next backend, which it does not name yet
+	handover Handover // for the next backend; its field To is not set yet
 }
 
 // beginFailureMove makes the room's new sessions wait. The room must be locked, and have a tunnel and no move. The caller must pass the
@@ -191,7 +198,7 @@ func (mv *mover) runAfterUnlock(f *failureMove, steps func(context.Context) erro
 		mv.env.Go(func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
 			defer cancel()
-			_ = mv.runFailureMove(f, func() error { return steps(ctx) }) // it has logged the error
+			_ = mv.runFailureMove(f, func() error { return steps(ctx) }) // runFailureMove has logged the error
 		})
 	})
 }
@@ -204,7 +211,7 @@ func (mv *mover) runFailureMove(f *failureMove, steps func() error) error {
 	return err
 }
 
-// A releaseFunc makes a backend give up a room, and decides its move.
+// A releaseFunc makes a backend give up a room, and thereby decides the move: the move is then either released or canceled.
 type releaseFunc func(context.Context, *HostedRoom, *move)
 
 // moveTo takes a room from its backend, and assigns it to another one.
@@ -247,7 +254,7 @@ func (mv *mover) beginMoveToHealthy(h *HostedRoom, fault string, unproven bool) 
 	return f
 }
 
-// moveToHealthyTarget returns the room's next backend.
+// moveToHealthyTarget finds a healthy backend, moves the room there, and returns that backend.
 func (mv *mover) moveToHealthyTarget(ctx context.Context, f *failureMove, release releaseFunc) (wire.BackendID, error) {
 	to, err := mv.findTarget(ctx, f.hosted.backend.id, f.handover)
 	if err != nil {
@@ -261,6 +268,7 @@ func (mv *mover) findTarget(ctx context.Context, source wire.BackendID, probe Ha
 	key := probe.Key
 	probe.Probe = true
 	probe.To = mv.nextTarget(key, source)
+
 	waited := false
 	for probe.To != 0 {
 		if target, _ := mv.env.LiveBackend(probe.To); !waited && target.Version != mv.rooms.Row(key).Version {
@@ -269,6 +277,7 @@ func (mv *mover) findTarget(ctx context.Context, source wire.BackendID, probe Ha
 			probe.To = mv.nextTarget(key, source)
 			continue
 		}
+
 		err := mv.deps.Targets.HandOver(ctx, probe)
 		if err == nil {
 			return probe.To, nil
@@ -292,6 +301,7 @@ func (mv *mover) logMoveAfterFailure(h *HostedRoom, fault string, err error) {
 	if !mayLog {
 		return
 	}
+
 	log := h.backend.logger().With("room", h.room.ID.String())
 	if err != nil {
 		log.Warn(fault+", and the room failed to move; see the backend's log", "err", err)
@@ -313,8 +323,8 @@ func newTriedBackends(e *env.Env) *triedBackends {
 	return s
 }
 
-// add adds backends to those that a room has tried, and returns all. ok is false if the node cannot remember them. Only
-// a new backend renews the entry, so a room that keeps failing tries again after triedTTL.
+// add adds backends to the list that a room has tried, and returns the whole list. ok is false if the node has no space for the entry.
+// Only a new backend renews the entry, so a room that keeps failing tries all backends again after triedTTL.
 func (s *triedBackends) add(key room.Key, backends ...wire.BackendID) (all []wire.BackendID, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -338,8 +348,8 @@ func (s *triedBackends) sweep() {
 	s.rooms.Sweep()
 }
 
-// failureGaps has the handlers that run without any client's doing, so that their failure repeats in the reloaded room. A series ends
-// if no failure follows within the handler's gap.
+// failureGaps lists the handlers that run without being triggered by a client, so that their failure repeats in the reloaded room. A
+// series of failures ends if no failure follows within the handler's gap.
 var failureGaps = map[wire.Handler]time.Duration{
 	wire.HandlerEvery:    10 * time.Second,
 	wire.HandlerDo:       10 * time.Second,
@@ -348,10 +358,10 @@ var failureGaps = map[wire.Handler]time.Duration{
 	wire.HandlerRejoined: time.Minute,      // it runs once for each load, and may first wait for clients
 }
 
-// failureSeries has the failures in a row of one room's handlers on this node's backends.
+// failureSeries counts the consecutive failures of one room's handlers on this node's backends.
 type failureSeries struct {
 	count   int
-	movedTo wire.BackendID // the last backend to which this node has moved the room because of them, or 0
+	movedTo wire.BackendID // the last backend to which this node has moved the room because of these failures, or 0
 }
 
 // handlerFailures has the current failureSeries of each room. It is safe for concurrent use.

@@ -1,6 +1,6 @@
 package owner
 
-// moveState is how far one move has come. It has no lock and no clock.
+// moveState is the progress of one move. It is a pure state machine, without a lock or a clock.
 //
 //	draining --> saving --> forcing --> released --> ended
 //	               '-----------------------^
@@ -18,7 +18,7 @@ const (
 	moveSaving                    // all messages wait, and the backend may release the room
 	moveForcing                   // the backend has been told to drop the room, and has yet to confirm that
 	moveReleased                  // the backend has given up the room, which is frozen until the table has its next assignment
-	moveEnded                     // the sessions go on, on whichever backend has the room
+	moveEnded                     // the sessions continue on whichever backend has the room
 )
 
 type moveEvent uint8

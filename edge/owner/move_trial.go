@@ -7,16 +7,18 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the second half of a move with MoveRequest.Trial. The room ran on the backend that it has left, so a target that
-// refuses it for any reason is at fault, and the room's clients must not learn of that. So is one that fails while they join again.
+// This file has the second half of a move with MoveRequest.Trial. The room ran on the backend that it has left, so if the target refuses
+// the room for any reason, the target is at fault. The same holds if the target fails while the clients rejoin. The room then returns,
+// and its clients must not learn of the failure.
 
-// isOnTrial reports whether a room that its backend has refused can return to the one before.
+// isOnTrial reports whether a room that its backend has refused can return to its previous backend.
 func (mv *mover) isOnTrial(h *HostedRoom) bool {
 	_, isLive := mv.env.LiveBackend(mv.arrivals.sourceOfTrial(arrivalKey{h.room.Key, h.backend.id}))
 	return isLive
 }
 
-// joinFailed reports whether a session that its backend closes stays open, because its room returns. The room must be locked.
+// joinFailed handles a backend's close of a rejoining session. It reports whether the session stays open, because its room returns to
+// the previous backend. The room must be locked.
 func (mv *mover) joinFailed(s *HostedSession, code wire.Code) (isLeaving bool) {
 	h := s.hosted
 	if code != wire.CodeInternal || s.accepted || !s.Returns() || s.info.Kind.IsRequest() {
@@ -25,6 +27,7 @@ func (mv *mover) joinFailed(s *HostedSession, code wire.Code) (isLeaving bool) {
 	if h.move != nil {
 		return h.move.endsTrial
 	}
+
 	arrival, _ := mv.arrivals.expected.Get(arrivalKey{h.room.Key, h.backend.id})
 	if _, isLive := mv.env.LiveBackend(arrival.returnTo); !isLive {
 		return false
@@ -48,7 +51,7 @@ func (mv *mover) returnFromTrial(h *HostedRoom) {
 	})
 }
 
-// sourceOfTrial returns the backend to which a room returns, or 0 if it is on no trial or has been loaded.
+// sourceOfTrial returns the backend to which a room would return, or 0 if the room is not on trial or has been loaded.
 func (s *arrivals) sourceOfTrial(key arrivalKey) wire.BackendID {
 	a, ok := s.expected.Get(key)
 	if !ok || errors.Is(context.Cause(a.outcome), errArrived) {

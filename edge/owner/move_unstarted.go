@@ -18,7 +18,7 @@ import (
 //   - The room takes a note along, with the body of its create and the agents that it has tried. A start can take minutes, which is
 //     longer than a node remembers the backends that a room has tried.
 
-// maxStarts limits the backends that one room tries. It also tries none after triedTTL.
+// maxStarts limits the backends on which one room tries to start. The room also stops trying triedTTL after its first failure.
 const maxStarts = 8
 
 var (
@@ -33,13 +33,13 @@ type StartTargets interface {
 	FreeTargets(key room.Key, except []wire.BackendID) []wire.BackendID
 	// PassNote calls Owner.AcceptNote on the owner node of the target.
 	PassNote(context.Context, Note) error
-	// AwaitArrival calls Owner.AwaitArrival there.
+	// AwaitArrival calls Owner.AwaitArrival on the owner node of the target.
 	AwaitArrival(context.Context, MoveRequest) error
 	// PassProof calls Owner.AcceptProof on the owner node of the backend that has failed.
 	PassProof(context.Context, Proof) error
 }
 
-// Note is a part of what an agent tells the next one about a room that has failed to start. It may hold game data.
+// Note is one chunk of what an agent tells the next agent about a room that has failed to start. It may hold game data.
 type Note struct {
 	room.Key
 	To     wire.BackendID
@@ -49,7 +49,7 @@ type Note struct {
 	Data   []byte // at most tunnel.NoteBurst
 }
 
-// Proof says that a room has started on another backend, after it had failed on this one.
+// Proof says that a room has started on another backend, after it had failed to start on the backend Failed.
 type Proof struct {
 	room.Key
 	Failed wire.BackendID
@@ -64,12 +64,12 @@ type unstartedMover struct{ mover *mover }
 type unstartedRoom struct {
 	tunnel *Tunnel
 	assignment
-	note   []byte           // nil if it is incomplete
-	tried  []wire.BackendID // before the tunnel's backend
+	note   []byte           // nil if the note is incomplete
+	tried  []wire.BackendID // the backends that the room tried before the tunnel's backend
 	waited time.Duration    // since the room's first failure
 }
 
-// ask handles a request. The agent either loses the room, or learns that it stays.
+// ask handles an agent's request to move a room, in the background. The agent either loses the room, or is told that the room stays.
 func (u unstartedMover) ask(q unstartedRoom) {
 	mv := u.mover
 	t := q.tunnel
@@ -77,18 +77,20 @@ func (u unstartedMover) ask(q unstartedRoom) {
 		ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
 		defer cancel()
 		defer t.starts.endMove(q.note)
+
 		to := u.move(ctx, q)
 		if to == 0 {
 			t.Conn.SendNotice(tunnel.Stays{Room: q.ID, Epoch: q.epoch}) // ignored if the room has left after all
 			t.Conn.Flush()
 			return
 		}
+
 		// The process must start even if no client waits. If this fails, the room's first client starts it.
 		_ = mv.deps.StartTargets.AwaitArrival(ctx, MoveRequest{Key: q.Key, Epoch: q.epoch, To: to})
 	})
 }
 
-// move returns the room's next backend, or 0.
+// move moves the room and returns its new backend, or 0 if the room has not moved.
 func (u unstartedMover) move(ctx context.Context, q unstartedRoom) (to wire.BackendID) {
 	mv := u.mover
 	f := u.begin(q)
@@ -109,7 +111,7 @@ func (u unstartedMover) move(ctx context.Context, q unstartedRoom) (to wire.Back
 	return to
 }
 
-// begin returns nil if the room has nowhere to go.
+// begin starts the room's failureMove. It returns nil if the room may not move, or no backend can take it.
 func (u unstartedMover) begin(q unstartedRoom) (f *failureMove) {
 	mv := u.mover
 	mayTry := q.note != nil && len(q.tried)+1 < maxStarts && q.waited < triedTTL
@@ -142,7 +144,7 @@ func (u unstartedMover) findTarget(ctx context.Context, q unstartedRoom) (wire.B
 	return 0, errNoFreeTarget
 }
 
-// freeTargets first waits for versionWait, if the room might go to a backend of another version.
+// freeTargets returns the backends that can take the room. If one has another version, it waits for versionWait and looks again.
 func (u unstartedMover) freeTargets(ctx context.Context, q unstartedRoom) []wire.BackendID {
 	mv := u.mover
 	targets := mv.deps.StartTargets.FreeTargets(q.Key, q.tried)
@@ -150,9 +152,11 @@ func (u unstartedMover) freeTargets(ctx context.Context, q unstartedRoom) []wire
 		target, _ := mv.env.LiveBackend(id)
 		return target.Version != q.tunnel.Version
 	}
+
 	if q.tunnel.Version == "" || !slices.ContainsFunc(targets, hasOtherVersion) { // no client can require a missing version
 		return targets
 	}
+
 	chans.Sleep(ctx, versionWait)
 	return mv.deps.StartTargets.FreeTargets(q.Key, q.tried)
 }
@@ -168,7 +172,7 @@ func (u unstartedMover) passNote(ctx context.Context, part Note, note []byte) er
 	return nil
 }
 
-// AcceptNote passes a part of a note to a backend of this node, and returns when that has read it.
+// AcceptNote passes a chunk of a note to a backend of this node, and returns when the backend has read the chunk.
 func (u unstartedMover) AcceptNote(ctx context.Context, q Note) error {
 	t := u.mover.backends.Tunnel(q.To)
 	switch {
@@ -181,6 +185,7 @@ func (u unstartedMover) AcceptNote(ctx context.Context, q Note) error {
 	case q.Proven && !t.starts.isProven.Load():
 		return errUnproven
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, targetProbeTimeout)
 	defer cancel()
 	if err := tunnel.SendNote(ctx, t.Conn, q.ID, 0, q.Offset, q.Data); err != nil {
@@ -197,7 +202,7 @@ func (u unstartedMover) prove(key room.Key, failed []wire.BackendID, took time.D
 	}
 	for _, id := range failed[:min(len(failed), maxStarts)] {
 		mv.env.Go(func(ctx context.Context) {
-			_ = mv.deps.StartTargets.PassProof(ctx, Proof{Key: key, Failed: id, Took: took}) // the backend's next room brings another
+			_ = mv.deps.StartTargets.PassProof(ctx, Proof{Key: key, Failed: id, Took: took}) // if this proof is lost, the backend's next failed room brings another
 		})
 	}
 }
@@ -208,17 +213,19 @@ func (u unstartedMover) AcceptProof(q Proof) error {
 	if t == nil || t.backend.App != q.App || !tunnel.SupportsProcesses(t.Conn) {
 		return errDetached
 	}
+
 	t.starts.isProven.Store(false)
 	if onProcess := t.owner.OnProcess; onProcess != nil {
 		onProcess(ProcessReport{App: q.App, BackendName: t.process.Name, Room: q.ID, StartedElsewhere: true})
 	}
+
 	t.Conn.SendNotice(tunnel.StartedElsewhere{Room: q.ID, Took: q.Took})
 	t.Conn.Flush()
 	return nil
 }
 
-// returnUpgrades closes the upgrades that wait for a process which has not started, so that their node repeats them. It would count
-// them as lost otherwise, and repeat them only twice.
+// returnUpgrades closes the upgrade requests that wait for a process which has not started, so that the client's node repeats them.
+// Otherwise that node would count them as lost, and repeat them only twice.
 func (h *HostedRoom) returnUpgrades() {
 	for _, s := range h.sessions {
 		if s.info.Kind == tunnel.Upgrade && !s.info.Resumed && s.isOpen() {

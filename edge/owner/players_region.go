@@ -29,7 +29,7 @@ func (p *playerRegions) noteSession(s *HostedSession) {
 	}
 }
 
-// noteChange has the room's players counted at the next sweep.
+// noteChange marks the room, so that the next sweep counts its players.
 func (p *playerRegions) noteChange(h *HostedRoom) {
 	if !p.isOn.Load() {
 		return
@@ -49,6 +49,7 @@ func (p *playerRegions) sweep() {
 	if isOn && !wasOn {
 		p.noteAll()
 	}
+
 	if p.proposing.Load() {
 		return
 	}
@@ -56,6 +57,7 @@ func (p *playerRegions) sweep() {
 	if len(changes) == 0 {
 		return
 	}
+
 	p.proposing.Store(true)
 	p.env.Go(func(ctx context.Context) {
 		defer p.proposing.Store(false)
@@ -78,17 +80,19 @@ func (p *playerRegions) noteAll() {
 	}
 }
 
-// count returns the rooms in which another region has more players than the recorded one.
+// count returns the changed rooms in which another region has more players than the recorded home, and their new homes.
 func (p *playerRegions) count() (rooms []*HostedRoom, changes []placement.SetHome) {
 	p.mu.Lock()
 	changed := p.changed
 	p.changed = nil
 	p.mu.Unlock()
+
 	for h := range changed {
 		home := p.env.Table.Home(h.room.App, h.room.ID)
 		if home.Source != placement.HomeOfPlayers {
 			continue
 		}
+
 		h.room.Lock()
 		counts, _ := usersByRegion(h.sessions)
 		h.room.Unlock()
@@ -100,7 +104,7 @@ func (p *playerRegions) count() (rooms []*HostedRoom, changes []placement.SetHom
 	return rooms, changes
 }
 
-// regionWithMost breaks a tie by the alphabet.
+// regionWithMost returns the region with the highest count. In a tie, it returns the first in alphabetical order.
 func regionWithMost(counts map[string]int) (most string) {
 	for region, n := range counts {
 		if n > counts[most] || n == counts[most] && region < most {
@@ -117,6 +121,7 @@ func usersByRegion(sessions map[sessionKey]*HostedSession) (counts map[string]in
 		user   string
 		serial uint64
 	}
+
 	newest := make(map[player]*HostedSession, len(sessions))
 	for _, s := range sessions {
 		p := player{user: s.info.User}
@@ -127,6 +132,7 @@ func usersByRegion(sessions map[sessionKey]*HostedSession) (counts map[string]in
 			newest[p] = s
 		}
 	}
+
 	counts = map[string]int{}
 	for _, s := range newest {
 		counts[s.info.Region]++

@@ -43,23 +43,26 @@ func (p *postRelay) init(conn *backendConn, rooms *room.Registry, deps *Deps) {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 }
 
-// Post starts to pass one batch on, or refuses it.
+// Post starts to deliver one batch of posts in the background, or refuses the batch.
 func (p *postRelay) Post(try tunnel.PostTry, q wire.PostRequest) {
 	c := p.conn
 	if !c.isAssigned(try.Room, try.Epoch) {
 		p.answer(try, room.ResultOf(refusalNotSender))
 		return
 	}
+
 	cost := int64(len(q.Batch) + postCost)
 	if p.open.Load()+cost > maxOpenPosts { // only the tunnel's reader adds to open
 		p.answer(try, room.ResultOf(refusalTooManyPosts))
 		return
 	}
+
 	post, err := room.NewPost(c.key(try.Room), q)
 	if err != nil {
 		p.answer(try, room.ResultOf(room.Refusal(wire.CodeBadRoomID)))
 		return
 	}
+
 	p.open.Add(cost)
 	c.env.Go(func(context.Context) {
 		defer p.open.Add(-cost)
@@ -68,7 +71,7 @@ func (p *postRelay) Post(try tunnel.PostTry, q wire.PostRequest) {
 	})
 }
 
-// deliver counts a post as a request of its app, until it has a result.
+// deliver sends a post to its target room and returns the result. Meanwhile the post counts against its app's limits as a request.
 func (p *postRelay) deliver(post *room.Post) wire.PostResult {
 	apps := p.deps.Apps
 	app := p.conn.process.App
@@ -77,6 +80,7 @@ func (p *postRelay) deliver(post *room.Post) wire.PostResult {
 		return room.ResultOf(&entrance.Refusal{Code: wire.CodeTryLater, Reason: refusal})
 	}
 	defer apps.Release(app, places)
+
 	ctx, cancel := context.WithTimeout(p.ctx, postTimeout)
 	defer cancel()
 	return p.rooms.Post(ctx, post)

@@ -7,9 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file carries out the clearances of byTrace in a hosted room: a session opens, waits for its try, or is closed.
+// This file applies the clearances of byTrace to a hosted room: a session opens, waits until its suspect call is tried, or is closed.
 
-// A probation times the wait of a room's suspect for its try on one tunnel. The room's lock guards it.
+// A probation is the timer with which a room's suspect call waits for its try on one tunnel. The room's lock guards it.
 type probation struct {
 	timer *time.Timer // nil unless a session waits
 }
@@ -52,7 +52,7 @@ func (s *HostedSession) passCrashCheck() bool {
 	return c.allowsFrame()
 }
 
-// startProbation tells the backend of the wait, and makes the room's sessions go on at tryAt.
+// startProbation tells the backend of the wait, and schedules the room's sessions to continue at tryAt.
 func (h *HostedRoom) startProbation(tryAt time.Time) {
 	h.tunnel.byTrace.announcePostponement(h.room.ID, h.epoch, tryAt)
 	h.room.FlushLater(h.downlink.Conn)
@@ -62,8 +62,8 @@ func (h *HostedRoom) startProbation(tryAt time.Time) {
 	h.probation.start(tryAt, update, h.endProbation)
 }
 
-// endProbation opens the sessions that have waited, and lets the messages of the others pass. During a move, they stay closed until
-// it ends.
+// endProbation opens the sessions that have waited, and resumes the messages of the sessions that were already open. During a move,
+// the waiting sessions are not opened until the move ends.
 func (h *HostedRoom) endProbation() {
 	for _, s := range h.Sessions() {
 		switch {

@@ -14,10 +14,10 @@ type ProcessReport struct {
 	Epoch       wire.Epoch
 	News        wire.ProcessNews
 	Process     uint64 // identifies one of the room's processes
-	Body        string // not checked
+	Body        string // as the agent sent it, without validation
 
-	// StartedElsewhere marks the one report that the node makes itself: the room has failed to start on the backend, and has started on another.
-	// It has only App, BackendName and Room.
+	// StartedElsewhere marks the one report that the node makes itself: the room has failed to start on the backend, and has started on
+	// another. Such a report has only App, BackendName and Room.
 	StartedElsewhere bool
 }
 
@@ -31,8 +31,8 @@ func (c *backendConn) passProcessReport(n tunnel.ProcessReport, onProcess func(P
 	})
 }
 
-// confirmIfReady keeps the row of a room whose process is ready. That process may run on although it has answered no client, and its
-// agent releases the room when it ends.
+// confirmIfReady confirms the tentative row of a room whose process is ready. That process may keep running although it has answered no
+// client, and its agent releases the room when the process ends.
 func (t *Tunnel) confirmIfReady(n tunnel.ProcessReport) {
 	if row := t.row(n.Room); n.News == wire.NewsReady && row.Tentative && row.Assigns(t.Backend, n.Epoch) {
 		t.owner.ConfirmRow(t.key(n.Room), n.Epoch)

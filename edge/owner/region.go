@@ -9,16 +9,17 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// This file decides the region of a backend that names none. Such a backend does not take the region of a node that it only borrows.
+// This file decides the region of a backend that names none. Such a backend keeps its known region when it attaches to a distant node,
+// instead of taking that node's region.
 
 const (
-	// nearHandshake is the longest TLS handshake that proves a backend to be beside this node.
+	// nearHandshake is the longest TLS handshake that proves a backend to be near this node.
 	nearHandshake = 25 * time.Millisecond
 	// rememberedRegions is the least number of backends whose region a node remembers.
 	rememberedRegions = 4096
 )
 
-// regionMemory has the regions of recent backends, because the table drops a backend whose grace period has ended. It is safe for
+// regionMemory remembers the regions of recent backends, because the table drops a backend whose grace period has ended. It is safe for
 // concurrent use, and the zero value is empty.
 type regionMemory struct {
 	mu    sync.Mutex

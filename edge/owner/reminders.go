@@ -22,15 +22,16 @@ type reminders struct {
 
 var _ tunnel.RetrySink = (*Tunnel)(nil)
 
-// alarmState is what one tunnel has said about the alarm of a room in one epoch. The lock of its roomStates guards the fields.
+// alarmState is what one tunnel's backend has reported about a room's alarm in one epoch. The lock of its roomStates guards the fields.
 type alarmState struct {
 	reported *int64               // the time of the last AlarmReport, or nil
 	retry    int64                // the time of an AlarmRetry that waits for its AlarmRest, or 0
-	rest     *placement.RestTimes // those of an AlarmRest that waits for its release, or nil
+	rest     *placement.RestTimes // the times of an AlarmRest that waits for its release, or nil
 
 	pinning chan struct{} // nil unless a pin is being committed; closed when that has ended
 	resting bool          // a release with a time is being committed
-	// restMayCommit means that the releaser has given up on one. It could still reach the log, so a pinned reminder is no proof.
+	// restMayCommit means that the releaser has given up waiting for a release with a time. That release could still reach the log, so a
+	// pinned reminder in the table does not prove that the pin will last.
 	restMayCommit bool
 }
 
@@ -90,21 +91,24 @@ func (r *reminders) pin(id wire.RoomID, epoch wire.Epoch) {
 			c.env.Go(func(ctx context.Context) { r.commitPin(ctx, id, epoch, done) })
 		}
 	})
+
 	if step == pinAnswer {
 		c.Conn.AnswerPin(id, epoch, "")
 	}
 }
 
 func (r *reminders) commitPin(ctx context.Context, id wire.RoomID, epoch wire.Epoch, done chan<- struct{}) {
-	defer close(done) // after the answer, which must precede that of a release
+	defer close(done) // closed after the pin's answer, which must precede the answer to a release
 	c := r.conn
 	err := try(c.env, func() error { return c.env.Placer.PinReminder(ctx, c.process.App, id, epoch) })
 	r.alarms.ifKnown(id, epoch, func(a *alarmState) { a.endPin(err == nil) })
+
 	if err == nil {
 		c.Conn.AnswerPin(id, epoch, "")
 		c.Conn.Flush()
 		return
 	}
+
 	c.env.LogFailedProposal("hold", c.process.App, id, err)
 	if errors.Is(err, placement.ErrStale) {
 		c.Disown(id, epoch)
@@ -141,7 +145,7 @@ func (r *reminders) reportedAlarm(id wire.RoomID, epoch wire.Epoch) (at *int64) 
 	return at
 }
 
-// takeRest returns the times of the AlarmRest before a release, or nil. No later release can use them.
+// takeRest returns the times of the AlarmRest that preceded a release, or nil. It clears them, so that no later release uses them.
 func (r *reminders) takeRest(id wire.RoomID, epoch wire.Epoch) (times *placement.RestTimes) {
 	r.alarms.ifKnown(id, epoch, func(a *alarmState) {
 		times = a.rest
@@ -153,8 +157,8 @@ func (r *reminders) takeRest(id wire.RoomID, epoch wire.Epoch) (times *placement
 	return times
 }
 
-// beginRest stops the room's pins until endRest, while a release with a time is committed. If a pin is under way, it returns a
-// channel that is closed at its end.
+// beginRest blocks the room's pins until endRest, while a release with a time is committed. If a pin is being committed, it returns a
+// channel that is closed when that commit has ended.
 func (r *reminders) beginRest(id wire.RoomID, epoch wire.Epoch) (pinning <-chan struct{}) {
 	r.alarms.update(id, epoch, func(a *alarmState) {
 		a.resting = true
@@ -170,7 +174,7 @@ func (r *reminders) endRest(id wire.RoomID, epoch wire.Epoch) {
 	})
 }
 
-// forget must follow the room's release.
+// forget drops the alarm state of a room, and must be called after the room's release.
 func (r *reminders) forget(id wire.RoomID, epoch wire.Epoch) { r.alarms.forget(id, epoch) }
 
 func (r *reminders) sweep() { r.alarms.sweep(r.conn.isAssigned) }

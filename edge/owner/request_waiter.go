@@ -13,10 +13,10 @@ import (
 
 // This file waits for requests before a room moves, a tunnel moves or a backend stops. Other sessions are not affected.
 
-// finishPoll is the time between two looks at the open requests.
+// finishPoll is the interval at which the open requests are polled.
 const finishPoll = 10 * time.Millisecond
 
-// A requestWaiter waits for the open requests of one room, or of all rooms of a tunnel, and pauses the new ones. One serves one
+// A requestWaiter waits for the open requests of one room, or of all rooms of a tunnel, and pauses new requests. Each waiter serves one
 // stop or move, and its fields are constant. Its methods lock the rooms, so the caller must hold no room's lock.
 type requestWaiter struct {
 	rooms         func() []*HostedRoom
@@ -44,7 +44,8 @@ func (w requestWaiter) find(matches func(*HostedSession) bool) (found []*HostedS
 	return found
 }
 
-// finish follows StopTime.step until it says to stop, or until ctx ends. It leaves one pause, which the caller ends with resume.
+// finish pauses and serves new requests as StopTime.step directs, until that says to stop or ctx ends. It returns with one pause in
+// force, which the caller ends with resume.
 func (w requestWaiter) finish(ctx context.Context, stop StopTime) {
 	seen := make(map[*HostedSession]time.Time)
 	for {
@@ -54,6 +55,7 @@ func (w requestWaiter) finish(ctx context.Context, stop StopTime) {
 		if step == stopNow || ctx.Err() != nil {
 			return
 		}
+
 		w.resume()
 		w.awaitChange(ctx, stop, seen, serveRequests)
 	}
@@ -68,18 +70,19 @@ func (w requestWaiter) awaitChange(ctx context.Context, stop StopTime, seen map[
 		if step := stop.step(now, open); step != current {
 			return step
 		}
+
 		slept := chans.Sleep(ctx, finishPoll)
 		if !slept {
 			return stopNow
 		}
-		if time.Since(searched) >= quickRequests { // a search visits all sessions too
+		if time.Since(searched) >= quickRequests { // rarely, because a search visits all sessions
 			w.noteRequests(seen)
 			searched = time.Now()
 		}
 	}
 }
 
-// noteRequests notes when it has first seen each open request.
+// noteRequests adds each new open request to seen, with the current time.
 func (w requestWaiter) noteRequests(seen map[*HostedSession]time.Time) {
 	for _, s := range w.find((*HostedSession).isFiniteRequest) {
 		if _, known := seen[s]; !known {
@@ -131,6 +134,7 @@ func (w requestWaiter) awaitAll(ctx context.Context, timeout time.Duration) bool
 	requests := w.find(func(s *HostedSession) bool { return s.info.Kind.IsRequest() })
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	for _, s := range requests {
 		for checkLocked(s, (*HostedSession).isOpen) {
 			slept := chans.Sleep(ctx, finishPoll)
@@ -142,11 +146,13 @@ func (w requestWaiter) awaitAll(ctx context.Context, timeout time.Duration) bool
 	return true
 }
 
-// awaitQuick reports whether the requests that a move would cut now end within quickRequests. It gives up at once on a stream.
+// awaitQuick reports whether the requests that a move would interrupt now end within quickRequests. It returns false at once if one of
+// them is an endless stream.
 func (w requestWaiter) awaitQuick(ctx context.Context) bool {
 	early := w.cutByMove()
 	isEarly := func(s *HostedSession) bool { return slices.Contains(early, s) }
 	isEndless := func(s *HostedSession) bool { return s.response.endless.Load() }
+
 	end := time.Now().Add(quickRequests)
 	for slices.ContainsFunc(w.cutByMove(), isEarly) {
 		if slices.ContainsFunc(early, isEndless) || time.Now().After(end) {

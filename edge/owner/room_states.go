@@ -53,6 +53,7 @@ func (s *roomStates[S]) forget(id wire.RoomID, epoch wire.Epoch) {
 func (s *roomStates[S]) sweep(isAssigned func(wire.RoomID, wire.Epoch) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	kept := 0
 	for id, state := range s.rooms {
 		if !isAssigned(id, state.epoch) {

@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// maxNoteBytes limits the notes of one tunnel's moving rooms. Each counts for noteOverhead more, which limits their number.
+	// maxNoteBytes limits the total size of the notes of one tunnel's moving rooms. Each note is charged noteOverhead in addition, which
+	// limits their number.
 	maxNoteBytes = 2 * wire.MaxNote
 	noteOverhead = 16 << 10
 )
@@ -19,8 +20,8 @@ type startReports struct {
 	tunnel *Tunnel
 	mover  unstartedMover
 
-	isProven  atomic.Bool  // the backend has started a room, and has since failed none that started elsewhere
-	noteBytes atomic.Int64 // what the notes of its moving rooms count for
+	isProven  atomic.Bool  // the backend has started a room, and no room that failed on it has since started elsewhere
+	noteBytes atomic.Int64 // the bytes charged for the notes of the backend's moving rooms
 
 	// An agent sends one note at a time.
 	note     []byte // what has arrived so far, or nil
@@ -32,6 +33,7 @@ func (r *startReports) noticed(n tunnel.Notice) {
 	if !tunnel.SupportsProcesses(t.Conn) {
 		return
 	}
+
 	switch n := n.(type) {
 	case tunnel.NotePart:
 		r.note = tunnel.AppendNote(r.note, n)
@@ -55,9 +57,10 @@ func (r *startReports) askForMove(n tunnel.Unstarted) {
 		q.note = r.note
 	}
 	r.note = nil
+
 	r.noteBytes.Add(int64(len(q.note) + noteOverhead))
 	r.mover.ask(q)
 }
 
-// endMove follows each call of unstartedMover.ask.
+// endMove releases the bytes charged for a note. It must follow each call of unstartedMover.ask.
 func (r *startReports) endMove(note []byte) { r.noteBytes.Add(-int64(len(note) + noteOverhead)) }

@@ -15,20 +15,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file prepares the planned ends of a tunnel, so that they cut few requests: the backend stops (PrepareStop), it changes its
+// This file prepares the planned ends of a tunnel, so that they interrupt few requests: the backend stops (PrepareStop), it changes its
 // tunnel (PauseRequests), or the node sends it away (Redirect, GoAway).
 
 const (
-	// idleMoveInterval is how often the idle rooms leave a stopping backend. A stop without slow requests ends before the first time.
+	// idleMoveInterval is how often idle rooms are moved off a stopping backend. A stop without slow requests ends before the first move.
 	idleMoveInterval = time.Second
-	// idleMoves is the number of such rooms that move at a time.
+	// idleMoves is the number of idle rooms that move concurrently.
 	idleMoves = 32
 
 	// pauseWait is how long PauseRequests waits for open requests.
 	pauseWait = 2 * time.Second
-	// pauseLength is how long new requests then wait for the backend's next tunnel. Its registration may fail.
+	// pauseLength is how long new requests wait for the backend's next tunnel after PauseRequests. That tunnel's registration may fail.
 	pauseLength = 5 * time.Second
-	// After a pause has delayed new requests in vain, the node refuses the next ones for minPauseGap. That doubles up to maxPauseGap.
+	// After a pause has delayed new requests in vain, the node refuses further pauses for minPauseGap. The gap doubles up to maxPauseGap.
 	minPauseGap, maxPauseGap = 15 * time.Second, 15 * time.Minute
 
 	// goAwayInterval is the time after which Redirect repeats GoAway. A backend tries each of its addresses once per GoAway.
@@ -51,7 +51,7 @@ type stopper struct {
 
 	requestPauses atomic.Int32  // the tunnel opens no request while it is above 0; only a requestWaiter changes it
 	finishTime    atomic.Int64  // the time.Duration that the backend gives its requests, or 0 for tunnel.DefaultFinishTime
-	stopping      atomic.Bool   // PrepareStop has been called; never cleared, and neither is its pause
+	stopping      atomic.Bool   // PrepareStop has been called; never cleared, and the pause that it starts never ends
 	askedToLeave  atomic.Bool   // GoAway has been called; never cleared, so that only the first call pauses requests
 	pausing       atomic.Bool   // a call of PauseRequests runs, or its pause lasts
 	gap           backoff.Pause // follows a pause that has delayed requests in vain; belongs to the goroutine that has set pausing
@@ -77,6 +77,7 @@ func (s *stopper) PrepareStop(done func()) {
 	if wasStopping {
 		return
 	}
+
 	requests := s.requests()
 	requests.isLastBackend = func(h *HostedRoom) bool { return s.successor(h) == 0 }
 	s.conn.env.Go(func(ctx context.Context) {
@@ -93,6 +94,7 @@ func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 		defer finished()
 		requests.finish(waiting, s.stopTime())
 	})
+
 	tried := make(map[*HostedRoom]bool)
 	newest := requests.lastSerial
 	for {
@@ -103,11 +105,12 @@ func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 		s.moveIdleRooms(waiting, requests, newest, tried)
 		newest = s.lastSerial()
 	}
+
 	s.awaitTails(ctx)
 }
 
 // moveIdleRooms moves the rooms whose requests with a serial up to newest have finished, so that they need not wait for other rooms.
-// A room that stays leaves with the backend's exit.
+// A room that is not moved here leaves when the backend exits.
 func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, newest uint64, tried map[*HostedRoom]bool) {
 	c := s.conn
 	if s.deps.RoomsEnd(c.process.App) || c.env.Table.Level() < placement.TransferLevel {
@@ -116,6 +119,7 @@ func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, new
 	if err := c.env.Placer.Barrier(ctx); err != nil { // without a leader, a move would pause the room and then fail
 		return
 	}
+
 	var moves errgroup.Group
 	moves.SetLimit(idleMoves)
 	for _, h := range s.rooms() {
@@ -129,6 +133,7 @@ func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, new
 			moves.Go(func() error { return try(c.env, func() error { return s.move(ctx, q, s.deps.Targets.HandOver) }) })
 		}
 	}
+
 	if err := moves.Wait(); err != nil && ctx.Err() == nil {
 		c.logger().Info("a room stays on a stopping backend until its exit", "err", err)
 	}
@@ -142,8 +147,8 @@ func (s *stopper) successor(h *HostedRoom) wire.BackendID {
 	return s.deps.Targets.HealthyTarget(h.room.Key, nil)
 }
 
-// PauseRequests finds a moment at which the backend can change its tunnel. It lets new requests wait once the open ones have ended.
-// It ends none, and gives up if one takes long.
+// PauseRequests finds a moment at which the backend can change its tunnel: once the open requests have ended, it makes new ones wait.
+// It aborts no request, and gives up if one takes too long.
 func (s *stopper) PauseRequests(answer func(paused bool)) {
 	wasPausing := s.pausing.Swap(true)
 	if wasPausing {
@@ -158,6 +163,7 @@ func (s *stopper) PauseRequests(answer func(paused bool)) {
 			answer(false)
 			return
 		}
+
 		answer(true)
 		chans.Sleep(ctx, pauseLength)
 		requests.resume()
@@ -165,15 +171,17 @@ func (s *stopper) PauseRequests(answer func(paused bool)) {
 	})
 }
 
-// pauseWhenIdle leaves a pause if it returns true.
+// pauseWhenIdle waits for the open requests to end, and pauses new ones. If it returns true, the caller must resume the requests.
 func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) bool {
 	if !s.gap.IsOver(time.Now()) {
 		return false
 	}
+
 	ended := requests.awaitAll(ctx, pauseWait) // before the pause, so that a stream or a download delays no other request
 	if !ended {
 		return false
 	}
+
 	requests.pause()
 	ended = requests.awaitAll(ctx, pauseWait)
 	if !ended { // a long poll may wait for a request that is paused
@@ -181,6 +189,7 @@ func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) boo
 		s.widenGap(time.Now())
 		return false
 	}
+
 	s.awaitTails(ctx)
 	return true
 }
@@ -213,6 +222,7 @@ func (s *stopper) Redirect(ctx context.Context, how Redirection) {
 	default:
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, how.Wait)
 	defer cancel()
 	tick := time.Tick(goAwayInterval)

@@ -17,8 +17,8 @@ type tunnelLimits struct {
 	config *env.Config // constant
 
 	perApp   ratelimit.Quota[wire.AppID]    // counts all tunnels
-	perAddr  ratelimit.Quota[netip.Prefix]  // counts those of unlisted apps, because one machine can register any number of such apps
-	unlisted ratelimit.Quota[struct{}]      // counts those of all unlisted apps together
+	perAddr  ratelimit.Quota[netip.Prefix]  // counts the tunnels of unlisted apps, because one machine can register any number of such apps
+	unlisted ratelimit.Quota[struct{}]      // counts the tunnels of all unlisted apps together
 	rate     *ratelimit.Buckets[wire.AppID] // is charged only for a tunnel that is within the quotas
 }
 
@@ -43,6 +43,7 @@ func (l *tunnelLimits) within(app wire.AppID, isListed bool, addr netip.Addr, se
 		}
 		defer l.perAddr.Release(ratelimit.Host(addr))
 	}
+
 	if !isListed {
 		ok = l.unlisted.Acquire(struct{}{}, max(cfg.TunnelsPerApp, cfg.MaxTunnels/2))
 		if !ok {
@@ -50,6 +51,7 @@ func (l *tunnelLimits) within(app wire.AppID, isListed bool, addr netip.Addr, se
 		}
 		defer l.unlisted.Release(struct{}{})
 	}
+
 	ok = l.rate.Allow(app, time.Now())
 	if !ok {
 		return refusedRate

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A waitReporter says why the rooms of this node's backends wait. The reason is one of the whole backend, or else a room's stall.
+// A waitReporter reports why the rooms of this node's backends wait. A reason either applies to the whole backend, or is one room's stall.
 // Its fields are constant.
 type waitReporter struct {
 	env      *env.Env
@@ -21,6 +21,7 @@ func (w *waitReporter) ReportWaits(announce func(wire.BackendID, wire.WaitReason
 		if t := b.tunnel.Load(); t != nil {
 			t.stalls.forgetFormerRooms()
 		}
+
 		reason := w.reasonOf(b)
 		previous := wire.WaitReason(b.reportedWait.Swap(uint32(reason)))
 		if reason != previous {
@@ -47,7 +48,7 @@ func (w *waitReporter) reasonOf(b *backend) wire.WaitReason {
 	return wire.NotWaiting
 }
 
-// Stalls returns the rooms of a backend that stand still.
+// Stalls returns the stalled rooms of a backend.
 func (w *waitReporter) Stalls(id wire.BackendID) map[wire.RoomID]room.Stall {
 	t := w.backends.Tunnel(id)
 	if t == nil {
@@ -56,8 +57,8 @@ func (w *waitReporter) Stalls(id wire.BackendID) map[wire.RoomID]room.Stall {
 	return t.stalls.rooms.All()
 }
 
-// Stall returns why a room stands still, if its backend is attached to this node. A reason of the whole backend comes first, because
-// the backend's last report may then be outdated.
+// Stall returns why a room is stalled, if its backend is attached to this node. A reason that applies to the whole backend takes
+// precedence, because the backend's last report may then be outdated.
 func (w *waitReporter) Stall(key room.Key) room.Stall {
 	row := w.rooms.Row(key)
 	b := w.backends.find(row.Backend)
@@ -77,14 +78,14 @@ func (b *backend) stall(id wire.RoomID, epoch wire.Epoch) room.Stall {
 	return room.Stall{}
 }
 
-// stallReports keeps a backend's reports of rooms that stand still. They end with their tunnel, and the backend repeats them on the
-// next. It is safe for concurrent use.
+// stallReports keeps a backend's reports of stalled rooms. The reports end with their tunnel, and the backend repeats them on the next
+// tunnel. It is safe for concurrent use.
 type stallReports struct {
 	conn  *backendConn // constant
 	rooms room.Stalls  // only rooms that were assigned to the backend at their report, which bounds the memory
 }
 
-// set records a report, and returns whether it is news. It ignores a room that the backend does not have.
+// set records a report, and returns whether that changed the room's stall. It ignores a room that the backend does not have.
 func (s *stallReports) set(id wire.RoomID, stall room.Stall) (changed bool) {
 	if !s.conn.isAssigned(id, stall.Epoch) {
 		return false

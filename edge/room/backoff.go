@@ -17,7 +17,7 @@ type pathRetry struct {
 	applies bool          // the latest call of Allows has returned false
 }
 
-// Extend starts a backoff. It is twice as long as the previous one, unless that has been over for maxBackoff.
+// Extend starts a backoff that is twice as long as the previous one. It starts over if the previous one ended more than maxBackoff ago.
 func (b *pathRetry) Extend(now time.Time) {
 	if now.Sub(b.pause.End) > maxBackoff {
 		b.pause = backoff.Pause{}
@@ -25,7 +25,7 @@ func (b *pathRetry) Extend(now time.Time) {
 	b.pause.StartNext(now, minBackoff, maxBackoff)
 }
 
-// Allows decides whether the room may open a path. Only the row that was rejected has to wait.
+// Allows decides whether the room may open a path. The backoff applies only while the room has the row that was rejected.
 func (b *pathRetry) Allows(sameRow bool, now time.Time) bool {
 	b.applies = sameRow && !b.pause.IsOver(now)
 	return !b.applies

@@ -16,10 +16,12 @@ func (c *Channels[T]) Add(v *T) uint32 { return c.AddWithSuffix(v, 0, 0) }
 func (c *Channels[T]) AddWithSuffix(v *T, suffix uint32, bits int) (n uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for n == 0 || c.open[n] != nil {
 		c.last++
 		n = c.last<<bits | suffix
 	}
+
 	if c.open == nil {
 		c.open = make(map[uint32]*T)
 	}
