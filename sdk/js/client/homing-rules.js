@@ -11,5 +11,5 @@ export const LONG_SEARCH = 86_400_000; // how long it waits if it has had a near
 export const TRIAL = 5000; // how long a new connection has to prove itself
 export const TRIAL_POLL = 25;
 
-/** Reports whether the round trip `a` is so much shorter than `b` that a move pays. @param {number} a @param {number} b */
+/** Reports whether the round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
 export const isNearer = (a, b) => b - a > Math.max(10, b / 5);

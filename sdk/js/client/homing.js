@@ -23,7 +23,7 @@ const gaugeOf = (key) => gauges[key] ??= { samples: [], probedAt: 0 };
 /** @param {string} node */
 const rttOf = (node) => Math.min(...gaugeOf(node).samples);
 
-/** Reports whether a node is known to be no nearer than that of the connection. @param {string} node @param {Connection} connection */
+/** Reports whether a node is known to be no nearer than the connection's node. @param {string} node @param {Connection} connection */
 function isFar(node, connection) {
   const gauge = gaugeOf(node);
   if (Date.now() - gauge.probedAt > SEARCH) gauge.samples = []; // the client may be in another network by now
@@ -37,6 +37,7 @@ function isFar(node, connection) {
  */
 function ask(url, gauge = gaugeOf(url)) {
   if (Math.abs(Date.now() - gauge.probedAt) < ROUND * 0.7) return /** @type {Promise<any>} */ (gauge.answer);
+
   const began = performance.now();
   gauge.probedAt = Date.now();
   return gauge.answer = fetch(url, { cache: "no-store", signal: timeoutSignal(ROUND) })
@@ -63,12 +64,14 @@ export function homing(nodes, move) {
   let homeRTT = Infinity; // the shortest round trip of all connections
   /** @type {string[]} */
   let regions = [];
-  /** The moves to each node that have failed or not lasted. @type {Record<string, number>} */
+  /** For each node, the number of moves to it that have failed or not lasted. @type {Record<string, number>} */
   const setbacks = {};
+
   return async (connection, own) => {
     if (Date.now() - began > LASTING) setbacks[lastNode] = 0;
     lastNode = own;
     began = Date.now();
+
     const extraRounds = Math.random() * SPREAD;
     /** The rounds in a row in which each node was ready. @type {Record<string, number>} */
     let streaks = {};
@@ -78,18 +81,21 @@ export function homing(nodes, move) {
       homeRTT = Math.min(homeRTT, connection.leastRTT);
       const displaced = isNearer(homeRTT, connection.leastRTT), given = addresses(nodes);
       if (!open || connection.leastRTT < NEAR || Date.now() - began > (displaced ? LONG_SEARCH : SEARCH)) return;
-      // Requests to a DNS name stay on their connection to the far node, and `auto` has missed the regions that were down.
+
+      // Ask for the list of regions, because requests to a DNS name keep reaching the far node, and `auto` has missed regions that were down.
       if (displaced || nodes.nearest) ask(own + "/discovery/v2/ping").then((list) => regions = urlsOf(list, own)).catch(() => {});
-      // A node that may have restarted is never written off, because it looks far while it is busy.
+
+      // A node that may have restarted stays a candidate, because it looks far while it is busy.
       const candidates = [...new Set([...given, ...regions])].filter((node) =>
         displaced || node !== own && (!given.includes(node) || gaugeOf(node).wasDown || !isFar(node, connection)));
+
       const ready = await survey(connection, candidates);
       streaks = Object.fromEntries(ready.map((node) => [node, (streaks[node] ?? 0) + 1]));
       pause = ready.length ? ROUND : Math.min(pause + pause / 16, SLOWEST_ROUND);
 
       const [nearest] = ready.sort((a, b) => rttOf(a) - rttOf(b));
       if (!nearest || streaks[nearest] < STEADY * 2 ** (setbacks[nearest] ??= 0) + extraRounds) continue;
-      if (setbacks[nearest] < 5) setbacks[nearest]++; // until the move has lasted
+      if (setbacks[nearest] < 5) setbacks[nearest]++; // counted in advance, and reset once the move has lasted
       streaks[nearest] = 0;
       await move(nearest);
     }
@@ -101,7 +107,7 @@ export function homing(nodes, move) {
  * @param {Connection} connection @param {string[]} candidates
  */
 async function survey(connection, candidates) {
-  for (let i = 0; i < SAMPLES; i++) { // with more samples of the own node, jitter does not make another one look nearer
+  for (let i = 0; i < SAMPLES; i++) { // more samples of the current node keep jitter from making another one look nearer
     if (!candidates.length || !await connection.isMovable()) return [];
   }
   const answers = await Promise.all(candidates.map((node) => ask(node + "/readyz", gaugeOf(node))));

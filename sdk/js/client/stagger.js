@@ -14,6 +14,7 @@ export function staggered(nodes, attempt, discard) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
   let pending = 0, won = false;
+
   return new Promise((resolve, reject) => {
     /** @param {number} i */
     const start = (i) => {

@@ -95,7 +95,7 @@ export class UnsavableSearch {
     return this.#next;
   }
 
-  /** Skips the cause, if one was found, and keeps the candidates for the next load. Call it after abandoning a room that cannot be saved. */
+  /** Skips the cause, if known, and keeps the candidates for the next load. Call it after abandoning a room that cannot be saved. */
   gaveUp() {
     const { api } = this.#room, cause = this.#cause;
     this.#cause = undefined;

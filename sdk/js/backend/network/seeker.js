@@ -126,7 +126,7 @@ export class Seeker {
     for (const at of learned) nodes.set(at, { origin: /** @type {Target} */ (origin), at });
     for (const target of targets) nodes.set(target.address, { origin: target });
 
-    // Skip the current node, but only if its address is a learned one. Any other may be a load balancer's, and lead to a nearer node by now.
+    // Skip the current node only if its address is a learned one. Any other may be a load balancer's, and lead to a nearer node by now.
     if (learned.includes(dialed.remote)) for (const address of [this.#address, dialed.remote]) nodes.delete(address);
     return { nodes, limit: own };
   }

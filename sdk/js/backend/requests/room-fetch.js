@@ -21,7 +21,7 @@ const MAX_BODY = 1 << 20, MAX_HEAD = 16 << 10;
 const BEGIN = 0, MORE = 1, ABORT = 2;
 const STATUSES_WITHOUT_BODY = [204, 205, 304];
 
-/** A failure whose message lacks the names of the rooms. */
+/** A failure of a fetch. fetchFromRoom adds the names of both rooms to its message. */
 class FetchFailure extends Error {
   /** @param {string} message @param {string} name of the error that the caller gets */
   constructor(message, name = "Error") {
@@ -66,7 +66,8 @@ export async function fetchFromRoom(room, target, path, options) {
 }
 
 /**
- * Reports whether a failure is no fault of the application. A release that it has asked for is its fault, and would come again.
+ * Reports whether a failure is not the application's fault. A release that the application has requested does count as its fault,
+ * because it would happen again after a reload.
  * @param {FetchFailure} error @param {RoomState} room
  */
 function isInterruption(error, room) {
@@ -82,8 +83,8 @@ function urlOf(path) {
 }
 
 /**
- * Returns a signal that aborts with the caller's, at the time limit, and when the room begins to leave. The last handlers of a room that
- * leaves already may still fetch.
+ * Returns a signal that aborts when the caller's signal does, at the time limit, or when the room begins to leave. If the room is
+ * already leaving, its last handlers may still fetch.
  * @param {RoomState} room @param {number} timeout @param {AbortSignal | null} [given]
  */
 function limitFetch(room, timeout, given) {
@@ -162,7 +163,7 @@ export class TunnelFetches {
   /** @type {WeakMap<Tunnel, TunnelFetches>} */
   static #byTunnel = new WeakMap();
 
-  /** Takes turns with the rooms' queues. A fetch must not wait behind the messages of its own room. */
+  /** A separate queue on the tunnel, so that a fetch does not wait behind the messages of its own room. */
   #uplink;
   /** @type {Map<number, OpenFetch>} */
   #open = new Map();
@@ -206,8 +207,8 @@ export class TunnelFetches {
   }
 
   /**
-   * Ends all fetches once the node has prepared the stop, and refuses later ones. The node then keeps back each request to this backend,
-   * even the backend's own.
+   * Cancels all fetches once the node has prepared the backend's stop, and refuses later ones. From then on, the node holds back every
+   * request to this backend, including those that the backend makes itself.
    * @param {Promise<unknown>} prepared
    */
   async stopAfter(prepared) {

@@ -11,7 +11,7 @@ import { handlerNumber } from "../handlers.js";
 /** The kinds of the Trace frames with the question and the answer. */
 export const ASK_ACTIVITY = 12;
 const ACTIVITY = 13;
-/** The least length of a TickMeter's window. */
+/** The minimum length of a TickMeter's window. */
 const WINDOW_MS = 2000;
 
 /** @param {number} ms */
@@ -21,7 +21,7 @@ const micros = (ms) => Math.max(Math.round(ms * 1000), 0);
 export class TickMeter {
   /** The start of the last tick that has ended, or the call of `room.every`. */
   #last;
-  /** Each window has the ticks that began after `since`. */
+  /** The two windows. Each counts the ticks that began after its `since`. */
   #previous;
   #current;
 
@@ -38,6 +38,7 @@ export class TickMeter {
     this.#last = start;
     this.#current.ticks++;
     this.#current.busy += end - start;
+
     if (start - this.#current.since < WINDOW_MS) return;
     this.#previous = this.#current;
     this.#current = { since: start, ticks: 0, busy: 0 };
@@ -51,7 +52,7 @@ export class TickMeter {
   }
 }
 
-/** Counts the exceptions after which a room has gone on. */
+/** Counts the exceptions after which a room has kept running. */
 export class SurvivedErrors {
   #count = 0;
   #lastHandler = 0;
@@ -70,7 +71,7 @@ export class SurvivedErrors {
   }
 }
 
-/** Answers the node's question. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
+/** Answers the node's request for a room's activity. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
 export function reportActivity(tunnel, question, room) {
   const fields = room ? measure(room) : [];
   const body = Buffer.alloc(8 * fields.length);

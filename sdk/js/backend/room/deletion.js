@@ -12,7 +12,7 @@ export function mustLeave({ uplink, requests, sessions }, { stopping }) {
   return uplink.ended || stopping || requests.hasCaller || [...sessions.byKey.values()].some((session) => !session.closed);
 }
 
-/** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/deletion.go is its twin. */
+/** Closes a deleted room's sessions. Those that never joined go to the room's successor. sdk/deletion.go is the Go counterpart. */
 export class Deletion {
   #room;
   #router;
@@ -27,12 +27,12 @@ export class Deletion {
   }
 
   closeSessions() {
-    // A session that a deleted room has left to its successor is resumed too, but the store does not have the room in which it arrives.
+    // A session that a deleted room has passed to its successor also counts as resumed. `wasStored` excludes it: the successor is new.
     const { sessions, wasStored } = this.#room, returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed);
     for (const session of [...this.#present, ...returning]) sessions.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }
 
-  /** Keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one else. */
+  /** Keeps a room that was deleted just after its load, to close the sessions that still arrive. It stops once anyone else waits. */
   async closeLateSessions() {
     const room = this.#room;
     this.closeSessions();

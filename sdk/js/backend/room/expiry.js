@@ -5,11 +5,14 @@ const IDLE_MS = 60_000;
 const ALARM_CHECK_MS = 1000;
 
 /**
- * Releases an empty room: at once if it has only refused anonymous callers, and otherwise only if the backend has a store. That happens
- * after the option `releaseAfter`, or else after an idle minute if the room is new or has had only requests and wakes.
+ * Releases an empty room. A room that has only refused anonymous callers is released at once. Any other room is released only if the
+ * backend has a store: after the option `releaseAfter`, or else after an idle minute if it is new or has had only requests and wakes.
  */
 export class Expiry {
-  /** The most that callers with a token have asked for, or that the room has accepted. @type {"nobody" | "requests" | "sessions"} */
+  /**
+   * The highest level of use that a caller with a token has asked for, or that the room has accepted.
+   * @type {"nobody" | "requests" | "sessions"}
+   */
   #use = "nobody";
   #hasAccepted = false;
   #room;
@@ -25,7 +28,7 @@ export class Expiry {
     this.#releaseAfter = releaseAfter;
   }
 
-  /** Whether the store lacks the room, and gets it only once the room has accepted a caller. */
+  /** Whether the room is not in the store yet. Its first commit waits until it has accepted a caller. */
   get isNew() {
     return !this.#hasAccepted && Boolean(this.#room.stored) && !this.#room.wasStored;
   }
@@ -35,7 +38,7 @@ export class Expiry {
     return this.#use === "nobody" || this.isNew;
   }
 
-  /** Whether the room is new, and its first commit would keep it from a kind that its unknown name may select. */
+  /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
   get mayBlockKind() {
     const { name, kind } = this.#room;
     return this.isNew && !name && kind.isBesideKinds;
@@ -94,7 +97,7 @@ export class Expiry {
     return this.#releaseAfter ?? (this.#use === "sessions" && !this.isNew ? Infinity : IDLE_MS);
   }
 
-  /** Call it when a request or a session has ended. A wake is no use of the room. */
+  /** Schedules a check for idleness. Call it when a request or a session has ended. A wake does not count as use of the room. */
   check(used = true) {
     if (used) this.#lastUsed = Date.now();
     if (this.#use === "nobody") this.#queueCheck();
@@ -117,6 +120,7 @@ export class Expiry {
     this.#room.enqueue(() => {
       const room = this.#room, left = Math.min(this.#lastUsed + this.#idleMs - Date.now(), this.#idleMs);
       this.#checkQueued = false;
+
       if (room.phase !== "active" || !room.empty) return;
       if (this.#use !== "nobody" && (!room.stored || left > 0)) this.#checkAfter(left);
       else if (room.reminder.missing || room.alarm.near && room.reminder.exists || room.posts.keepsRoom) this.#checkAfter(ALARM_CHECK_MS);

@@ -18,16 +18,19 @@ import { nameInLog } from "../handlers.js";
  * @property {Session<SessionData>} [session] the session for which the handler ran
  */
 
-/** It limits how often a room whose ticks throw is reloaded. */
+/** A room whose ticks throw is not released before this age, which limits how often it is reloaded. */
 const MIN_ROOM_AGE_MS = 1000;
-/** A later rejection is only logged, because it may come from another room's use of a connection that the handler has opened for all. */
+/**
+ * How long after a handler's start an unhandled rejection counts as its exception. A later rejection is only logged, because it may come
+ * from another room's use of a shared connection that the handler has opened.
+ */
 const CERTAIN_MS = 5000;
 /** A handler's rejections reload its room again only after a pause of this length, because the reload itself may repeat the handler. */
 const REJECTION_PAUSE_MS = 60_000;
-/** Any client may be able to cause exceptions after which its room goes on. The room logs this many different ones per interval. */
+/** A room logs at most this many different exceptions per interval, because any client may be able to cause ones that it survives. */
 const MAX_LOGGED = 50, LOG_INTERVAL_MS = 10_000;
 
-/** Each backend's rooms and handlers with a recent rejection. They outlast the reload. @type {WeakMap<Router, RecentKeys>} */
+/** For each backend, the rooms and handlers with a recent rejection. Entries outlast a reload. @type {WeakMap<Router, RecentKeys>} */
 const recentRejections = new WeakMap();
 
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
@@ -35,11 +38,14 @@ export class Failures {
   survived = new SurvivedErrors();
   /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
   excused = false;
-  /** Whether a fault or a stop has ended a fetch since the last handler began. Each excuse needs a new one, so no work repeats for ever. */
+  /**
+   * Whether a fault or a stop has interrupted a fetch since the last handler began. Each excused exception needs a new interruption, so no
+   * work is repeated forever.
+   */
   #interrupted = false;
   #room;
   #router;
-  /** It is undefined until the room has a line to limit. @type {LimitedWarning | undefined} */
+  /** The rate limit of the room's log lines. It is created on first use. @type {LimitedWarning | undefined} */
   #logged;
 
   /** @param {RoomState} room @param {Router} router */
@@ -71,8 +77,10 @@ export class Failures {
   #rejected(handler, error, session) {
     const room = this.#room;
     if (error instanceof CloseError && session) return session.close(error.code, error.message);
+
     this.#logLimited(`unhandled rejection in ${nameInLog(handler)} of room ${room.label}`, error);
     if (handler === "error" || handler === "release") return;
+
     if (handler === "join") session?.close(1011);
     room.enqueue(() => {
       if (room.runsHandlers) return this.#recoverFromRejection(handler, error, session);
@@ -85,11 +93,13 @@ export class Failures {
     if (this.#room.handlers.error) room.stored?.changed();
     const goesOn = await this.#ask(handler, error, session);
     if (goesOn) return this.survived.add(handler);
-    if (handler === "request" && !room.stored) return this.survived.add(handler); // as after its exception
+    if (handler === "request" && !room.stored) return this.survived.add(handler); // an exception in this handler would not release the room either
+
     const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
     recentRejections.set(this.#router, recent);
     recent.add(key);
     if (repeats) return this.survived.add(handler);
+
     this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameInLog(handler)}`);
     this.#release(handler);
   }
@@ -109,7 +119,10 @@ export class Failures {
     }
   }
 
-  /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
+  /**
+   * Runs a handler from whose exceptions the room cannot recover. The handler `error` sees them, but its answer is ignored.
+   * @param {"create" | "load" | "save"} handler @param {Task} call
+   */
   async callWithoutRecovery(handler, call) {
     try {
       await this.call(handler, call);
@@ -128,19 +141,21 @@ export class Failures {
       const goesOn = await this.report(handler, error, session);
       if (goesOn) return true;
     }
+
     this.giveUp(handler, error);
-    // These would throw again in the reloaded room without any client's doing. The release waits behind this task.
+    // These handlers would throw again in the reloaded room without any client's action, so delay the release, which waits for this task.
     if (handler === "every" || handler === "rejoined") await sleep(Math.max(this.#room.acceptedAt + MIN_ROOM_AGE_MS - performance.now(), 0));
     return false;
   }
 
   /**
-   * Passes an exception to the handler `error`, and reports whether that wants the room to go on.
+   * Passes an exception to the handler `error`, and reports whether that handler wants the room to keep running.
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async report(handler, error, session) {
     const goesOn = await this.#ask(handler, error, session), hasEffect = handler !== "create" && handler !== "load" && handler !== "save";
     if (!goesOn || !hasEffect) return goesOn;
+
     this.survived.add(handler);
     this.#logLimited(`room ${this.#room.label} goes on after an exception in ${nameInLog(handler)}`, error);
     return true;
@@ -151,6 +166,7 @@ export class Failures {
     const room = this.#room, { handlers } = room, { lease } = this.#router;
     if (this.#interrupted) return false;
     if (!handlers.error || await room.awaitLease() === "gone" || !lease.held) return false;
+
     try {
       const answer = await this.call("error", () => handlers.error?.(room.api, error, { handler, session }));
       if (answer === "continue") return true;

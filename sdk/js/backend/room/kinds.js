@@ -11,31 +11,34 @@ import { MAX_KIND, isKindName } from "../store/record.js";
 /** @typedef {{ user: string, data: Buffer }} Creation */
 
 const ROOM_NOT_FOUND = 4000, TRY_ELSEWHERE = 1011;
-/** The code that refuses a creation for good. Only the node sees it. */
+/** The close code that permanently refuses a creation. Only the node sees it. */
 const UNKNOWN_KIND = 995;
-/** How long a room that has moved here without its name waits for a caller who knows that. */
+/** How long a room that has moved here without its name waits for a caller who knows the name. */
 const NAME_WAIT_MS = 2000;
 
-/** Splits a room's name or a create's data at its first colon. A kind that is too long is cut, and stays too long. @param {Buffer} bytes */
+/**
+ * Splits a room's name or a create's data at its first colon. An overlong kind is truncated, but to a length that is still invalid.
+ * @param {Buffer} bytes
+ */
 function cutKind(bytes) {
   const colon = bytes.indexOf(":"), end = colon < 0 ? bytes.length : colon;
   return { name: bytes.toString("latin1", 0, Math.min(end, MAX_KIND + 1)), rest: bytes.subarray(end + 1) };
 }
 
-/** Quotes what a stranger has offered as a kind, for a close reason. @param {string} name */
+/** Sanitizes and quotes an untrusted kind name, for a close reason. @param {string} name */
 const quote = (name) => `"${name.slice(0, MAX_KIND).replace(/[^\w-]/g, "?")}"`;
 
 /** The sender of a post retries after a refusal whose reason begins like this, because a rollout may bring the kind. */
 export const UNKNOWN_KIND_REASON = "unknown kind of room";
 
-/** Refuses a room for good. @param {string} reason @param {Creation | undefined} creation */
+/** Returns the error that refuses a room permanently. @param {string} reason @param {Creation | undefined} creation */
 const refusal = (reason, creation) => Object.assign(new CloseError(ROOM_NOT_FOUND, reason), creation && { code: UNKNOWN_KIND });
 
 /** A backend's sets of handlers. It never changes. */
 export class Kinds {
   /** @type {Map<string, Handlers>} */
   declared;
-  /** The handlers of each room that selects no declared kind. It is undefined if such rooms are refused. @type {Handlers | undefined} */
+  /** The handlers for rooms that select no declared kind, or undefined if such rooms are refused. @type {Handlers | undefined} */
   others;
 
   /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
@@ -43,6 +46,7 @@ export class Kinds {
     checkKeys("handler", handlers, [...HANDLER_NAMES, "kinds"]);
     const { kinds = {} } = Object.hasOwn(handlers, "kinds") ? handlers : {}; // a class may have a method of this name
     if (Object.prototype.toString.call(kinds) !== "[object Object]") throw new TypeError("invalid kinds: pass an object, such as { lobby, match }");
+
     this.declared = new Map(Object.entries(kinds));
     for (const [name, set] of this.declared) checkKind(name, set);
     const hasOthers = !this.declared.size || HANDLER_NAMES.some((name) => Reflect.get(handlers, name));
@@ -66,8 +70,8 @@ export class Kinds {
   }
 
   /**
-   * Reports whether a set has a handler. A class that is older than posts may have methods with their handlers' names, so outside
-   * the kinds only an own property counts for those.
+   * Reports whether a set has a handler. A class that was written before posts existed may have unrelated methods named `post` or
+   * `postFailed`. Outside the declared kinds, those two therefore count only as own properties.
    * @param {Handlers} set @param {string} name
    */
   has(set, name) {
@@ -100,9 +104,9 @@ function checkKind(name, set) {
 
 /** The kind of one room. It is selected once, after the store's open and before the first handler. */
 export class RoomKind {
-  /** It is "" for a room without a kind. */
+  /** The kind's name, or "" for a room without a kind. */
   name = "";
-  /** It is empty until the kind is selected. @type {Handlers} */
+  /** The kind's handlers. The object is empty until the kind is selected. @type {Handlers} */
   handlers = {};
   #room;
   #router;
@@ -121,7 +125,7 @@ export class RoomKind {
     return this.#router.kinds.has(this.handlers, handler);
   }
 
-  /** Whether the room runs with the handlers beside the declared kinds. */
+  /** Whether the backend declares kinds, but this room has none and runs with the top-level handlers. */
   get isBesideKinds() {
     return !this.name && this.#router.kinds.declared.size > 0;
   }
@@ -150,6 +154,7 @@ export class RoomKind {
     if (creation && isDeclared && !stored) {
       throw refusal(`only a store keeps the kind of a created room; add one, or join "${name}:something" by name`, creation);
     }
+
     this.#adopt(name, creation);
     const { handlers } = this;
     if (!creation) return () => handlers.load ? handlers.load(api) : handlers.create?.(api, "", Buffer.alloc(0));
@@ -170,15 +175,19 @@ export class RoomKind {
     if (isDeleted && (lacksHandlers || own !== kinds.selectedBy(api.id))) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
   }
 
-  /** @param {string} offered it counts only if the store has no kind for the room @param {Creation | undefined} creation */
+  /**
+   * Sets the room's kind and handlers, or throws if the backend has no handlers for it.
+   * @param {string} offered the kind to use if the store has none for the room @param {Creation | undefined} creation
+   */
   #adopt(offered, creation) {
     const { kinds, log } = this.#router, stored = this.#room.stored?.committed.kind, name = stored || offered;
     const declared = kinds.declared.get(name), handlers = declared ?? kinds.others;
-    if (stored && !declared) { // another backend may have it
+    if (stored && !declared) { // another backend may declare the kind
       log.error(`trunkline: cannot load room ${this.#room.label}, which is stored with the kind ${stored}; add that to kinds`);
       throw new CloseError(TRY_ELSEWHERE, `the backend lacks the room's kind ${quote(stored)}`);
     }
     if (!handlers) throw refusal(`${UNKNOWN_KIND_REASON} ${quote(name)}; begin with a kind that the backend declares`, creation);
+
     this.name = declared ? name : "";
     this.handlers = handlers;
     this.#room.api.kind = this.name; // a copy, because an application may assign its own

@@ -1,4 +1,4 @@
-/** The characters that JSON leaves as they are, although they can break a line, steer a terminal or reverse the text. */
+/** The characters that JSON does not escape, although they can break a line, control a terminal or reverse the text. */
 const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
 /**

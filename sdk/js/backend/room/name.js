@@ -9,7 +9,10 @@ import { labelOf } from "./label.js";
 
 const POLICY = 1008, TRY_LATER = 1013;
 
-/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. Its reason makes a post wait. */
+/**
+ * Refuses a caller whose name selects a kind, although other handlers have written the room's content. The close reason begins with
+ * UNKNOWN_KIND_REASON, so the sender of a post retries.
+ */
 class UnclaimedError extends CloseError {
   constructor(code = POLICY) {
     super(code, `${UNKNOWN_KIND_REASON}, because it was stored without this name; see the backend's log, and run 'trunkline store claim'`);
@@ -35,7 +38,7 @@ export class RoomNaming {
     this.#router = router;
   }
 
-  /** Whether the store has content or unsent posts, which keep their name or the lack of one. */
+  /** Whether the store has the room's content or unsent posts. Either one fixes the room's name, or its lack of a name. */
   get isStored() {
     return this.#room.wasStored || this.#room.posts.hasCommitted;
   }
@@ -78,7 +81,7 @@ export class RoomNaming {
     return new UnclaimedError(code);
   }
 
-  /** Releases a room of which the store has nothing, so that it loads again under its name. Its clients return a little later. */
+  /** Releases a room that has nothing in the store, so that it loads again under its name. Its clients reconnect a little later. */
   #giveWay() {
     const room = this.#room, refusal = new CloseError(TRY_LATER, "the room is loaded again under its name");
     for (const session of [...room.sessions.byKey.values()]) {

@@ -18,10 +18,10 @@ import { steppedRooms } from "./ticker.js";
 
 /** Each game loop runs the ticks of REHEARSED_MS without a pause, but at least one and at most MAX_TICKS. */
 const REHEARSED_MS = 1000, MAX_TICKS = 60;
-/** It outlasts any rehearsal. A copy needs no lease, because it has no effect. */
+/** The length of a copy's lease, which outlasts any rehearsal. A copy needs no real lease, because it has no external effects. */
 const LEASE_MS = 24 * 3_600_000;
 
-/** Passes each exception of a copy to its rehearsal, so that the handler `error` hides none. */
+/** Reports every exception of a copy to its Rehearsal, so that the handler `error` cannot hide one. */
 class RehearsedFailures extends Failures {
   #onFailure;
 
@@ -81,12 +81,14 @@ export class Rehearsal {
   async run() {
     const room = this.#room;
     await this.#step("load", () => this.#load());
+
     for (const ticker of [...room.tickers]) {
       const ticks = Math.min(Math.max(Math.floor(REHEARSED_MS / ticker.interval), 1), MAX_TICKS);
       for (let i = 0; i < ticks && !this.#failed; i++) await ticker.step();
     }
+
     await this.#step("save", () => this.#save());
-    await nextTurn(); // a rejection that nothing handles shows only now
+    await nextTurn(); // an unhandled rejection is reported only in the next turn of the event loop
 
     const failed = this.#failed;
     room.evict();

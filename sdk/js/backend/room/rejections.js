@@ -1,11 +1,11 @@
-// Ties an unhandled rejection to the handler that has started its promise. Only a rejection that is about to end the process is taken,
-// so the program's own listeners and --unhandled-rejections decide first.
+// Attributes an unhandled rejection to the handler that has started its promise. Only a rejection that is about to end the process is
+// intercepted, so the program's own listeners and --unhandled-rejections take precedence.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
 /** @typedef {(error: unknown) => void} OnRejection */
 
-/** All backends of the process share it. @type {AsyncLocalStorage<OnRejection | undefined>} */
+/** The current handler's listener, for all backends of the process. @type {AsyncLocalStorage<OnRejection | undefined>} */
 const listeners = new AsyncLocalStorage();
 let monitoring = false;
 
@@ -20,14 +20,19 @@ export function catchRejections(onRejection, call) {
 }
 
 /**
- * Runs the SDK's own work. A handler may have caused it, but must not answer for the timers and connections that it creates.
+ * Runs the SDK's own work outside any handler's context. A handler may have triggered the work, but must not be blamed for rejections in
+ * the timers and connections that the work creates.
  * @template T @param {() => T} call
  */
 export function outsideHandlers(call) {
   return listeners.run(undefined, call);
 }
 
-/** Node calls it just before the listeners of "uncaughtException", and ends the process if there is none. @param {unknown} error @param {string} origin */
+/**
+ * Passes a fatal rejection to its handler's listener. Node calls this function just before the listeners of "uncaughtException", and
+ * ends the process if there are none.
+ * @param {unknown} error @param {string} origin
+ */
 function intercept(error, origin) {
   const onRejection = listeners.getStore();
   if (!onRejection || origin !== "unhandledRejection") return;

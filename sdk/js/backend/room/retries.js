@@ -1,5 +1,5 @@
-// The one rule for the handlers alarm, post and postFailed, which run again after an exception. Only the process in which one has thrown
-// keeps the pause, so a new release tries at once. sdk/retries.go is this file's twin.
+// The retry rule of the handlers alarm, post and postFailed, which run again after an exception. The pause is known only to the process in
+// which the handler has thrown, so a newly deployed backend retries at once. sdk/retries.go is the Go counterpart.
 
 import { nextPause } from "../util/backoff.js";
 
@@ -51,7 +51,7 @@ export class Retries {
     this.#byKey.delete(key);
   }
 
-  /** Forgets the work that has not come back, because it was given up or has gone to another backend. @param {number} now */
+  /** Forgets failures that were never retried, because the work was given up or has moved to another backend. @param {number} now */
   #sweep(now) {
     if (now - this.#sweptAt <= MEMORY_MS) return;
     this.#sweptAt = now;

@@ -49,6 +49,7 @@ function encodeRoom(failed, name) {
 /** Saves and commits a room, in one of its tasks. @param {RoomState} room @param {Router} router @returns {Promise<Answer>} */
 async function saveRunning(room, router) {
   if (!room.runsHandlers) return { code: LEAVING };
+
   try {
     room.stored?.requireWrite();
     await room.save();
@@ -63,6 +64,7 @@ async function saveRunning(room, router) {
 /** Chooses stored rooms at random, and some of each kind. It only reads. @param {Router} router @returns {Promise<Answer>} */
 async function sampleStore({ bucket }) {
   if (!bucket) return { code: NOTHING };
+
   const ids = await listRooms(bucket), deadline = performance.now() + MAX_SAMPLE_MS;
   /** @type {Map<string | undefined, number>} */
   const perKind = new Map();
@@ -92,7 +94,7 @@ async function rehearse(router, tunnel, id) {
   if (router.hasHandlersOf(id)) return { code: LEAVING };
 
   const running = new Rehearsal(router, tunnel, id, stored).run();
-  router.delayLoad(id, running); // an application may keep its rooms by their IDs
+  router.delayLoad(id, running); // an application may index its rooms by ID, so the real room must not load while its copy runs
   const failure = await running;
   return { code: OUTCOMES_OF_COPIES[failure?.outcome ?? "stored"], user: encodeRoom(failure?.handler, stored.name ?? "") };
 }

@@ -7,9 +7,9 @@ import { LimitedWarning } from "../util/limited-warning.js";
 
 // sdk/stalls.go has the same rules and times.
 
-/** How long a room must stand still to be reported. The nodes take up to 750 ms more to tell its clients. */
+/** How long a room must be stalled before that is reported, and the polling interval. Nodes take up to 750 ms more to tell clients. */
 const STALL_MS = 1000, CHECK_MS = 100;
-/** The least time between two lines of the log for one cause, and how many rooms a line names. */
+/** The minimum time between two log lines for one cause, and how many rooms a line names. */
 const LOG_INTERVAL_MS = 5000, MAX_LOGGED_ROOMS = 10;
 
 /** The numbers of the reasons that clients get. */
@@ -34,13 +34,14 @@ export const CAUSES = {
 };
 
 /**
- * The time in which a room has at least one wait. `causes` has the oldest first, and `told` is undefined until the stall is reported.
+ * A period in which a room waits for at least one cause. `causes` has the oldest first. `told` is the cause that was last reported, and
+ * `toldOn` the tunnel that carried the report.
  * @typedef {{ since: number, causes: Cause[], told?: Cause, toldOn?: Tunnel }} Stall
  */
 
 /**
- * Knows which rooms stand still because of the SDK, and tells the log and the node of those that do so for long. Every wait in a room's
- * tasks, except in a handler's own code, belongs in `during`.
+ * Tracks which rooms are stalled by the SDK, and reports long stalls to the log and the node. Every wait in a room's tasks, except in a
+ * handler's own code, must be wrapped in `during`.
  */
 export class Stalls {
   /** @type {Map<RoomState, Stall>} */
@@ -74,7 +75,10 @@ export class Stalls {
     }
   }
 
-  /** Waits until the room is no longer paused for want of a lease. A grant that arrives too late ends no stall. @param {RoomState} room @param {Lease} lease */
+  /**
+   * Waits until the room is no longer paused for lack of a lease. A renewal that arrives too late to unpause it does not end the stall.
+   * @param {RoomState} room @param {Lease} lease
+   */
   untilLease(room, lease) {
     const wait = async () => {
       while (room.paused) await lease.renewed(room.lifetime.signal);
@@ -82,7 +86,7 @@ export class Stalls {
     return this.during(room, CAUSES.lease, wait());
   }
 
-  /** Records that a leaving room serves its sessions no more, until it is gone. An empty room keeps nobody waiting. @param {RoomState} room */
+  /** Starts a stall that lasts until a leaving room is gone. An empty room gets none, because nobody waits. @param {RoomState} room */
   beginRelease(room) {
     if (room.sessions.byKey.size) this.#begin(room, CAUSES.release);
   }
@@ -114,13 +118,14 @@ export class Stalls {
         this.#report(room, stall);
       }
     }
+
     this.#log.write(stalled);
     if (this.#rooms.size || this.#log.hasPending) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
 
-  /** Passes on a new cause, and repeats the current one on a new tunnel. @param {RoomState} room @param {Stall} stall */
+  /** Reports a stall if its cause has changed, and tells the node again on a new tunnel. @param {RoomState} room @param {Stall} stall */
   #report(room, stall) {
     const cause = causeOf(stall), { tunnel } = room.uplink;
     if (cause !== stall.told) this.#log.add(cause, room.label);
@@ -130,7 +135,10 @@ export class Stalls {
   }
 }
 
-/** Returns the oldest cause for the newest reason. The wait for one commit thus does not hide why the room needs it. @param {Stall} stall */
+/**
+ * Returns the oldest cause that has the same reason as the newest one. The wait for a commit thus does not hide why the room needs it.
+ * @param {Stall} stall
+ */
 function causeOf({ causes }) {
   const newest = causes[causes.length - 1];
   return causes.find((cause) => cause.reason === newest.reason) ?? newest;
@@ -147,7 +155,7 @@ class StallLog {
   /** @type {Map<Cause, { count: number, rooms: string[] }>} */
   #pending = new Map();
   #limit = new LimitedWarning(LOG_INTERVAL_MS);
-  /** Whether it has warned, and has not said since then that all rooms go on. */
+  /** Whether a stall has been logged, and the line that no room is waiting any more has not followed yet. */
   #warned = false;
   #log;
 

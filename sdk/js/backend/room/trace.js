@@ -15,11 +15,14 @@ const START = 1, END = 3, ON = 4, ON_ASKING = 5, ALARM_FAILED = 8, SKIP = 9, FAI
 /** The code of ON for a room that has blocked another backend. */
 const HAS_BLOCKED = 1;
 
-/** A room stops announcing its calls once that has cost it one part in SHARE of the trace's length. */
+/** A room stops announcing its calls once the announcements have cost 1/SHARE of the trace's duration. */
 const SHARE = 60;
-/** The least that an announcement counts, which limits the calls of a trace. */
+/** The minimum cost that is charged for an announcement. It bounds the number of announced calls in a trace. */
 const MIN_COST_MS = 0.5;
-/** Ticks, later messages and other frequent calls go unannounced while they have waited for over BURST_MS and one part in PACE of the time. */
+/**
+ * Frequent calls, such as ticks and later messages, are paced. They go unannounced while their announcements have waited for more than
+ * BURST_MS plus 1/PACE of the elapsed time.
+ */
 const BURST_MS = 100, PACE = 20;
 /** The handlers that are not paced, because the next backend repeats their calls. */
 const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
@@ -35,7 +38,7 @@ const FIRST_MESSAGE_MS = 1875;
 const announcers = new WeakMap();
 
 /**
- * Logs a frame that concerns no loaded room's trace, and reports whether it was one.
+ * Logs a Trace frame of the kind POSTPONED, which belongs to no room's trace. It reports whether the frame had that kind.
  * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
  */
 export function logPostponement({ size: kind, room, code, index }, log, label) {
@@ -62,7 +65,7 @@ export class RoomTrace {
   /** The messages that have crashed backends, each as its number, a space and its session's key. @type {Set<string> | undefined} */
   #skipped;
   #failedAlarm = { time: 0, crashes: 0 };
-  /** The tunnel that knows of a call which has not ended. @type {Tunnel | undefined} */
+  /** The tunnel on which the current call was announced, until that call ends. @type {Tunnel | undefined} */
   #told;
   #failed = false;
 
@@ -101,6 +104,7 @@ export class RoomTrace {
     const { tunnel } = this.#room.uplink;
     const start = performance.now(), isPaced = !REPEATED.has(handler);
     if (start >= this.#until) this.#stop();
+
     const isEssential = handler === "alarm" || mayBeResent && this.#countMessage(call);
     const isAffordable = this.#allowance > 0 && !(isPaced && start < this.#pacedUntil);
     if (!(tunnel.features & FEATURE_TRACE) || !isEssential && !isAffordable) return undefined;
@@ -117,10 +121,13 @@ export class RoomTrace {
     this.#told = tunnel;
     const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);
     announcers.set(tunnel, announcer);
+
     const frame = { type: TRACE, size: START, room: room.id, epoch: room.epoch, code: handlerNumber(handler), index };
     const waited = await announcer.announce(sender ? { ...frame, ...splitSessionKey(sender) } : frame);
+
     if (isPaced && !isEssential) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
     if (!isEssential) this.#allowance -= Math.max(waited, MIN_COST_MS);
+
     if (hadLease && room.paused) await room.awaitLease();
     if (this.#hasBlocked) watchdog.watchNextCall();
   }
@@ -168,7 +175,7 @@ export class RoomTrace {
   }
 }
 
-/** Writes the announcements of one tunnel. They take turns, so that none names a handler before the previous one has started. */
+/** Writes the announcements of one tunnel in sequence, so that no handler is announced before the previous one has started. */
 class Announcer {
   #tunnel;
   /** Resolves when the last handler that was announced has started. @type {Promise<unknown>} */

@@ -10,7 +10,7 @@ const IDLE_BEATS = 10;
 /** The cells that the two threads share: the beats that the main thread has missed, and whether a watched call runs. */
 const MISSED = 0, WATCHES = 1;
 
-// It counts its own beats instead of time, so a process that was paused as a whole lives on.
+// The worker counts its own beats instead of elapsed time, so it does not kill a process that was suspended as a whole.
 const WORKER = `
 const { workerData: cells } = require("node:worker_threads");
 setInterval(() => {
@@ -20,7 +20,7 @@ setInterval(() => {
 }, ${BEAT});`;
 
 class Watchdog {
-  /** It is undefined unless the worker runs. @type {Int32Array | undefined} */
+  /** The memory shared with the worker, or undefined while no worker runs. @type {Int32Array | undefined} */
   #cells;
   #idleBeats = 0;
 
@@ -30,10 +30,12 @@ class Watchdog {
    */
   watchNextCall() {
     if (inspector.url()) return;
+
     this.#cells ??= this.#startWorker();
     this.#idleBeats = 0;
     const cells = this.#cells;
     if (!cells) return;
+
     Atomics.store(cells, WATCHES, 1);
     process.nextTick(() => Atomics.store(cells, WATCHES, 0));
   }
@@ -47,6 +49,7 @@ class Watchdog {
       return undefined; // Node's permission model may forbid workers
     }
     worker.on("error", () => {}).unref();
+
     const timer = setInterval(() => {
       Atomics.store(cells, MISSED, 0);
       this.#idleBeats++;

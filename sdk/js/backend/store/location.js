@@ -9,13 +9,14 @@ const INVISIBLE = /[\p{Cc}\p{Zl}\p{Zp}\u115f\u1160\u3164\uffa0]|\u034f|(?!\u200c
 const BLANK_AT_END = /(?<=^|\/)[\p{Zs}\p{Cf}]|[\p{Zs}\p{Cf}](?=\/|$)/u;
 
 /**
- * Keeps a new store from getting its ID if its location has a hidden character, such as the CR of an env file. A store that exists
- * there keeps working.
+ * Wraps a bucket so that it refuses to start a new store at a location with an invisible character, such as the CR of an env file. A store
+ * that already exists there keeps working.
  * @param {string} location the prefix or path @param {Bucket} bucket @returns {Bucket}
  */
 export function refuseHiddenLocation(location, bucket) {
   const [character] = INVISIBLE.exec(location) ?? BLANK_AT_END.exec(location) ?? [];
   if (!character) return bucket;
+
   const code = Number(character.codePointAt(0)).toString(16).toUpperCase().padStart(4, "0");
   const refusal = `${JSON.stringify(location)} has the invisible character U+${code}, so it would start a new, empty store; remove the character`;
   return {

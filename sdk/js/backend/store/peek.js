@@ -5,19 +5,20 @@
 /**
  * @typedef {object} Creation
  * @property {boolean} created false if the file exists
- * @property {Buffer} [peeked] what the other file had at some time after the new file has taken its name. It is absent if the bucket cannot tell
+ * @property {Buffer} [peeked] the other file's content at some time after the new file was created. It is absent if the bucket cannot
+ *   tell
  */
 
 /** @typedef {(folder: string, name: string, data: Buffer, other: string) => Promise<Creation>} CreateAndPeek */
 
 /**
- * The ability belongs to a bucket's function `create`. As a property of the bucket, it would pass to a wrapper like
- * `{ ...bucket, create }`, and commits would bypass that wrapper.
+ * The implementations of createAndPeek, keyed by the bucket's function `create`. As a property of the bucket, the implementation would be
+ * copied into a wrapper like `{ ...bucket, create }`, and commits would bypass that wrapper.
  * @type {WeakMap<Bucket["create"], CreateAndPeek>}
  */
 const peekers = new WeakMap();
 
-/** Gives a bucket a faster way for `createAndPeek`. @param {Pick<Bucket, "create">} bucket @param {CreateAndPeek} peeker */
+/** Registers a bucket's own implementation of `createAndPeek`. @param {Pick<Bucket, "create">} bucket @param {CreateAndPeek} peeker */
 export const allowPeeks = (bucket, peeker) => void peekers.set(bucket.create, peeker);
 
 /**

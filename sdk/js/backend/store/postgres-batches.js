@@ -13,8 +13,8 @@ const MAX_SHARED_FILE = 128 << 10;
 const BATCH_PARTS = 10;
 
 /**
- * A batch is the calls that share a statement. It takes further calls while it waits for its turn at the pool, so the number of
- * statements does not grow with the number of rooms.
+ * Groups calls into batches, each of which is one statement. A batch accepts further calls while it waits for a connection, so the number
+ * of statements does not grow with the number of rooms.
  */
 export class Batches {
   #runner;
@@ -35,6 +35,7 @@ export class Batches {
       const shared = await new Promise((resolve, reject) => this.#join({ ...call, resolve, reject }));
       if (!shared.tooLarge) return shared.values;
     }
+
     const [alone] = await this.#inTurn(() => this.#runner.execute([call]));
     return alone.values;
   }
@@ -43,6 +44,7 @@ export class Batches {
   #join(member) {
     const open = this.#open.get(isWrite(member));
     if (open && accepts(open, member)) return void open.push(member);
+
     const batch = [member];
     this.#open.set(isWrite(member), batch);
     nextTurn().then(() => this.#send(batch));
@@ -64,6 +66,8 @@ export class Batches {
     } catch (error) {
       this.#close(batch);
       if (batch.length === 1 || !mayBeOneCallsFault(error)) return batch.forEach((member) => member.reject(error));
+
+      // Repeat the batch in parts, so that a single bad call does not fail the others.
       const size = Math.ceil(batch.length / BATCH_PARTS);
       for (let i = 0; i < batch.length; i += size) this.#send(batch.slice(i, i + size));
     }
@@ -80,8 +84,8 @@ function accepts(batch, call) {
 }
 
 /**
- * Reports whether a working server has rolled a statement back. After the end of a connection, which has the codes 08 and 57P or one of
- * Node's like EPIPE, the statement may have taken effect.
+ * Reports whether a working server has rolled a statement back. A lost connection does not count, because the statement may have taken
+ * effect. Its codes begin with 08 or 57P, or are Node's own, such as EPIPE.
  * @param {unknown} error
  */
 const mayBeOneCallsFault = (error) => /^(?!08|57P|E)[0-9A-Z]{5}$/.test(Object(error).code);

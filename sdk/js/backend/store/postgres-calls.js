@@ -25,16 +25,19 @@ const SHARED_LOCK_TIMEOUT = "500ms";
 const XMAX_REFUSALS = ["42703", "0A000", "42501"];
 
 /**
- * Follows a SELECT, because a backend that acted on a stale answer could rewind a room. It adds no row and needs no privilege, but fails
- * in a read-only transaction, and so on any standby. Behind PgBouncer, a separate statement could reach another server.
+ * A suffix that makes a SELECT fail in a read-only transaction, and so on any standby. A backend that acted on a stale answer could rewind
+ * a room. The suffix adds no row and needs no privilege. A separate statement would not do: behind PgBouncer, it could reach another server.
  */
 export const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
 
-/** The prefix is a column, so that the planner looks up whole keys and never scans a prefix. */
+/** Turns the calls into rows. The prefix is a column, so that the planner looks up whole keys and never scans a prefix. */
 const CALLS = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
   AS c (number int, op text, folder text, name text, other text, start int, size int)`;
 
-/** Negates the number of a read whose file has more than $3 bytes. @param {string} table */
+/**
+ * Returns the statement for reads and listings. If a file has more than $3 bytes, its row has only the call's number, negated.
+ * @param {string} table
+ */
 const lookups = (table) => `WITH "Calls" AS (${CALLS})
   SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
   FROM "Calls" c JOIN ${table} f USING (prefix, folder, name) WHERE c.op = 'read'
@@ -42,7 +45,8 @@ const lookups = (table) => `WITH "Calls" AS (${CALLS})
   FROM "Calls" c JOIN ${table} f USING (prefix, folder) WHERE c.op = 'list'${ON_PRIMARY}`;
 
 /**
- * May have a limit for its waits in $3, and has the content of all new files in $4. It returns a row for each new file.
+ * Returns the statement for creates and deletes, which yields a row for each new file. $3 is an optional lock timeout, and $4 is the
+ * content of all new files.
  * @param {string} table @param {string} peeked
  */
 const writes = (table, peeked) => `WITH "Calls" AS (${CALLS}
@@ -53,13 +57,17 @@ const writes = (table, peeked) => `WITH "Calls" AS (${CALLS}
   ON CONFLICT (prefix, folder, name) DO NOTHING
   RETURNING (SELECT int4send(c.number) || coalesce(${peeked}, '') FROM "Calls" c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`;
 
-/** Runs after its row's insert, but in the snapshot from the statement's start. Only xmax shows a deletion since then. @param {string} table */
+/**
+ * Returns the subquery that peeks at the other file. It runs after the row's insert, but sees the snapshot from the statement's start, so
+ * only xmax shows a deletion since then.
+ * @param {string} table
+ */
 const peek = (table) => `(SELECT f.data FROM ${table} f WHERE (f.prefix, f.folder, f.name) = (created.prefix, created.folder, c.other) AND f.xmax = '0')`;
 
 /** @param {Call} call */
 export const isWrite = ({ op }) => op === "create" || op === "delete";
 
-/** Some drivers return a Uint8Array. @param {Uint8Array} bytes */
+/** Views bytes as a Buffer, because some drivers return a Uint8Array. @param {Uint8Array} bytes */
 export const asBuffer = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 /** Turns calls into a statement, and its rows into answers. A row has a call's number as an int32, and then one of its values. */
@@ -75,9 +83,13 @@ export class CallRunner {
     this.#query = query;
   }
 
-  /** Either all calls write, each to another file, or none does. @param {Call[]} calls @returns {Promise<Answer[]>} */
+  /**
+   * Runs calls in one statement. Either all of them write, each to a different file, or none of them does.
+   * @param {Call[]} calls @returns {Promise<Answer[]>}
+   */
   async execute(calls) {
     const rows = await (isWrite(calls[0]) ? this.#write(calls) : this.#lookUp(calls));
+
     /** @type {Answer[]} */
     const answers = calls.map(() => ({ values: [] }));
     for (const row of rows) {
@@ -98,18 +110,21 @@ export class CallRunner {
   async #write(calls) {
     const table = this.#table, data = Buffer.concat(calls.flatMap((call) => call.data ?? []));
     const values = [encodeCalls(calls), calls.length > 1 ? SHARED_LOCK_TIMEOUT : "", data];
+
     try {
       if (this.#hasXmax) return await this.#query(writes(table, peek(table)), ...values);
     } catch (error) {
       if (!XMAX_REFUSALS.includes(Object(error).code)) throw error;
     }
+
+    // The table does not show xmax, so write without peeking.
     const rows = await this.#query(writes(table, "NULL::bytea"), ...values);
     this.#hasXmax = false;
     return rows;
   }
 }
 
-/** Uses no arrays, which pg would send as text of twice the size. @param {Call[]} calls */
+/** Encodes calls as JSON. It avoids array parameters, which pg would send as text of twice the size. @param {Call[]} calls */
 function encodeCalls(calls) {
   let end = 0;
   return JSON.stringify(calls.map(({ op, folder, name, other, data }, i) => {

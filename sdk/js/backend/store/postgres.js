@@ -24,10 +24,10 @@ import { SetupError } from "./store.js";
 
 const MAX_PREFIX = 1024;
 const TABLE_PATTERN = /^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$/;
-/** The limit of the repeats of a statement under the isolation levels above READ COMMITTED. */
+/** How often a statement is repeated after serialization failures, which occur at isolation levels above READ COMMITTED. */
 const MAX_SERIALIZATION_FAILURES = 100;
 const PREPARE_TIMEOUT_MS = 10_000;
-/** The codes with which a read-only server refuses a write, and ON_PRIMARY. */
+/** The error codes with which a read-only server refuses a write and ON_PRIMARY, respectively. */
 const READ_ONLY_CODES = ["25006", "25001"];
 
 /** @param {string} table the quoted name */
@@ -59,6 +59,7 @@ export function postgresBucket(pool, options = {}) {
   guardPool(pool);
   const runner = new CallRunner(quoted, (text, ...values) => queryNow(pool, text, [prefix, ...values]));
   const batches = new Batches(runner, (use) => inTurn(pool, use));
+
   /** @type {Promise<void> | undefined} */
   let prepared;
   const whenPrepared = () => prepared ??= withTimeout(prepare(pool, sql)).catch((error) => {
@@ -66,6 +67,7 @@ export function postgresBucket(pool, options = {}) {
     throw error;
   });
   const run = (/** @type {Call} */ call) => whenPrepared().then(() => batches.run(call));
+
   /** @type {CreateAndPeek} */
   async function createAndPeek(folder, name, data, other) {
     const [peeked] = await run({ op: "create", folder, name, data: data instanceof Uint8Array ? data : Buffer.from(data), other });
@@ -74,6 +76,7 @@ export function postgresBucket(pool, options = {}) {
     await query(pool, sql.flush);
     return { created: false };
   }
+
   /** @type {Bucket} */
   const bucket = {
     location: `${table}/${prefix}`,
@@ -105,6 +108,7 @@ function checkArguments(pool, options) {
   if (typeof pool?.query !== "function") throw new TypeError("invalid pool: pass a Pool of the package pg, or an object with query(text, values)");
   if (typeof options !== "object" || !options) throw new TypeError('invalid options of postgresBucket: pass an object such as { prefix: "chess" }');
   warnUnknownKeys("postgresBucket", options, ["prefix", "table"]);
+
   const { prefix = "", table = "trunkline_files" } = options;
   if (checkText("prefix", prefix, 0, MAX_PREFIX).includes(0)) throw new TypeError("invalid prefix: remove its NUL characters");
   if (typeof table !== "string" || !TABLE_PATTERN.test(table)) {
@@ -114,8 +118,8 @@ function checkArguments(pool, options) {
 }
 
 /**
- * Gives statements their turns at a Pool of pg, in order. The pool's own queue ends each wait after connectionTimeoutMillis, so on a slow
- * database a commit would go to the back again and again. Here a wait ends only if no statement has succeeded for that long.
+ * Queues statements for a Pool of pg, in order. The pool's own queue ends each wait after connectionTimeoutMillis, so on a slow database a
+ * commit would lose its place again and again. Here a wait times out only if no statement has succeeded for that long.
  */
 class StatementQueue {
   #free;
@@ -136,6 +140,7 @@ class StatementQueue {
   async run(statement) {
     if (this.#free > 0) this.#free--;
     else await this.#awaitTurn();
+
     try {
       const result = await statement();
       this.#succeededAt = performance.now();
@@ -170,13 +175,15 @@ class StatementQueue {
 /** The buckets of a pool share its queue. @type {WeakMap<PostgresPool, StatementQueue>} */
 const statementQueues = new WeakMap();
 
-/** Deals with the defaults of a Pool of pg, which turn an outage of the database into one of the backend. @param {any} pool */
+/** Works around the defaults of a Pool of pg, which would turn an outage of the database into one of the backend. @param {any} pool */
 function guardPool(pool) {
   if (!("idleCount" in pool && pool.options)) return;
+
   // The pool drops an idle connection that breaks, and emits an error. Without a listener, that ends the process.
   if (!pool.listenerCount("error")) pool.on("error", () => {});
   const { max, connectionTimeoutMillis } = pool.options;
   if (max && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
+
   if (pool.options.connectionTimeoutMillis && pool.options.query_timeout) return;
   warnOnce("trunkline: the pool of postgresBucket can wait forever for a server that has vanished; set its connectionTimeoutMillis and query_timeout");
 }
@@ -206,7 +213,7 @@ async function queryNow(pool, text, values) {
   }
 }
 
-/** A refused connection to a name with several addresses has a code, but no message. @param {any} error */
+/** Describes an error. A refused connection to a host name with several addresses has a code, but no message. @param {any} error */
 const reason = (error) => error?.message || error?.code || error;
 
 /** Names the likely fix for a database that cannot be queried. @param {any} error */
@@ -229,12 +236,14 @@ async function prepare(pool, sql) {
     if (cause instanceof SetupError) throw cause;
     throw new SetupError(`query the database: ${reason(cause)}; ${adviceFor(cause)}`, { cause });
   });
+
   let state = await inspect(), createError;
   if (state === "missing") {
     // Even with IF NOT EXISTS, this fails if another backend creates the table at the same time.
     createError = await query(pool, sql.createTable).then(() => "it is still missing", reason);
     state = await inspect();
   }
+
   /** @type {Record<string, string>} */
   const refusals = {
     asynchronous: "synchronous_commit is off, so a crash would lose commits; run ALTER ROLE ... SET synchronous_commit = on for this backend's role",

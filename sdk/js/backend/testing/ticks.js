@@ -4,7 +4,10 @@ import { steppedRooms } from "../room/ticker.js";
 
 /** The game loops of one room, under the option `manualTicks`. sdk/sdktest/ticks.go is its twin. */
 export class GameLoops {
-  /** In the order of their start. `waited` is the room's time since the loop was last due. @type {{ ticker: Ticker, waited: number }[]} */
+  /**
+   * The loops in the order of their start. `waited` is the simulated time since the loop was last due.
+   * @type {{ ticker: Ticker, waited: number }[]}
+   */
   #loops = [];
 
   /** Takes over all later calls of `room.every`. @param {Room} room */
@@ -16,7 +19,7 @@ export class GameLoops {
     return this.#loops.some(({ ticker }) => ticker.isRunning);
   }
 
-  /** Moves the room's time by its shortest interval. A slower loop runs in the tick that is nearest to its own time. */
+  /** Advances the room's simulated time by its shortest interval. A slower loop runs in the tick that is nearest to its due time. */
   async tick() {
     this.#loops = this.#loops.filter(({ ticker }) => ticker.isRunning);
     const step = Math.min(...this.#loops.map(({ ticker }) => ticker.interval));

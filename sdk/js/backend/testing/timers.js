@@ -6,7 +6,7 @@ import timers, { setImmediate as nextTurn, setTimeout as sleep } from "node:time
 import { runInNewContext } from "node:vm";
 import { MessageChannel } from "node:worker_threads";
 
-/** Every step needs these. */
+/** The timers that every step of a test needs. */
 export const ESSENTIAL = ["setImmediate", "process.nextTick", "queueMicrotask", "node:timers/promises"];
 
 /** A timer counts as stopped if it has not fired after two pauses of this length. Real timers get their turn between the two. */
@@ -28,7 +28,7 @@ const PROBES = {
 export const realNow = runInNewContext("Date.now");
 
 /**
- * Is like setTimeout, but no runner replaces it, and it does not keep the process alive. It returns a function that cancels the call.
+ * Works like setTimeout, but no runner replaces it, and it does not keep the process alive. It returns a function that cancels the call.
  * @param {() => void} action @param {number} ms
  */
 export function realTimeout(action, ms) {
@@ -53,6 +53,7 @@ export async function stoppedTimers(names = Object.keys(PROBES)) {
   const clears = [];
   const fired = names.map((name) => new Promise((resolve) => clears.push(PROBES[name](() => resolve(stopped.delete(name))))));
   await Promise.race([Promise.all(fired), realSleep(PAUSE_MS).then(() => realSleep(PAUSE_MS))]);
+
   keepAlive.close();
   for (const clear of clears) if (typeof clear === "function") clear();
   return [...stopped];
@@ -84,8 +85,8 @@ export async function checkTimersForStart() {
 }
 
 /**
- * Returns a function that turns off those mock timers of node:test that were turned on after this call. They cannot clear the real
- * timers of a backend, which would keep the process alive. Other runners end their processes themselves.
+ * Returns a function that turns off any mock timers of node:test that were turned on after this call. The mocked functions cannot clear a
+ * backend's real timers, which would then keep the process alive. Other runners end their processes themselves.
  * @param {object} t the test's context
  */
 export function mockTimersUndo(t) {

@@ -11,8 +11,8 @@ const SHORTEN_AFTER = 20;
 const STEP_MS = 100;
 
 /**
- * What a backend has made of the round trip to its node. `from` and `to` are the grace periods for which it asks. They are equal if
- * asking for more would not help, because the node's own period is too short.
+ * The conclusion from a measured round trip to the node. `from` and `to` are the old and new grace periods that the backend asks for. They
+ * are equal if asking for more would not help, because the node's own period is too short.
  * @typedef {{ roundTrip: number, from: number, to: number }} GraceChange
  */
 
@@ -22,7 +22,7 @@ export class GraceFitter {
   #asked;
   #changedAt = -Infinity;
   #longestGrant = 0;
-  /** Whether it has reported that the node's period is too short. */
+  /** Whether the fitter has already reported that the node's period is too short. */
   #gaveUp = false;
   #measurement = { renewals: 0, startedAt: 0, roundTrip: 0 };
   /** The round trips of the last measurements that allow a shorter period. @type {number[]} */
@@ -42,11 +42,13 @@ export class GraceFitter {
   observe({ sent, answered, granted }) {
     if (sent < this.#changedAt) return undefined; // its grant is for the former period
     this.#longestGrant = Math.max(this.#longestGrant, granted);
+
     if (!this.#measurement.renewals) this.#measurement = { renewals: 0, startedAt: answered, roundTrip: Infinity };
     const measurement = this.#measurement;
     measurement.renewals++;
     measurement.roundTrip = Math.min(measurement.roundTrip, answered - sent);
     if (measurement.renewals < MEASURE_RENEWALS || answered - measurement.startedAt < MEASURE_MS) return undefined;
+
     measurement.renewals = 0;
     return this.#decide(measurement.roundTrip, answered);
   }
@@ -55,8 +57,10 @@ export class GraceFitter {
   #decide(roundTrip, now) {
     if (this.#needed(roundTrip) < this.#asked) this.#shortOnes.push(roundTrip);
     else this.#shortOnes = [];
+
     if (2 * roundTrip > this.#asked) return this.#change(roundTrip, now);
     if (this.#shortOnes.length >= SHORTEN_AFTER) return this.#change(Math.max(...this.#shortOnes), now);
+
     if (roundTrip <= this.#longestGrant * 3 / 4 || this.#gaveUp) return undefined; // the next renewal follows after up to a quarter of the lease
     this.#gaveUp = true;
     return { roundTrip, from: this.#asked, to: this.#asked };

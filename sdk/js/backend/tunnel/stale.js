@@ -4,13 +4,13 @@ import { Deliveries } from "./window.js";
 const MAX_WAIT_MS = 100;
 /** How long a near tunnel may take to catch up after a burst. A far one gets two and a half round trips, for TCP's slow start. */
 const MIN_CATCH_UP_MS = 250;
-/** How long a tunnel gets no time to catch up after it was behind, or after a drop. */
+/** For this long after the tunnel was behind or a message was dropped, the filter allows no time to catch up. */
 const STRICT_MS = 5000;
 /** How long a verdict lasts, so that the messages of one tick pass or are dropped together. */
 const VERDICT_MS = 20;
-/** The least time and the fewest bytes between two heartbeats that the filter asks for. */
+/** The minimum time and number of bytes between two heartbeats that the filter asks for. */
 const PROBE_MS = 50, PROBE_BYTES = 2 << 10;
-/** So few bytes are no queue, however late their answer is. */
+/** Up to this many unconfirmed bytes never count as a queue, however late their confirmation is. */
 const HARMLESS_BYTES = 8 << 10;
 /** The round trip is the shortest of this period and the last, so that it follows a route that becomes longer. */
 const PERIOD_MS = 30_000;
@@ -26,7 +26,7 @@ export class StaleFilter {
   #queued = 0;
   #confirmed = 0;
   #deliveries = new Deliveries();
-  /** What the node has confirmed in the time that a message may take. */
+  /** The number of bytes that the node has confirmed within the time that a message may take. */
   #capacity = 0;
   #wantsHeartbeat = false;
   #nextCheck = 0;
@@ -46,7 +46,7 @@ export class StaleFilter {
     return Math.min(this.#period.shortest, this.#period.previous);
   }
 
-  /** Counts bytes for the node. @param {number} size */
+  /** Counts bytes that were queued for the node. @param {number} size */
   queued(size) {
     this.#queued += size;
   }
@@ -60,18 +60,20 @@ export class StaleFilter {
     this.#last = { at: performance.now(), offset: this.#queued };
     this.#heartbeats.push({ ...this.#last, alone: !this.#heartbeats.length });
     this.#wantsHeartbeat = false;
-    // This is not left to the next message, because a late answer may end the lease, and rooms send nothing without one.
+    // Check now instead of at the next message, because a late answer may end the lease, and rooms send nothing without a lease.
     if (this.#isBehind()) this.#strictUntil = this.#last.at + STRICT_MS;
   }
 
-  /** The node answers each heartbeat, in order. */
+  /** Records the answer to the oldest open heartbeat. The node answers every heartbeat, in order. */
   heartbeatAnswered() {
     const heartbeat = this.#heartbeats.shift();
     if (!heartbeat) return;
+
     const now = performance.now();
-    const mayHaveQueued = now < this.#strictUntil && !heartbeat.alone; // a lasting queue must not pass for distance
+    const mayHaveQueued = now < this.#strictUntil && !heartbeat.alone; // a persistent queue must not be mistaken for distance
     if (now >= this.#period.end && !mayHaveQueued) this.#period = { end: now + PERIOD_MS, shortest: Infinity, previous: this.#period.shortest };
     this.#period.shortest = Math.min(this.#period.shortest, now - heartbeat.at);
+
     const allowed = this.roundTrip + MAX_WAIT_MS + PROBE_MS; // a message also waits for the next heartbeat
     this.#capacity = this.#deliveries.add(heartbeat.offset - this.#confirmed, allowed);
     this.#confirmed = heartbeat.offset;
@@ -82,17 +84,22 @@ export class StaleFilter {
     const now = performance.now();
     this.#wantsHeartbeat = true;
     if (now < this.#nextCheck) return this.#drops;
+
     this.#nextCheck = now + VERDICT_MS;
     const isLong = this.#heartbeats.length > 0 && this.#queued - this.#confirmed > Math.max(this.#capacity, HARMLESS_BYTES);
     this.#drops = isLong && now < this.#strictUntil;
     if (!this.#drops) return false;
+
     if (now - this.#lastDrop > STRICT_MS) this.#onDropping();
     this.#lastDrop = now;
     this.#strictUntil = now + STRICT_MS;
     return true;
   }
 
-  /** It goes by the last heartbeat but one instead of the clock, because answers are not read while a handler blocks the process. */
+  /**
+   * Reports whether the oldest heartbeat has been unanswered for too long. The wait is measured up to the second newest heartbeat instead
+   * of the current time, because answers are not read while a handler blocks the process.
+   */
   #isBehind() {
     const waited = (this.#heartbeats.at(-2)?.at ?? 0) - this.#heartbeats[0].at;
     return waited > this.roundTrip + Math.max(MIN_CATCH_UP_MS, 2.5 * this.roundTrip);

@@ -4,7 +4,7 @@ import { Queue } from "../util/queue.js";
 
 /** The size to which a window may grow. */
 const MAX_WINDOW = 3 << 20;
-/** A nearer receiver needs no larger window, and one whose answers are all later is slow rather than distant. */
+/** The range of round trips for which a window grows. A nearer receiver needs no larger window, and a later one is slow, not distant. */
 const MIN_ROUND_TRIP_MS = 30, MAX_ROUND_TRIP_MS = 400;
 
 /** The bytes that a receiver has taken lately. */
@@ -22,7 +22,10 @@ export class Deliveries {
     return this.#total;
   }
 
-  /** Records a delivery, and returns the window that follows: twice the last round trip's. @param {number} size @param {number} roundTrip */
+  /**
+   * Records a delivery, and returns the new window size: twice the bytes that were delivered in the last round trip.
+   * @param {number} size @param {number} roundTrip
+   */
   windowAfter(size, roundTrip) {
     if (roundTrip < MIN_ROUND_TRIP_MS) return 0;
     return Math.min(2 * this.add(size, Math.min(roundTrip, MAX_ROUND_TRIP_MS)), MAX_WINDOW);
@@ -35,7 +38,7 @@ const RESPONSE_WINDOW = 512 << 10;
 const MAX_BORROWED = 8 << 20;
 /** What a message costs in a window that can grow, in addition to its size. */
 const MESSAGE_COST = 64;
-/** A window that has not grown is exceeded by its last message, which is no loan. */
+/** What a window may use before it counts as borrowing. Even a window that has not grown is exceeded by its last message. */
 const FREE = RESPONSE_WINDOW + (32 << 10) + MESSAGE_COST;
 
 /** Counts the unacknowledged messages of one response, which are numbered from 1. */
@@ -78,13 +81,14 @@ export class ResponseWindow {
       sentAt = message.at;
     }
     this.#use(-cost);
+
     if (!cost || !this.#grows) return;
     this.#roundTrip = Math.min(this.#roundTrip, performance.now() - sentAt);
     this.#deliveries ??= new Deliveries();
     this.#size = this.#deliveries.windowAfter(cost, this.#roundTrip);
   }
 
-  /** Leaves what the window has borrowed to other windows. */
+  /** Returns the bytes that this window has borrowed, so that other windows can use them. */
   close() {
     this.#use(-this.#used);
   }

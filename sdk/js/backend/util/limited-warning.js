@@ -1,11 +1,11 @@
 import { RecentKeys } from "./recent.js";
 
-/** One kind of line in the log that may be caused very often. It lets one line per key and interval pass, and counts the rest. */
+/** Limits the rate of one kind of log line. It lets one line per key and interval pass, and counts the rest. */
 export class LimitedWarning {
   /** The keys whose last line is less than an interval old. */
   #recent;
   #maxKeys;
-  /** The lines of all keys that were dropped since the last one has passed. */
+  /** The number of lines, of any key, that were dropped since the last line passed. */
   #skipped = 0;
 
   /** @param {number} intervalMs @param {number} [maxKeys] how many different keys may have a line in one interval */
@@ -20,6 +20,7 @@ export class LimitedWarning {
       this.#skipped++;
       return;
     }
+
     const skipped = this.#skipped;
     this.#skipped = 0;
     this.#recent.add(key);

@@ -35,7 +35,7 @@ export function locate({ nodes, app } = {}) {
   return { nodes: Array.isArray(nodes) ? nodes : wholeURL(nodes?.trim() || "/"), app: app?.trim() || DEFAULT_APP };
 }
 
-/** A browser would take a host name without a scheme for a path, so that is refused. @param {string} node */
+/** Makes a node's URL absolute. It refuses a host name without a scheme, which a browser would take for a path. @param {string} node */
 function wholeURL(node) {
   if (/^\/(?!\/)/.test(node)) return (globalThis.location?.origin ?? "http://localhost:8080") + node;
   if (/^https?:\/\/./.test(node)) return node;
@@ -64,7 +64,7 @@ export async function connect(options = {}) {
   return gameOf({ user: userOf(first), version, dial });
 }
 
-/** Tries until a node answers, as a session does. @param {Parameters<typeof login>[0]} options */
+/** Retries the login until a node answers, as a session retries its connection. @param {Parameters<typeof login>[0]} options */
 async function logIn(options) {
   for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
     try {
