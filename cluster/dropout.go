@@ -26,19 +26,19 @@ type DropoutDetector struct {
 	now    func() time.Time
 
 	dropout     atomic.Pointer[Dropout]
-	peersLeader string // the leader that a node heard at the last survey, if any; owned by Run
-	isHeardHere bool   // one of those nodes is in this node's region; owned by Run
+	peersLeader string // the leader that a surveyed node heard at the last survey, if any; owned by Run
+	isHeardHere bool   // a node that heard the leader at the last survey is in this node's region; owned by Run
 }
 
-// Dropout describes a node that misses its renewals, although no election is in sight.
+// Dropout describes a node that misses its renewals, although the cluster does not appear to be electing a leader.
 type Dropout struct {
 	// PeerIsRenewed is true if a peer is known to have a leader and a fresh lease. If it is false, the node reaches no majority of
 	// the voters. It cannot know whether they are down or cut off.
 	PeerIsRenewed bool
-	// OthersMayServe is true if a peer is renewed, or a majority of the voters is silent. It is false if enough of them answer or
+	// OthersMayServe is true if a peer is renewed, or a majority of the voters is silent. It is false if enough voters answer or
 	// refuse connections to show that no node has a leader.
 	OthersMayServe bool
-	// Reached lists this node and the peers that still answer. If any peer answers, it includes those that were not asked.
+	// Reached lists this node and the peers that still answer. If any peer answers, it also lists the peers that were not asked.
 	Reached []wire.LeaseID
 }
 
@@ -47,7 +47,7 @@ func NewDropoutDetector(n *Node) *DropoutDetector {
 	return &DropoutDetector{table: n.table, roster: n.roster, keeper: n.keeper, ask: n.statusOfAll, now: n.cfg.Now}
 }
 
-// dropoutTimes follow from Raft's timeouts. The leader sends a heartbeat at least five times within the heartbeat timeout.
+// dropoutTimes are derived from Raft's timeouts. The leader sends a heartbeat at least five times within the heartbeat timeout.
 type dropoutTimes struct {
 	heard  time.Duration // a node hears the leader if its last contact is more recent
 	silent time.Duration // exceeds heard by more than a heartbeat interval, so no peer still hears a leader that has died
@@ -66,7 +66,7 @@ func (s *DropoutDetector) times() dropoutTimes {
 	}
 }
 
-// Dropout returns nil while the node is renewed, or the whole cluster is electing.
+// Dropout returns the result of the last survey. It returns nil while the node's lease is renewed, or the whole cluster is electing.
 func (s *DropoutDetector) Dropout() *Dropout {
 	if d := s.dropout.Load(); d != nil && s.missesRenewals() {
 		return d
@@ -79,7 +79,8 @@ func (s *DropoutDetector) HearsLeader() bool {
 	return s.silence() < s.times().heard && !s.missesRenewals()
 }
 
-// missesRenewals also counts a stuck table, because the node is about to give up its lease.
+// missesRenewals reports whether a renewal of this node's lease is overdue. A stuck table counts too, because the node is then about to
+// give up its lease.
 func (s *DropoutDetector) missesRenewals() bool {
 	t := s.roster.state.times()
 	return s.keeper.sinceRenewal() > t.Renew+t.RoundTrip+t.Tick || s.keeper.tableStuck()
@@ -96,7 +97,7 @@ func (s *DropoutDetector) silence() time.Duration {
 }
 
 // awaitSilence waits until the leader is heard again or has been silent for limit, and reports whether it was silent. Only a survey
-// that begins after that silence can show that this node has lost the leader, and an earlier one would delay it.
+// that begins after that silence can show that this node has lost the leader, and an earlier survey would delay that one.
 func (s *DropoutDetector) awaitSilence(ctx context.Context, limit time.Duration) bool {
 	for began := s.now(); ctx.Err() == nil; {
 		silence := s.silence()
@@ -125,26 +126,33 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 			chans.Sleep(ctx, min(left, t.heard))
 			continue
 		}
+
 		grantsBefore := s.keeper.stats.Renewals.Load()
 		leader, _ := s.roster.leader()
 		leader = cmp.Or(leader, s.peersLeader)
 		if leader != "" && leader != s.roster.self {
 			renewals.Go(func() { s.keeper.renewOnFreshConnection(ctx, leader) })
 		}
+
 		wasSilent := s.awaitSilence(ctx, t.silent)
 		d, hasMajority := s.survey(ctx, askAll)
 		if ctx.Err() != nil { // the missing answers say nothing about the peers
 			return
 		}
-		// Without the voters, only the other nodes can tell. A node that has dropped out keeps asking the peers that told it.
+
+		// Without a majority of the voters, only the other nodes can show whether there is a leader, so the next survey asks all peers.
+		// A node that has dropped out keeps asking the peers from which it learned that.
 		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
+
 		// Far from the leader, renewals take so long that they can seem to be missing at each check.
 		keepsUp := s.keeper.stats.Renewals.Load() > grantsBefore && !s.keeper.tableStuck()
 		successor, known := s.roster.leader()
 		hasNewLeader := known && leader != "" && successor != leader
-		if behind++; keepsUp || hasNewLeader || !d.PeerIsRenewed {
+		behind++
+		if keepsUp || hasNewLeader || !d.PeerIsRenewed {
 			behind = 0
 		}
+
 		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority)
 		// A table that only waits for entries often continues when Raft replaces its connection.
 		isStuck := d.PeerIsRenewed && s.keeper.tableStuck() && s.roster.replica().WaitsForDisk()
@@ -158,8 +166,8 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 	}
 }
 
-// expectsHandOver reports whether this node's whole region has lost the leader of another. That leader's cutWatch then hands over to a
-// voter that reaches this node, before the renewals have been missing for three surveys.
+// expectsHandOver reports whether this node's whole region has lost a leader that is in another region. That leader's cutWatch then
+// hands over to a voter that reaches this node, before the renewals have been missing for three surveys.
 func (s *DropoutDetector) expectsHandOver() bool {
 	return !s.isHeardHere && !s.sharesRegion(s.peersLeader)
 }
@@ -170,19 +178,21 @@ func (s *DropoutDetector) sharesRegion(node string) bool {
 	return peer.Region == self.Region
 }
 
-// sample splits the leases into those of this node, the voters and the next few non-voters, and the rest. In an election all nodes
-// survey at once, and a connection between each pair of them would starve the voters. One neighbour in the region is always asked.
+// sample selects the leases whose nodes a survey asks: this node, the voters, the next few non-voters, and one neighbour in the region.
+// In an election all nodes survey at once, and a connection between each pair of nodes would starve the voters.
 func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
 	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.keeper.holder.leaseID() }))
 	leases = slices.Concat(leases[own:], leases[:own])
 	neighbour := slices.IndexFunc(leases, func(l placement.Lease) bool { return l.Node != s.roster.self && s.sharesRegion(l.Node) })
+
 	others := 0
 	for i, l := range leases {
 		switch {
 		case l.ID == s.keeper.holder.leaseID() || roles[l.Node] == "voter":
 			asked = append(asked, l)
 		case others < sampledNonVoters || i == neighbour:
-			asked, others = append(asked, l), others+1
+			asked = append(asked, l)
+			others++
 		default:
 			rest = append(rest, l)
 		}
@@ -190,8 +200,8 @@ func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]stri
 	return asked, rest
 }
 
-// survey asks all peers, or a sample. hasMajority reports whether a majority of the voters has answered.
-// A survey always takes its whole time, in which a leader that the peers have just elected reaches this node too.
+// survey asks all peers, or a sample, for their status. hasMajority reports whether a majority of the voters has answered.
+// A survey always lasts until its timeout, so that a leader that the peers have just elected has time to reach this node too.
 func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajority bool) {
 	t := s.times()
 	ctx, cancel := context.WithTimeout(ctx, t.survey)
@@ -201,16 +211,19 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 	if !askAll {
 		asked, rest = s.sample(asked, s.roster.roles())
 	}
+
 	statuses, silent := s.ask(ctx, asked), []string{}
 	for _, st := range statuses {
 		if st.Error != "" && !st.isDown {
 			silent = append(silent, st.Node)
 		}
 	}
+
 	peers := slices.DeleteFunc(statuses, func(st NodeStatus) bool { return st.Error != "" })
 	s.peersLeader, s.isHeardHere = "", false
 	for _, st := range peers {
-		d.Reached, answered = append(d.Reached, st.Lease), append(answered, st.Node)
+		d.Reached = append(d.Reached, st.Lease)
+		answered = append(answered, st.Node)
 		if st.hearsLeader(t.heard) {
 			s.peersLeader = st.Leader
 			s.isHeardHere = s.isHeardHere || s.sharesRegion(st.Node)
@@ -218,6 +231,7 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 			leaderless = append(leaderless, st.Node)
 		}
 	}
+
 	// A leader that has lost its majority is still heard for a moment by the nodes on its side.
 	d.PeerIsRenewed = !s.isMajority(leaderless) && hasRenewedPeer(s.roster.self, peers, t.heard, s.roster.state.times())
 	d.OthersMayServe = d.PeerIsRenewed || s.isMajority(silent)
@@ -226,6 +240,7 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 			d.Reached = append(d.Reached, l.ID)
 		}
 	}
+
 	<-ctx.Done()
 	return d, s.isMajority(answered)
 }
@@ -248,7 +263,7 @@ func (st NodeStatus) hearsLeader(within time.Duration) bool {
 }
 
 // hasRenewedPeer reports whether a peer hears the leader and has a fresh lease. The leader renews its own lease without a call,
-// even if it is too slow for all others, so it counts only if no follower has answered.
+// even if it is too slow to renew any other lease, so the leader counts only if no follower has answered.
 func hasRenewedPeer(self string, answers []NodeStatus, heard time.Duration, leases Times) bool {
 	peers := slices.DeleteFunc(slices.Clone(answers), func(st NodeStatus) bool { return st.Node == self || st.Draining })
 	if len(peers) > 1 {

@@ -45,11 +45,12 @@ type migration struct {
 	tableErr error              // wraps consensus.ErrCorrupt
 }
 
-// readFormat1 returns nil if the open directory has the current format.
+// readFormat1 reads an open directory of format 1 into memory. It returns nil if the directory has the current format.
 func (d *dataDir) readFormat1(log *slog.Logger) (*migration, error) {
 	if d.format != format1Text && d.format != migratingText {
 		return nil, nil
 	}
+
 	m, source := &migration{dir: d, log: log, copied: d.format == migratingText}, d
 	if m.copied {
 		source = &dataDir{root: d.path(originalDir)}
@@ -64,6 +65,7 @@ func (d *dataDir) readFormat1(log *slog.Logger) (*migration, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read node state from %s: %w", path, err)
 	}
+
 	if m.member.Server == "" {
 		m.replica = &consensus.Format1{}
 		return m, nil
@@ -123,7 +125,7 @@ func errFormat1Cluster(dir string) error {
 		`stop all nodes and follow "A cluster of 06d001e9" in docs/operations/upgrade.md, which runs 'trunkline recover' on one of them`, dir)
 }
 
-// explainFormat1State replaces the error from parsing a state file, if the file has format 1. It then remains from a node whose
+// explainFormat1State replaces the error from parsing a state file, if the file has format 1. Such a file is left over from a node whose
 // raftDir was removed.
 func (d *dataDir) explainFormat1State(text []byte, err error) error {
 	if old := (format1Member{}); json.Unmarshal(text, &old) != nil || old.Cluster == "" {
@@ -177,6 +179,7 @@ func copyPrivate(from, to string) error {
 	if err = cmp.Or(err, os.Mkdir(to, 0o700)); err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		from, to := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
 		switch {

@@ -18,7 +18,7 @@ type LeaseGranter struct {
 	leases  map[wire.LeaseID]leaseState // nil between terms
 	term    uint64
 	began   time.Time     // the start of the term
-	overlap time.Duration // how long before began the inherited leases were renewed, at the latest
+	overlap time.Duration // the latest possible renewal of the inherited leases was this long before began
 	checked time.Time     // the last call of AllowForPause, or the start of the term
 }
 
@@ -45,14 +45,18 @@ func AnswerRenewal(table *placement.Table, lease wire.LeaseID, confirmed bool) (
 func (g *LeaseGranter) StartTerm(term uint64, open []placement.Lease, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.leases, g.term, g.began, g.overlap, g.checked = map[wire.LeaseID]leaseState{}, term, now, 0, now
+	g.leases = map[wire.LeaseID]leaseState{}
+	g.term = term
+	g.began = now
+	g.overlap = 0
+	g.checked = now
 	for _, lease := range open {
 		g.leases[lease.ID] = leaseState{renewedAt: now, inherited: true}
 	}
 }
 
-// CountFrom lets the leases that were not renewed in this term count from lastContact, after which no earlier leader has received a
-// renewal that it granted. They lose at most limit, so that each node has time to find this leader after a long outage too.
+// CountFrom makes the leases that were not renewed in this term count as renewed at lastContact. After that time, no earlier leader has
+// received a renewal that it granted. The leases lose at most limit, so that each node has time to find this leader after a long outage.
 func (g *LeaseGranter) CountFrom(term uint64, lastContact time.Time, limit time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -80,10 +84,13 @@ func (g *LeaseGranter) EndTerm() {
 func (g *LeaseGranter) AllowForPause(now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	pause := now.Sub(g.checked)
-	if g.checked = now; pause <= pauseThreshold {
+	g.checked = now
+	if pause <= pauseThreshold {
 		return 0
 	}
+
 	for id, state := range g.leases {
 		state.renewedAt, state.inherited = now, false
 		g.leases[id] = state
@@ -98,6 +105,7 @@ func (g *LeaseGranter) Renew(table *placement.Table, id wire.LeaseID, applied ui
 	if !g.inTerm() {
 		return 0, ErrNoLeader
 	}
+
 	// A term starts after catchUp, so the table is current here. A removed node keeps its lease until it expires, and must not
 	// postpone that by asking again.
 	lease, open := table.Lease(id)
@@ -125,6 +133,7 @@ func (g *LeaseGranter) MarkOverdue(open []placement.Lease, now time.Time, limit 
 	if g.leases == nil {
 		return nil
 	}
+
 	states := make(map[wire.LeaseID]leaseState, len(open))
 	for _, lease := range open {
 		state, known := g.leases[lease.ID]
@@ -141,6 +150,7 @@ func (g *LeaseGranter) MarkOverdue(open []placement.Lease, now time.Time, limit 
 		}
 		states[lease.ID] = state
 	}
+
 	g.leases = states
 	return overdue
 }

@@ -21,7 +21,7 @@ type leaseHolder struct {
 	resigned bool      // the holder ignores granted renewals
 	sentAt   time.Time // send time of the newest granted renewal
 	index    uint64    // the leader's table index at the newest granted renewal
-	failure  error     // why a renewal has failed that was sent after sentAt, or nil
+	failure  error     // the error of a failed renewal that was sent after sentAt, or nil
 	extended chans.Signal
 }
 

@@ -42,7 +42,7 @@ type storedInvite struct {
 
 func inviteRecordName(id trust.KeyID) string { return inviteRecordPrefix + "/" + string(id) }
 
-// Invites creates and redeems the invites with which a node joins without the key file. They are encrypted records of the table.
+// Invites creates and redeems the invites with which a node joins without the key file. Each invite is an encrypted record in the table.
 type Invites struct {
 	table    *placement.Table
 	proposer *Proposer
@@ -65,12 +65,14 @@ func (v *Invites) Create(ctx context.Context, ttl time.Duration) (*trust.Invite,
 	case len(v.table.Records(inviteRecordPrefix)) >= MaxInvites:
 		return nil, expires, fmt.Errorf("create invite: %w (maximum %d invites); retry after old invites are removed, one day after they expire", placement.ErrFull, MaxInvites)
 	}
+
 	out := &trust.Invite{Cluster: v.keys.Name(), ClusterID: v.state.get().Cluster.ID, Secret: trust.NewSecret(), Addrs: []string{v.addr}}
 	for _, l := range v.table.Leases() {
 		if !slices.Contains(out.Addrs, l.NodeAddr) && len(out.Addrs) < trust.MaxInviteAddrs {
 			out.Addrs = append(out.Addrs, l.NodeAddr)
 		}
 	}
+
 	data, err := json.Marshal(storedInvite{Secret: out.Secret.Reveal(), Expires: expires})
 	if err == nil {
 		err = v.proposer.PutRecord(ctx, inviteRecordName(out.Secret.ID()), data)
@@ -117,6 +119,7 @@ func (v *Invites) redeem(ctx context.Context, from nodeport.Peer) ([]byte, error
 	case v.now().After(i.Expires):
 		return nil, invalidInviteError("it expired at " + i.Expires.UTC().Format(time.RFC3339))
 	}
+
 	i.Node, i.Key = from.NodeID, from.KeyHash[:]
 	data, err := json.Marshal(i)
 	if err == nil {
@@ -125,6 +128,7 @@ func (v *Invites) redeem(ctx context.Context, from nodeport.Peer) ([]byte, error
 	if err != nil {
 		return nil, fmt.Errorf("redeem invite: %w", err)
 	}
+
 	v.log.Info("a node has redeemed an invite", "peer", from.NodeID)
 	return v.keys.File(), nil
 }

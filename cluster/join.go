@@ -77,6 +77,7 @@ func (j *joiner) run(ctx context.Context) error {
 		if err := j.handleResults(ctx, results); err != nil {
 			return err
 		}
+
 		switch {
 		case j.replicaStarted != started:
 			continue
@@ -107,6 +108,7 @@ func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	case j.nextProbe.IsZero() || time.Now().Before(j.nextProbe):
 		return nil
 	}
+
 	// Keep probing the join addresses that never responded. An operator may have recovered the cluster there while this node
 	// rejoined the old generation.
 	results := j.callAll(ctx, probeTimeout, true, nil, j.responded)
@@ -140,11 +142,13 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 	var calls, watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
+
 	leader, _ := n.Leader()
 	watcher.Go(func() {
 		n.waitForOtherLeader(ctx, leader)
 		cancel()
 	})
+
 	var (
 		called  sync.Map
 		call    func(addr string)
@@ -169,6 +173,7 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 			results = append(results, r)
 		})
 	}
+
 	for _, host := range slices.Concat(addrs, n.cfg.Join) {
 		calls.Go(func() {
 			for _, addr := range resolveJoinAddr(ctx, host) {
@@ -177,6 +182,7 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 		})
 	}
 	calls.Wait()
+
 	slices.SortFunc(results, func(a, b joinResult) int { return cmp.Compare(a.addr, b.addr) })
 	return results
 }
@@ -201,6 +207,7 @@ func resolveJoinAddr(ctx context.Context, hostPort string) (addrs []string) {
 	if err != nil {
 		host, port = hostPort, defaultNodePort
 	}
+
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // LookupHost would ignore the cancellation of ctx
 	if err != nil || strings.Contains(host, ":") {               // the lookup drops the zone of an IPv6 address
 		return []string{net.JoinHostPort(host, port)}
@@ -230,6 +237,7 @@ func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) jo
 	if err != nil {
 		return joinResult{addr: addr, err: err}
 	}
+
 	err = n.compareCluster(addr, resp.Cluster)
 	if err == nil {
 		err = n.stale.compareLog(resp.Node, resp.Position)
@@ -270,6 +278,7 @@ func (j *joiner) storeResponses(results []joinResult) error {
 			}
 		}
 	}
+
 	if len(seeds) > 0 && !j.admitted {
 		n.joinSeeds.Store(&seeds)
 	}
@@ -301,8 +310,11 @@ func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error 
 	j.admitted = true
 	n.admitter.bootstrap.Store(nil)
 	n.joinSeeds.Store(nil) // from now on, gossip seeds come from the table
+
 	err := n.state.update(func(s *nodeState) {
-		s.Cluster, s.Server, s.PinnedAt = resp.Cluster, resp.Server, cmp.Or(s.PinnedAt, uint64(resp.Lease))
+		s.Cluster = resp.Cluster
+		s.Server = resp.Server
+		s.PinnedAt = cmp.Or(s.PinnedAt, uint64(resp.Lease))
 		s.setPeerAddr(resp.Node, resp.NodeAddr, uint64(resp.Lease))
 	})
 	if err == nil {
@@ -311,6 +323,7 @@ func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error 
 	if err != nil {
 		return err
 	}
+
 	// Start renewing at once, because the lease could otherwise expire while the replica catches up with the log.
 	j.spawn(func(ctx context.Context) error { return n.keeper.renewLoop(ctx, resp.Lease) })
 	j.spawn(func(ctx context.Context) error { return n.becomeMember(ctx, resp.Lease) })
@@ -337,6 +350,7 @@ func (j *joiner) logFailure(results []joinResult) {
 		n.limitedLog.Log(slog.LevelInfo, "bootstrap", "waiting to form the cluster", "for", b.waitingFor)
 		return
 	}
+
 	var reasons []string
 	onlyLeaderMissing := true
 	for _, r := range results {
@@ -348,10 +362,11 @@ func (j *joiner) logFailure(results []joinResult) {
 	if _, elected := n.Leader(); elected && len(reasons) == 0 { // the round was canceled because a leader was elected
 		return
 	}
+
 	j.firstFailure = cmp.Or(j.firstFailure, time.Now())
 	isNew := onlyLeaderMissing && !n.state.get().Joined
 	electsItself := len(reasons) == 0 && n.WaitingFor() == ""
-	if (isNew || electsItself) && time.Since(j.firstFailure) < electionGrace { // both are briefly without a leader
+	if (isNew || electsItself) && time.Since(j.firstFailure) < electionGrace { // in both cases, it is normal to have no leader for a moment
 		return
 	}
 

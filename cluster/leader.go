@@ -87,10 +87,12 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	if r := l.replica(); !r.WasHandedOver(term) && !r.IsOnlyVoter() {
 		l.stats.Failovers.Add(1)
 	}
+
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	sweeper := &sweeper{Leader: l, term: term}
 	servers := l.replica().Servers() // before this term changes the voters
 	tasks.Go(func() { l.overlapElection(ctx, term, servers) })
@@ -105,6 +107,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	tasks.Go(func() {
 		l.runPeriodically(ctx, l.cfg.SweepInterval, slog.LevelError, "sweeping the table", sweeper.sweep)
 	})
+
 	for r := l.replica(); ctx.Err() == nil; {
 		changed := r.LeadershipChanged()
 		if !r.IsLeader() || r.Term() != term {
@@ -156,11 +159,13 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	if len(overdue) == 0 {
 		return nil
 	}
+
 	var cmds []placement.Command
 	for _, lease := range overdue {
 		cmds = append(cmds, &placement.EndLease{Lease: lease.ID, At: now.Unix()})
 	}
 	results, err := l.commitInTerm(ctx, term, cmds...)
+
 	for i, r := range results {
 		switch {
 		case r.Outcome != placement.Done:
@@ -184,6 +189,7 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if l.asksTooMuch(req) { // such a request must not postpone the expiry
 		return 0, ErrNoLeader
 	}
+
 	term, err := l.granter.Renew(l.table, req.Lease, req.Applied, l.replica().HasServer(req.Server), l.cfg.Now())
 	if err != nil {
 		return 0, err
@@ -191,6 +197,7 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if l.asksTooMuch(req) { // the first check may have read the table before the term began
 		return 0, ErrNoLeader
 	}
+
 	l.renewals.record(from.NodeID, req)
 	return AnswerRenewal(l.table, req.Lease, l.replica().ConfirmLeadership(ctx, term) == nil)
 }

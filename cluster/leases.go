@@ -25,7 +25,7 @@ type Times struct {
 	Lease       time.Duration // lease duration on the node, measured from when it sent the renewal
 	ExpireAfter time.Duration // lease duration on the leader, measured from when it received the renewal
 	Tick        time.Duration // time allowed until Raft's next request to the voters, whose answers confirm the leadership
-	Stall       time.Duration // time without changes of its table, while the leader's changes, after which a node gives up its lease
+	Stall       time.Duration // a node gives up its lease if its table stands still this long while the leader's table changes
 	HandOver    time.Duration // age of most voters' renewals at which the leader hands over; the rest of Lease must suffice for that
 
 	FailOver     time.Duration // time allowed for electing a new leader
@@ -33,8 +33,8 @@ type Times struct {
 	BackendRenew time.Duration // part of Lease that is reserved for renewing backend leases
 }
 
-// longLeaseTimes is the timing of the profile multi-region below placement.ShortLeasesLevel. Nodes of release 0.5.0 assume it, and
-// need it for their elections.
+// longLeaseTimes is the timing of the profile multi-region below placement.ShortLeasesLevel. Nodes of release 0.5.0 assume this timing,
+// and need it for their elections.
 var longLeaseTimes = Times{
 	Renew: time.Second, Lease: 12 * time.Second, ExpireAfter: 13500 * time.Millisecond, Tick: 250 * time.Millisecond,
 	FailOver: 6500 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second, Stall: 12 * time.Second,
@@ -101,7 +101,7 @@ type renewRequest struct {
 	Applied uint64       `json:"applied"` // last log index that the node has applied
 	Server  string       `json:"server"`
 	Profile uint8        `json:"profile,omitempty"` // the profile whose lease the node asks for
-	Level   uint16       `json:"level,omitempty"`   // and its feature level; release 0.5.0 omits it
+	Level   uint16       `json:"level,omitempty"`   // the feature level whose lease the node asks for; release 0.5.0 omits it
 	// AgeMillis is the age of the node's last granted renewal. It shows the leader whether its answers arrive. Release 0.4.0 omits it.
 	AgeMillis uint32 `json:"age_ms,omitempty"`
 }
@@ -130,6 +130,7 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g.SetLimit(maxRenewals)
 	renew := func() { g.TryGo(func() error { return k.renewOnce(ctx, id, k.askLeader) }) }
 	g.Go(func() error { return k.renewAfterElections(ctx, renew) })
+
 	for {
 		tick := time.After(k.state.times().Renew) // the profile may change
 		k.stall.observe(k.table.Index(), k.holder)
@@ -165,7 +166,8 @@ func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) err
 			wait = backoff.Next(wait, retryInterval, 4*retryInterval)
 			attempt, cancel := context.WithTimeout(ctx, wait)
 			_, err := k.holder.waitForRenewal(attempt, elected.Add(-1))
-			if cancel(); err == nil {
+			cancel()
+			if err == nil {
 				break
 			}
 		}
@@ -177,12 +179,12 @@ func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) err
 // node would keep its backends, and never tell them about new rooms.
 type tableStall struct {
 	applied   atomic.Uint64 // the index of the local table at the last call of observe
-	leaders   uint64        // and that of the leader's
+	leaders   uint64        // the index of the leader's table at the last call of observe
 	intervals atomic.Int64
 }
 
-// observe counts the renewal intervals in which the leader's table advanced, while the local one was behind and did not. If
-// the leader's table stands still too, no other node would serve the rooms better.
+// observe counts the renewal intervals in which the leader's table advanced, while the local table was behind and did not advance. An
+// interval in which the leader's table stands still too does not count, because no other node would serve the rooms better.
 func (s *tableStall) observe(applied uint64, h *leaseHolder) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -206,8 +208,9 @@ func (k *leaseKeeper) stalledFor() time.Duration {
 // after the other half.
 func (k *leaseKeeper) tableStuck() bool { return k.stalledFor() >= k.state.times().Stall/2 }
 
-// askLeader passes a renewal on to the peers if this node loses the leadership meanwhile. renewAfterElections would not repeat it
-// while the disk hangs, because Raft stores the new term before it names the new leader.
+// askLeader sends a renewal to the leader, which may be this node. If this node loses the leadership meanwhile, askLeader passes the
+// renewal on to the peers. renewAfterElections would not repeat it while the disk hangs, because Raft stores the new term before it
+// names the new leader.
 func (k *leaseKeeper) askLeader(ctx context.Context, req renewRequest) (index uint64, err error) {
 	if k.leader.isLeader() {
 		index, err = k.leader.handleRenew(ctx, k.selfPeer(), req)
@@ -218,8 +221,8 @@ func (k *leaseKeeper) askLeader(ctx context.Context, req renewRequest) (index ui
 	return callLeaderOrPeers(ctx, k.roster, methodRenew, req)
 }
 
-// renewOnFreshConnection sends one more renewal, which avoids the connection of the regular ones. After a few lost packets, TCP's
-// backoff can silence a connection for longer than a lease, although the leader is reachable.
+// renewOnFreshConnection sends an extra renewal on a new connection. After a few lost packets, TCP's backoff can silence the regular
+// connection for longer than a lease, although the leader is reachable.
 func (k *leaseKeeper) renewOnFreshConnection(ctx context.Context, leader string) {
 	method := methodRenew
 	method.Fresh = true
@@ -233,6 +236,7 @@ func (k *leaseKeeper) renewOnFreshConnection(ctx context.Context, leader string)
 func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID, ask func(context.Context, renewRequest) (uint64, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
+
 	sent := k.holder.Now()
 	req := renewRequest{Lease: id, Applied: k.table.Index(), Server: k.state.get().Server, Profile: k.state.get().Cluster.Profile}
 	req.AgeMillis = uint32(k.sinceRenewal().Milliseconds())
@@ -240,6 +244,7 @@ func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID, ask func(c
 	if k.holder.leaseID() == 0 { // the table is still catching up, and any leader grants the shorter lease
 		req.Level = placement.MaxLevel
 	}
+
 	index, err := ask(ctx, req)
 	switch {
 	case err == nil:
@@ -276,12 +281,13 @@ func (k *leaseKeeper) sinceRenewal() time.Duration {
 	return min(h.Now().Sub(h.sentAt), k.state.times().Lease)
 }
 
-// logLapses logs each expiry of the node's lease with its cause, and the renewal that ends it.
+// logLapses logs each expiry of the node's lease with its cause, and logs again when the lease is renewed.
 func (k *leaseKeeper) logLapses(ctx context.Context) error {
 	for chans.Sleep(ctx, max(k.holder.Left(), retryInterval)) {
 		if k.holder.Held() || k.holder.hasResigned() {
 			continue
 		}
+
 		expired := time.Now()
 		except := ""
 		if k.table.AnyAppServesWithoutQuorum() {

@@ -42,7 +42,7 @@ func (l *Links) Dial(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
 	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialAnyPath(ctx, peer) })
 }
 
-// DialBeside is like Dial, but tries only the path of main, a connection to the same node that Dial has returned.
+// DialBeside is like Dial, but uses only the same path as main, which is a connection to the same node that Dial has returned.
 func (l *Links) DialBeside(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error) {
 	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialPathOf(ctx, peer, main) })
 }
@@ -57,6 +57,7 @@ func (l *Links) open(to wire.LeaseID, dial func(placement.Lease) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
+
 	// Send the peer's lease ID too, so that the peer can reject the link if it has restarted with a new lease.
 	head := binary.BigEndian.AppendUint64(nil, uint64(l.leaseID()))
 	if _, err := c.Write(binary.BigEndian.AppendUint64(head, uint64(to))); err != nil {
@@ -84,6 +85,7 @@ func (l *Links) readHeader(ctx context.Context, conn net.Conn, peer nodeport.Pee
 	}
 	ctx, cancel := context.WithTimeout(ctx, linkHeaderTimeout)
 	defer cancel()
+
 	var head [16]byte
 	if err := conn.SetReadDeadline(time.Now().Add(linkHeaderTimeout)); err != nil {
 		return 0, err
@@ -91,10 +93,12 @@ func (l *Links) readHeader(ctx context.Context, conn net.Conn, peer nodeport.Pee
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
 		return 0, fmt.Errorf("read link header: %w", err)
 	}
+
 	from, to := wire.LeaseID(binary.BigEndian.Uint64(head[:])), wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
 	if to != l.leaseID() {
 		return 0, fmt.Errorf("invalid link header: link is for lease %d, but this node has lease %d", to, l.leaseID())
 	}
+
 	if err := l.table.WaitIndex(ctx, uint64(from)); err != nil {
 		return 0, fmt.Errorf("wait for lease %d in the table: %w", from, err)
 	}

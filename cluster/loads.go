@@ -45,7 +45,7 @@ const (
 	maxDirectNodes = 8
 	// forwardLevel is the feature level from which every leader forwards loads.
 	forwardLevel = 3
-	// forwardInterval is the time after which the leader repeats an unchanged load. A report outlives one lost packet.
+	// forwardInterval is the time after which the leader repeats an unchanged load. It lets a report survive one lost packet.
 	forwardInterval = reportTTL / 3
 )
 
@@ -98,8 +98,8 @@ func (c *Loads) own(now time.Time) (out []gossip.Load) {
 	return out
 }
 
-// dueForForwarding returns the remote reports that have changed, or have been repeated for forwardInterval. A report that its
-// node no longer repeats is never due again, and so expires everywhere.
+// dueForForwarding returns the remote reports that have changed, or that were received forwardInterval or more after the last forwarded
+// one. A report that its node no longer repeats is never due again, and so expires everywhere.
 func (c *Loads) dueForForwarding() (out []gossip.Load) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,13 +112,14 @@ func (c *Loads) dueForForwarding() (out []gossip.Load) {
 	return out
 }
 
-// receive ignores the backends of this node, whose reports return from the leader with a delay.
+// receive stores the loads that a peer has sent. It ignores this node's backends, whose reports return from the leader with a delay.
 func (c *Loads) receive(received []gossip.Load) {
 	now, own := c.now(), c.leaseID()
 	received = slices.DeleteFunc(received, func(l gossip.Load) bool {
 		b, ok := c.table.Backend(l.Backend)
 		return ok && b.Node == own
 	})
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range received {

@@ -37,11 +37,14 @@ type Member struct {
 // Members returns the cluster's nodes, sorted by node number. The list includes revoked nodes and nodes that left recently.
 func (n *Node) Members() []Member {
 	leases := n.table.Leases()
-	roles, leased, members := n.roster.roles(), make(map[string]bool, len(leases)), slices.Grow([]Member(nil), len(leases))
+	roles := n.roster.roles()
+	leased := make(map[string]bool, len(leases))
+	members := slices.Grow([]Member(nil), len(leases))
 	for _, lease := range leases {
 		leased[lease.Node] = true
 		members = append(members, n.leasedMember(lease, roles[lease.Node]))
 	}
+
 	for _, info := range n.table.NodeInfos() {
 		if leased[info.Node] {
 			continue
@@ -59,6 +62,7 @@ func (n *Node) Members() []Member {
 			members = append(members, m)
 		}
 	}
+
 	slices.SortStableFunc(members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Lease, b.Lease))
 	})
@@ -76,10 +80,12 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	}
 	info, _ := n.table.NodeInfo(lease.Node)
 	m.Revoked = info.Revoked
+
 	ago, tracked := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
 	if tracked {
 		m.LeaseLeft, m.Lag = max(0, n.leader.expireAfter()-ago), n.leader.granter.lag(lease.ID, n.table.Index())
 	}
+
 	overdue := tracked && ago > 3*n.state.times().Renew // missed renewals reveal a failure sooner than gossip does
 	switch {
 	case peer.State == gossip.Left:
@@ -89,6 +95,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	case lease.ID <= meta.Stopped && lease.ID < meta.Lease: // the lease from before a graceful restart
 		m.Status = "left"
 	}
+
 	if lease.ID == n.LeaseID() {
 		m.Status, m.Draining = "live", n.isStopping()
 	}

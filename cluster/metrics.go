@@ -12,6 +12,7 @@ func (n *Node) Collect(emit metrics.Emit) {
 	n.keeper.stats.LeaseLeft.Store(max(0, until.Sub(n.cfg.Now())))
 	members := countMembers(n.Members(), n.gossip.Load().Members())
 	members.Joins, members.JoinsRejected = n.admitter.joins.Load(), n.gate.joinsRejected.Load()
+
 	for _, set := range []any{
 		&metrics.Table{
 			Rooms: st.Rows, Apps: st.Apps, LiveBackends: st.Backends, GoneBackends: st.Gone, Leases: st.Leases, Keys: st.Keys,
@@ -22,6 +23,7 @@ func (n *Node) Collect(emit metrics.Emit) {
 	} {
 		metrics.Collect(emit, set)
 	}
+
 	if r := n.replica.Load(); r != nil {
 		r.Collect(emit)
 	}

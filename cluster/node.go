@@ -94,7 +94,7 @@ var ErrStuck = consensus.ErrStuck
 // Table returns the local table for reading. It may be stale or empty until WaitJoined returns.
 func (n *Node) Table() *placement.Table { return n.table }
 
-// Nodes returns the means to call the cluster's nodes, and to serve their calls.
+// Nodes returns the peers.Set with which this node calls the cluster's nodes, and serves their calls.
 func (n *Node) Nodes() *peers.Set { return n.peers }
 
 // WaitJoined waits until the node holds a lease that appears in the local table. LeaseID, Lease and MACKey are valid

@@ -63,6 +63,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
 	}
 	defer o.dir.close()
+
 	if o.old != nil {
 		report, err := o.old.report()
 		if err == nil && cfg.Apply {
@@ -72,6 +73,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 			return report, wrapf(err, "recover cluster")
 		}
 	}
+
 	if err := o.restoreAside(); err != nil {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
 	}
@@ -121,6 +123,7 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if err != nil {
 		return report, err
 	}
+
 	o, err := openOffline(cfg.DataDir)
 	if err != nil {
 		return report, err
@@ -129,16 +132,20 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if name := o.state.Cluster.Name; o.state.Node != "" && keys.current != nil && keys.current.Name() != name {
 		return report, fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
 	}
+
+	// restoringFile marks an unfinished restore. It stays after a failure if this or an earlier restore has changed the directory.
 	halfDone := o.dir.checkNotRestoring() != nil
 	f, err := os.OpenFile(o.dir.path(restoringFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return report, err
 	}
 	defer func() {
-		if f.Close(); err == nil || !halfDone {
+		f.Close()
+		if err == nil || !halfDone {
 			_ = os.Remove(f.Name())
 		}
 	}()
+
 	info, err := InspectSnapshot(io.TeeReader(src, f))
 	if err != nil {
 		return report, err
@@ -146,7 +153,9 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if _, err = f.Seek(0, io.SeekStart); err != nil {
 		return report, err
 	}
-	if halfDone = true; o.state.Node == "" {
+
+	halfDone = true
+	if o.state.Node == "" {
 		err = o.createNode(cfg.NodeID, keys)
 	} else {
 		err = o.takeOverTable()
@@ -154,6 +163,7 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if err != nil {
 		return report, err
 	}
+
 	o.state.Cluster.Profile = info.Cluster.ChosenProfile()
 	edits, records := keys.reencrypt(info.Records)
 	report, err = o.loadSnapshot(f, edits)
@@ -231,12 +241,14 @@ func (o *offlineNode) restoreAside() error {
 	if !o.lacksTable() {
 		return nil
 	}
+
 	if s := o.state; s.Server != "" && !s.Joined && !s.Forming { // the old table must not run under the new server ID
 		s.dropReplica()
 		if err := o.dir.writeState(o.state); err != nil {
 			return err
 		}
 	}
+
 	if err := consensus.RestoreAside(o.dir.path(raftDir)); err != nil {
 		return err
 	}
@@ -299,6 +311,7 @@ func (o *offlineNode) resetTable() error {
 	if err != nil {
 		return err
 	}
+
 	o.state.Server = serverID(o.state.Node, 1)
 	r, err := consensus.New(o.config(), placement.New())
 	if err != nil {
@@ -314,9 +327,11 @@ func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (re
 	if err != nil {
 		return report, err
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
+
 	limit, done := context.WithTimeout(ctx, time.Minute)
 	defer done()
 	if err = r.WaitForLeadership(limit); err == nil {
@@ -328,6 +343,7 @@ func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (re
 	if err == nil {
 		err = o.dir.writeState(o.state)
 	}
+
 	report.Generation, report.Revoked = o.state.Cluster.Generation, revokedNodes(table)
 	report.Readmitted = slices.DeleteFunc(report.Readmitted, func(node string) bool { return slices.Contains(report.Revoked, node) })
 	cancel()

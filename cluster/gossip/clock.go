@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxClockOffset is half of the leeway of tokens, so that all nodes within it accept each other's tokens. A clock that has
-	// exceeded it counts as wrong until it is within goodClockOffset.
+	// maxClockOffset is half of the leeway of tokens, so that all nodes within this offset accept each other's tokens. A clock that has
+	// exceeded the offset counts as wrong until it is within goodClockOffset.
 	maxClockOffset  = 15 * time.Second
 	goodClockOffset = 10 * time.Second
 	// clockReadingLifetime exceeds the time in which a node probes each of a few hundred peers.
@@ -23,7 +23,7 @@ type Clock struct {
 	Offset time.Duration
 	// Differs is set if Offset is too large for tokens.
 	Differs bool
-	// Wrong is set if a majority of all clocks, including this one, is also that far away. Two nodes can only differ.
+	// Wrong is set if the clock is also that far from a majority of all clocks, including its own. With two nodes, only Differs is set.
 	Wrong bool
 }
 
@@ -62,12 +62,13 @@ func (c *clockCheck) result() Clock {
 }
 
 func (c *clockCheck) update(now time.Time, peers []Member, log *slog.Logger) {
-	var leads []time.Duration // of this clock over each peer's
+	var leads []time.Duration // how far this node's clock is ahead of each peer's
 	for _, p := range peers {
 		if age := time.Since(p.clock.received); age < clockReadingLifetime {
 			leads = append(leads, now.Sub(p.clock.wall.Add(age)))
 		}
 	}
+
 	old, limit := c.result(), maxClockOffset
 	if old.Differs {
 		limit = goodClockOffset
@@ -75,6 +76,7 @@ func (c *clockCheck) update(now time.Time, peers []Member, log *slog.Logger) {
 	next := Clock{Offset: median(leads), Wrong: median(append(leads, 0)).Abs() > limit}
 	next.Differs = next.Offset.Abs() > limit
 	c.latest.Store(&next)
+
 	const advice = "; synchronize the clocks with NTP, see docs/operations/alerts.md#trunklineclockwrong"
 	switch ahead := next.Offset.Round(time.Second); {
 	case next.Differs == old.Differs && next.Wrong == old.Wrong:
@@ -87,8 +89,8 @@ func (c *clockCheck) update(now time.Time, peers []Member, log *slog.Logger) {
 	}
 }
 
-// median sorts its argument. For an even count, it returns the value between the two middle ones that is nearest to 0, so
-// that a result far from 0 needs more than half of the values.
+// median returns the median of values, which it sorts in place. For an even count, it returns the point between the two middle values
+// that is nearest to 0, so that a result far from 0 needs more than half of the values.
 func median(values []time.Duration) time.Duration {
 	if len(values) == 0 {
 		return 0

@@ -35,7 +35,7 @@ type Config struct {
 	// OnLoad receives the loads that a peer has sent. It must not block and must be safe for concurrent use.
 	OnLoad func(loads []Load)
 
-	// Report returns the bytes that this node adds to its answer to a probe. They must fit in one packet with it.
+	// Report returns the bytes that this node adds to its answer to a probe. The whole answer must fit in one packet.
 	Report func() []byte
 	// OnProbe receives the round trip of each probe that a peer has answered, and that peer's report. It must not block.
 	OnProbe func(peer string, rtt time.Duration, report []byte)

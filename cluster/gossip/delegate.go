@@ -102,6 +102,7 @@ func (d delegate) NotifyMsg(b []byte) {
 	if _, known := d.Member(msg.name); !known || msg.name == d.cfg.Name {
 		return
 	}
+
 	switch msg.kind {
 	case kindLeaving:
 		d.members.markLeaving(msg.name)

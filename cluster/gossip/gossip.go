@@ -76,6 +76,7 @@ func New(cfg Config) (_ *Gossip, err error) {
 		metaChanged: make(chan struct{}, 1),
 		meta:        cfg.Meta,
 	}
+
 	if err := errors.Join(cfg.validate(), g.loadKeys()); err != nil {
 		return nil, fmt.Errorf("invalid gossip configuration: %w", err)
 	}
@@ -104,13 +105,16 @@ func (g *Gossip) Run(ctx context.Context) error {
 		g.Close()
 		return fmt.Errorf("start gossip: %w", err)
 	}
+
 	g.wg.Go(func() { g.transport.receiveLoop(g.transport.acceptStream) })
 	g.wg.Go(func() { g.transport.receiveLoop(g.transport.readPacket) })
 	g.wg.Go(func() { g.rejoinLoop(ctx, list) })
 	g.wg.Go(func() { g.watchKeys(ctx) })
+
 	g.setList(list)
 	g.publishLoop(ctx, list)
 	g.setList(nil)
+
 	g.Close() // interrupts pending joins
 	g.wg.Wait()
 	return list.Shutdown()
@@ -129,9 +133,15 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c.BindPort = int(g.Addr().Port())
 	c.ProtocolVersion = memberlist.ProtocolVersionMax
 	c.EnableCompression = false
+
 	t := g.cfg.Profile.Timing()
-	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = t.Probe, t.ProbeTimeout, t.Suspicion
-	c.PushPullInterval, c.TCPTimeout, c.DeadNodeReclaimTime = t.PushPull, t.Stream, reclaimDelay
+	c.ProbeInterval = t.Probe
+	c.ProbeTimeout = t.ProbeTimeout
+	c.SuspicionMult = t.Suspicion
+	c.PushPullInterval = t.PushPull
+	c.TCPTimeout = t.Stream
+	c.DeadNodeReclaimTime = reclaimDelay
+
 	d := delegate{g}
 	c.Delegate, c.Events, c.Alive, c.Merge, c.Ping = d, d, d, d, d
 	c.Logger = log.New(d, "", 0)
@@ -182,12 +192,14 @@ func (g *Gossip) sendLoads(list *memberlist.Memberlist) {
 	if len(loads) == 0 {
 		return
 	}
+
 	var peers []Member
 	if to == "" {
 		peers = g.livePeers()
 	} else if peer, known := g.Member(to); known {
 		peers = []Member{peer}
 	}
+
 	for len(loads) > 0 && len(peers) > 0 {
 		var packet []byte
 		packet, loads = appendLoads(nil, g.cfg.Name, loads)
@@ -221,6 +233,7 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 	for _, peer := range g.livePeers() {
 		skip[peer.Addr] = true
 	}
+
 	seeds := g.cfg.Seeds()
 	errs := make([]error, len(seeds))
 	var joins errgroup.Group
@@ -233,13 +246,14 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 		}
 		skip[addr] = true
 		joins.Go(func() error {
-			// One join reveals all members. A join with each of them would make N³ work of a cluster's start.
+			// One join reveals all members. Joining each member separately would make a cluster's start cost O(N³).
 			if !slices.ContainsFunc(g.livePeers(), func(peer Member) bool { return peer.Addr == addr }) {
 				errs[i] = join(list, seed)
 			}
 			return nil
 		})
 	}
+
 	_ = joins.Wait()
 	return errors.Join(errs...)
 }

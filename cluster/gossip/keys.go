@@ -41,10 +41,12 @@ func installKeys(ring *memberlist.Keyring, primary []byte, all [][]byte) (err er
 			return fmt.Errorf("invalid gossip key: got %d bytes, want %d", len(key), keySize)
 		}
 	}
+
 	for _, key := range wanted {
 		err = errors.Join(err, ring.AddKey(bytes.Clone(key)))
 	}
 	err = errors.Join(err, ring.UseKey(primary))
+
 	for _, key := range slices.Clone(ring.GetKeys()) {
 		if !containsKey(wanted, key) {
 			err = errors.Join(err, removeKey(ring, key))

@@ -33,6 +33,7 @@ func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 		sends.Wait()
 		return nil
 	})
+
 	if limited.Err() != nil && ctx.Err() == nil {
 		return nil // the announcement is best effort, so ignore the timeout
 	}
@@ -46,12 +47,14 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		if g.left.Swap(true) {
 			return nil
 		}
+
 		// memberlist uses the same callback for a node that left and a node that failed. A separate announcement lets peers
 		// tell the two apart.
 		g.members.markLeaving(g.cfg.Name)
 		if err := g.AnnounceLeave(ctx); err != nil {
 			return err
 		}
+
 		timeout := leaveTimeout
 		if deadline, ok := ctx.Deadline(); ok {
 			timeout = min(timeout, max(time.Until(deadline), 1)) // 0 would wait forever
@@ -71,6 +74,7 @@ func (g *Gossip) withList(ctx context.Context, f func(*memberlist.Memberlist) er
 		done <- ErrNotRunning
 	}
 	g.mu.Unlock()
+
 	select {
 	case err := <-done:
 		return err

@@ -81,7 +81,7 @@ func (t *memberTable) markLive(m Member) {
 		m.leaving = old.leaving && old.Meta.Lease == m.Meta.Lease // a new lease means that the node has restarted
 	}
 	m.State = Live
-	m.Meta.Stopped = max(m.Meta.Stopped, t.byName[m.Name].Meta.Stopped) // a node of release 0.2.0 only announces its stop
+	m.Meta.Stopped = max(m.Meta.Stopped, t.byName[m.Name].Meta.Stopped) // a node of release 0.2.0 announces its stop, but omits it from its metadata
 	m.Meta.Draining = m.Meta.Draining || m.leaving
 	t.byName[m.Name] = m
 }
@@ -107,7 +107,9 @@ func (t *memberTable) markGone(name string) {
 // markLeaving records a leave announcement, which may arrive before or after memberlist reports the node gone.
 func (t *memberTable) markLeaving(name string) {
 	t.update(name, func(m *Member) {
-		m.leaving, m.Meta.Draining, m.Meta.Stopped = true, true, max(m.Meta.Stopped, m.Meta.Lease)
+		m.leaving = true
+		m.Meta.Draining = true
+		m.Meta.Stopped = max(m.Meta.Stopped, m.Meta.Lease)
 		if m.State == Dead {
 			m.State = Left
 		}

@@ -59,10 +59,12 @@ func parseMessage(b []byte) (message, error) {
 	if nameLen == 0 || nameLen > min(len(b), maxName) {
 		return message{}, errInvalidMessage
 	}
+
 	m, b := message{kind: kind, name: string(b[:nameLen])}, b[nameLen:]
 	if kind != kindLoads && (kind != kindLeaving || len(b) > 0) {
 		return message{}, errInvalidMessage
 	}
+
 	for len(b) > 0 {
 		load, rest, ok := cutLoad(b)
 		if !ok {

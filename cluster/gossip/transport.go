@@ -55,6 +55,7 @@ func newTransport(cfg *Config, log *loglimit.Logger) (*transport, error) {
 		network: cfg.Network, log: log, label: labelHeader(cfg.Cluster),
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 	}
+
 	host, port, err := net.SplitHostPort(cfg.Bind)
 	if err != nil {
 		return nil, fmt.Errorf("invalid gossip address: %w", err)
@@ -68,6 +69,7 @@ func newTransport(cfg *Config, log *loglimit.Logger) (*transport, error) {
 		return nil, fmt.Errorf("listen for gossip: %w", err)
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+
 	text := cmp.Or(cfg.Advertise, t.bound.String())
 	addr, err := netip.ParseAddrPort(text)
 	if err != nil || addr.Addr().IsUnspecified() {
@@ -89,6 +91,7 @@ func (t *transport) listen(host, port string) (err error) {
 	if err != nil {
 		return errors.Join(err, t.tcp.Close())
 	}
+
 	if c, ok := t.udp.(interface{ SetReadBuffer(int) error }); ok {
 		_ = c.SetReadBuffer(receiveBuffer) // best effort
 	}
@@ -169,6 +172,7 @@ func (t *transport) acceptStream() error {
 	if err != nil {
 		return err
 	}
+
 	s := t.newStream(conn, t.label)
 	t.mu.Lock()
 	t.inbound = append(t.inbound, s)
@@ -177,6 +181,7 @@ func (t *transport) acceptStream() error {
 	if full {
 		_ = oldest.Close()
 	}
+
 	select {
 	case t.streams <- s:
 	case <-t.ctx.Done():
@@ -260,15 +265,18 @@ func isUnsafePacket(packet, label []byte) bool {
 // validateInput checks b, the next bytes read from the stream. It fails if the stream is too long or could make memberlist
 // panic.
 func (s *stream) validateInput(b []byte) error {
-	if s.received += len(b); s.received > maxStream {
+	s.received += len(b)
+	if s.received > maxStream {
 		return errLongStream
 	}
+
 	missing := len(s.label) + streamHeaderSize - len(s.header)
 	s.header = append(s.header, b[:min(len(b), missing)]...)
 	header, labeled := bytes.CutPrefix(s.header, s.label)
 	if !labeled || len(header) < streamHeaderSize || header[0] != encryptedMarker {
 		return nil
 	}
+
 	if header[5] != encryptionVersion {
 		return errLegacyStream
 	}

@@ -14,7 +14,7 @@ const (
 	dialTimeout       = 10 * time.Second // includes the handshake
 	joinLifetime      = 30 * time.Second // maximum age of an accepted Join connection
 	maxHandshakeBytes = 32 << 10
-	maxPending        = 256 // limit for the concurrent handshakes of strangers and, separately, for Join connections
+	maxPending        = 256 // limit for the concurrent handshakes from addresses without a member and, separately, for Join connections
 	maxPendingPerAddr = 64
 	maxPerNode        = 1024 // maximum inbound connections from one node, including the lanes of its links and those that it has relayed
 	listenerBacklog   = 64

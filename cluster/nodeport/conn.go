@@ -64,12 +64,14 @@ func (g *handshakeGuard) Read(b []byte) (int, error) {
 	if g.finished {
 		return n, err
 	}
+
 	for i, want := range [2]byte{0x16, 0x03} { // every TLS handshake record starts with these bytes
 		if at := i - g.read; g.inbound && at >= 0 && at < n && b[at] != want {
 			return 0, errNotTLS
 		}
 	}
-	if g.read += n; g.read > maxHandshakeBytes {
+	g.read += n
+	if g.read > maxHandshakeBytes {
 		return 0, errTooLarge
 	}
 	return n, err

@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// connectInterval is the time after which a connect without an answer gets a second attempt beside it. The kernel repeats its
-	// own attempt ever more rarely, so it would notice the end of a partition only seconds later.
+	// connectInterval is the time after which an unanswered connect gets another attempt in parallel. The kernel retries with exponential
+	// backoff, so it would notice the end of a partition only seconds later.
 	connectInterval = 400 * time.Millisecond
-	// connectTimeout limits the later attempts, and therefore their number. The first one may need longer to resolve a name.
+	// connectTimeout limits each later attempt, and therefore their number. The first attempt may need longer, to resolve a name.
 	connectTimeout = 2 * time.Second
 )
 
-// connect returns the result of the first attempt that the peer or the network answers.
+// connect starts a dial every connectInterval, and returns the result of the first one that the peer or the network answers.
 func connect(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	type result struct {
 		conn net.Conn
@@ -22,11 +22,13 @@ func connect(ctx context.Context, dial func(context.Context) (net.Conn, error)) 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := make(chan result)
 	attempt := func(timeout time.Duration) {
 		limited, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		conn, err := dial(limited)
+		// An attempt that has timed out is no answer, and the other attempts continue.
 		if deadline, _ := limited.Deadline(); err != nil && !time.Now().Before(deadline) {
 			return
 		}
@@ -38,6 +40,7 @@ func connect(ctx context.Context, dial func(context.Context) (net.Conn, error)) 
 			}
 		}
 	}
+
 	for next, timeout := time.Tick(connectInterval), dialTimeout; ; timeout = connectTimeout {
 		go attempt(timeout)
 		select {

@@ -105,6 +105,7 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 	if err != nil {
 		return err
 	}
+
 	if err := writeHello(conn, hello{Claims: p.cfg.Claims(), Kind: kind, Proofs: p.cfg.Keys.Prove(s.dialerChallenge)}); err != nil {
 		return err
 	}
@@ -121,7 +122,9 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 	case nodeID != "" && reply.NodeID != nodeID:
 		return fmt.Errorf("wrong peer: reached node %.128q instead of %q", reply.NodeID, nodeID)
 	}
-	c.Conn, c.peer = conn, Peer{Claims: reply.Claims, KeyHash: s.peerKey, Kind: kind, Remote: c.raw.RemoteAddr()}
+
+	c.Conn = conn
+	c.peer = Peer{Claims: reply.Claims, KeyHash: s.peerKey, Kind: kind, Remote: c.raw.RemoteAddr()}
 	if secret, ok := trust.Verify(reply.Proofs, s.acceptorChallenge, p.cfg.Keys.Secret); ok {
 		c.peer.Secret = secret.ID()
 	}
@@ -141,15 +144,19 @@ func (p *Port) handshakeInbound(c *Conn) error {
 	if err != nil {
 		return err
 	}
+
 	h, err := readHello(conn)
 	if err != nil {
 		return fmt.Errorf("read hello: %w", err)
 	}
-	c.Conn, c.peer = conn, Peer{Claims: h.Claims, KeyHash: s.peerKey, Kind: h.Kind, Inbound: true, Remote: c.raw.RemoteAddr()}
+
+	c.Conn = conn
+	c.peer = Peer{Claims: h.Claims, KeyHash: s.peerKey, Kind: h.Kind, Inbound: true, Remote: c.raw.RemoteAddr()}
 	secret, proved := trust.Verify(h.Proofs, s.dialerChallenge, p.cfg.Keys.Secret)
 	if !proved && h.Kind == Join && p.cfg.Invite != nil {
 		secret, proved = trust.Verify(h.Proofs, s.dialerChallenge, p.cfg.Invite)
 	}
+
 	reply := hello{Claims: p.cfg.Claims()}
 	if proved {
 		c.peer.Secret, reply.Proofs = secret.ID(), []trust.Proof{secret.Prove(s.acceptorChallenge)}
@@ -158,6 +165,7 @@ func (p *Port) handshakeInbound(c *Conn) error {
 		_ = writeHello(conn, hello{Rejected: true, Reason: reasonFor(err, proved)})
 		return err
 	}
+
 	if err := writeHello(conn, reply); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 // pendingSet tracks connections from peers that are not known to be members. It holds at most maxPendingPerAddr connections from
 // one source address, and maxPending from all strangers together. A stranger is an address from which no member is connected.
-// The lanes of a link follow its main lane, so however many peers dial theirs, they evict no handshake of another address.
+// A link's further lanes are dialed after its main lane, so they do not count as strangers, and evict no handshake of another address.
 type pendingSet struct {
 	mu    sync.Mutex
 	conns []pendingConn // oldest first
@@ -31,6 +31,7 @@ func (s *pendingSet) add(c *Conn, stranger bool) (evicted *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.conns = append(s.conns, pendingConn{c, stranger})
+
 	i := s.excess(maxPendingPerAddr, func(p pendingConn) bool { return p.conn.source == c.source })
 	if i < 0 {
 		i = s.excess(maxPending, func(p pendingConn) bool { return p.stranger })
@@ -38,12 +39,13 @@ func (s *pendingSet) add(c *Conn, stranger bool) (evicted *Conn) {
 	if i < 0 {
 		return nil
 	}
+
 	evicted = s.conns[i].conn
 	s.conns = slices.Delete(s.conns, i, i+1)
 	return evicted
 }
 
-// excess returns -1 unless more than limit connections match. It then returns the index of the oldest one from their busiest source.
+// excess returns -1 unless more than limit connections match. It then returns the index of the oldest match from the busiest source.
 func (s *pendingSet) excess(limit int, matches func(pendingConn) bool) int {
 	counts, busiest, total := map[netip.Prefix]int{}, 0, 0
 	for _, p := range s.conns {

@@ -142,6 +142,7 @@ func (p *Port) trackMember(c *Conn) error {
 	if _, open := p.conns[c]; !open {
 		return net.ErrClosed
 	}
+
 	inbound := 0
 	for other, member := range p.conns {
 		if member && other.peer.Inbound && other.peer.NodeID == c.peer.NodeID {
@@ -151,6 +152,7 @@ func (p *Port) trackMember(c *Conn) error {
 	if c.peer.Inbound && inbound >= maxPerNode {
 		return &rejection{TooMany, fmt.Errorf("connection limit reached: node %q already has %d connections", c.peer.NodeID, inbound)}
 	}
+
 	p.conns[c] = true
 	if c.peer.Inbound {
 		p.memberSources.Acquire(c.source, 0)

@@ -30,6 +30,7 @@ func (p *Port) DialRelayed(ctx context.Context, r Route) (net.Conn, error) {
 func (p *Port) dialRelayed(ctx context.Context, r Route) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+
 	outer, err := p.dial(ctx, r.RelayAddr, r.RelayID, Relay)
 	if err != nil {
 		return nil, err
@@ -38,6 +39,7 @@ func (p *Port) dialRelayed(ctx context.Context, r Route) (*Conn, error) {
 		outer.abort()
 		return nil, err
 	}
+
 	c, err := p.open(ctx, carrier{outer, outer}, r.NodeID, Link)
 	if err != nil {
 		return nil, err

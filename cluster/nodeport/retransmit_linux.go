@@ -7,7 +7,7 @@ import (
 )
 
 // retransmitOften makes the kernel repeat a lost packet six times without backoff, while fewer than four packets are in flight.
-// Heartbeats and renewals are such streams. With backoff, a link that fails for moments can silence them for longer than a lease.
+// Heartbeats and renewals are such thin streams. With backoff, brief network failures can silence them for longer than a lease.
 func retransmitOften(conn net.Conn) {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {

@@ -23,11 +23,13 @@ func (p *Port) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.acceptLoop(ctx, g) })
 	<-ctx.Done()
+
 	_ = p.cfg.Listener.Close()
 	p.mu.Lock()
 	conns, listeners := p.conns, maps.Clone(p.listeners)
 	p.conns = nil
 	p.mu.Unlock()
+
 	for c := range conns {
 		c.abort()
 	}
@@ -85,6 +87,7 @@ func (p *Port) serve(ctx context.Context, c *Conn) {
 	}
 	_ = c.raw.SetDeadline(time.Time{})
 	p.handshakes.remove(c)
+
 	switch handler := p.cfg.Serve[c.peer.Kind]; {
 	case ctx.Err() != nil || c.evicted.Load() || isPeerClosed(err):
 		c.abort()
