@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has what the node's APIs ask of single rooms. Each method passes the question to the part that knows.
+// This file has the Router's methods that the node's APIs call for single rooms. Each delegates to the part that has the state.
 
 // ReasonOtherStore explains why a room waits although its app has backends.
 const ReasonOtherStore = room.ReasonOtherStore
@@ -103,7 +103,7 @@ func (r *Router) CloseRoom(app wire.AppID, id wire.RoomID) int {
 	return r.rooms.CloseRoom(room.Key{App: app, ID: id})
 }
 
-// Wait returns why a room stands still, as far as this node knows. detail is the backend's own explanation, or empty.
+// Wait returns why a room is stalled, as far as this node knows. detail is the backend's own explanation, or empty.
 func (r *Router) Wait(app wire.AppID, id wire.RoomID) (reason wire.WaitReason, detail string) {
 	key := room.Key{App: app, ID: id}
 	if stall := r.owner.Stall(key); stall.Reason != wire.NotWaiting {
@@ -112,7 +112,7 @@ func (r *Router) Wait(app wire.AppID, id wire.RoomID) (reason wire.WaitReason, d
 	return r.rooms.Find(key).ToldWait(), ""
 }
 
-// UsesVersions reports whether the query parameter backendVersion counts in a request to a room.
+// UsesVersions reports whether the query parameter backendVersion has an effect in a request to a room.
 func (r *Router) UsesVersions(app wire.AppID, room wire.RoomID) bool {
 	return r.env.VersionUse.Applies(app, room)
 }
@@ -120,7 +120,7 @@ func (r *Router) UsesVersions(app wire.AppID, room wire.RoomID) bool {
 // KeptVersion is the version that a room without a backend waits for.
 type KeptVersion = room.KeptVersion
 
-// KeptVersion returns the zero value if any version may take the room.
+// KeptVersion returns the version that a room waits for, or the zero value if any version may take the room.
 func (r *Router) KeptVersion(app wire.AppID, id wire.RoomID) KeptVersion {
 	return r.rooms.Versions.Kept(room.Key{App: app, ID: id})
 }

@@ -80,6 +80,7 @@ func (rr *remoteRoom) enqueue(q request) {
 	q.payload = slices.Clone(q.payload)
 	q.queuedAt = time.Now()
 	in.charge(len(q.payload), 1)
+
 	rr.mu.Lock()
 	if s := q.session; s != nil {
 		queued := s.backlog.Add(1)
@@ -91,6 +92,7 @@ func (rr *remoteRoom) enqueue(q request) {
 	rr.queue = append(rr.queue, q)
 	first := len(rr.queue) == 1
 	rr.mu.Unlock()
+
 	if first {
 		in.env.Stats.Backlogs.Add(1)
 		in.env.Go(func(ctx context.Context) { rr.drain(ctx, q) })
@@ -112,6 +114,7 @@ func (rr *remoteRoom) dequeue() (next request, ok bool) {
 			rr.uplink.Resume(s.channel)
 		}
 	}
+
 	rr.queue[0] = request{}
 	rr.queue = rr.queue[1:]
 	if len(rr.queue) == 0 {
@@ -147,6 +150,7 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 			q, more = rr.dequeue()
 			continue
 		}
+
 		f.flush()
 		rr.in.far.Flush()
 		select {
@@ -157,6 +161,7 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 			return
 		}
 	}
+
 	f.flush()
 	rr.in.far.Flush()
 }
@@ -186,16 +191,18 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	return retry == nil, retry
 }
 
-// openOrCreate handles the requests that need the table's consent. A non-nil retry means that the table lags.
+// openOrCreate handles the requests that must first be checked against the table. A non-nil retry means that the table lags.
 func (rr *remoteRoom) openOrCreate(q *request) (retry <-chan struct{}) {
 	key, ours, retry := rr.checkTable(q)
 	if retry != nil {
 		return retry
 	}
+
 	if q.kind == requestCreate {
 		rr.create(key, ours, q)
 		return nil
 	}
+
 	joined := false
 	if ours {
 		joined = q.session.join(key)
@@ -217,11 +224,13 @@ func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-c
 		e.Stats.StaleEpochs.Add(1)
 		return key, false, nil
 	}
+
 	changed := e.Table.Changed()
 	index := e.Table.Index()
 	entry, live := e.LiveBackend(in.target.Backend)
 	key = room.Key{App: entry.App, ID: rr.id}
 	row := in.bridge.rooms.Row(key)
+
 	switch {
 	case rr.epoch.Index() > index, live && in.target.Gen > entry.Gen, row.Pending && q.kind == requestOpen:
 		if q.deadline.IsZero() {

@@ -10,12 +10,12 @@
 //
 // # Parts
 //
-//   - On the client's node, outbound.go has a flow's life and its frames, and path.go a room and a session on that flow.
+//   - On the client's node, outbound.go has a flow's lifecycle and its frames, and path.go has the rooms and sessions on that flow.
 //     reopenings (reopen.go) spaces the replacements of a broken flow, and linksAhead (ahead.go) opens links before a flow needs them.
 //   - On the owner node, inbound.go forwards a flow's messages, and remote.go has the peer's rooms and sessions. What cannot pass
 //     at once waits in a room's backlog (backlog.go).
 //   - create.go and move.go each have both ends of one exchange. remoteCreates watches the rooms that peers are creating.
-//   - notice.go has the messages outside any flow. Those of wait.go tell a flow's announcedWaits why its rooms wait.
+//   - notice.go has the messages outside any flow. The notices of wait.go tell a flow's announcedWaits why its rooms wait.
 //   - gatedFlow and postponed (lease.go) stop an app's frames while the node has no permit for it.
 //
 // # Locking
@@ -82,11 +82,11 @@ type Bridge struct {
 	owner *owner.Owner
 	name  string // this node's name, which stays the same across leases
 
-	leases []wire.LeaseID // the peers at the last call of NodesChanged, which alone uses it
+	leases []wire.LeaseID // the peers at the last call of NodesChanged; only NodesChanged uses it
 	ahead  linksAhead
 
 	// These parts are safe for concurrent use.
-	peersChanged chans.Signal  // at each lease change or call of OnNotice
+	peersChanged chans.Signal  // signaled at each lease change or call of OnNotice
 	inbound      sync.Map      // set of each *Inbound that has not ended
 	postponed    postponed     // the events of flows that wait for this node's lease
 	reopenings   reopenings    // the delay before a broken flow is replaced
@@ -105,6 +105,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 		outbound: make(map[wire.BackendID]*Outbound),
 	}
 	b.leases = b.peers()
+
 	dial := deps.Dial
 	if dial == nil {
 		dial = func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed }
@@ -117,6 +118,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 		Self: e.Node, Dial: dial, DialBeside: deps.DialBeside, Accept: accept, OnNotice: b.receiveNotice, KnowsLanes: b.knowsLanes,
 		SharesRegion: b.sharesRegion, OnStale: e.Tunnel.Counters.CountStale, Memory: e.Memory, Log: e.Log,
 	})
+
 	b.Links.SetPeers(len(b.leases))
 	b.ahead = linksAhead{links: b.Links, table: e.Table, view: b}
 	return b
@@ -140,7 +142,8 @@ func (b *Bridge) peers() (peers []wire.LeaseID) {
 	return peers
 }
 
-// knowsLanes asks for the peer's own level, because the cluster's follows only an hour after an upgrade.
+// knowsLanes reports whether a peer supports extra lanes. It checks the peer's own feature level, because the cluster's level rises only
+// an hour after an upgrade.
 func (b *Bridge) knowsLanes(node wire.LeaseID) bool {
 	peer, _ := b.env.Table.Lease(node)
 	return peer.Level >= lanesLevel
@@ -224,6 +227,7 @@ func (b *Bridge) NodesChanged() {
 // rechecks the rooms that peers are creating. The router calls Sweep once per second.
 func (b *Bridge) Sweep() {
 	b.ahead.sweep()
+
 	unreachable := b.UnreachablePeers()
 	for _, node := range unreachable {
 		if !b.IsPeer(node) {
@@ -233,6 +237,7 @@ func (b *Bridge) Sweep() {
 	b.mu.Lock()
 	b.unreachable = unreachable
 	b.mu.Unlock()
+
 	for _, out := range b.Outbound() {
 		out.sweep(slices.Contains(unreachable, out.node))
 	}

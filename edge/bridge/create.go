@@ -45,7 +45,7 @@ func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Cod
 // remoteCreate is a room that a peer is creating on one of this node's backends. Its fields never change.
 type remoteCreate struct {
 	room    *remoteRoom
-	tunnel  *owner.Tunnel // the one that has got the room
+	tunnel  *owner.Tunnel // the tunnel on which the room was sent to the backend
 	started time.Time
 }
 
@@ -55,20 +55,20 @@ type remoteCreates struct {
 	byKey sync.Map // maps room.Key to *remoteCreate
 }
 
-// add returns false if the room is already being created.
+// add starts to track a create. It returns false if the room is already being created.
 func (cs *remoteCreates) add(key room.Key, c *remoteCreate) bool {
 	_, duplicate := cs.byKey.LoadOrStore(key, c)
 	return !duplicate
 }
 
-// find returns nil unless the room is being created.
+// find returns the room's create, or nil if the room is not being created.
 func (cs *remoteCreates) find(key room.Key) *remoteCreate {
 	value, _ := cs.byKey.Load(key)
 	c, _ := value.(*remoteCreate)
 	return c
 }
 
-// remove returns true for only one of its callers.
+// remove stops tracking a create. If several callers remove the same create, it returns true for only one of them.
 func (cs *remoteCreates) remove(key room.Key, c *remoteCreate) bool {
 	return cs.byKey.CompareAndDelete(key, c)
 }
@@ -101,7 +101,8 @@ func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 	t.Create(rr.id, rr.epoch, *q.creator, q.payload, rr.replyToCreate)
 }
 
-// trackCreate reports whether the row may belong to a new room. It tracks a pending row, and owner.Creations a firm one.
+// trackCreate reports whether the room's row may belong to a new room. It tracks the create if the row is pending. A firm row is tracked
+// by owner.Creations instead.
 func (b *Bridge) trackCreate(key room.Key, c *remoteCreate) bool {
 	if !b.rooms.Row(key).Pending {
 		return b.env.Table.Level() >= placement.FinalCreateLevel
@@ -119,8 +120,8 @@ func (rr *remoteRoom) replyToCreate(reply owner.CreateReply) {
 	rr.in.far.Flush()
 }
 
-// NotOwner frees the flow's state for a room after the peer has given up creating the room, and has the backend delete it. An
-// older backend only drops the room. If the row is pending, RowChanged tells it to, once the row is removed.
+// NotOwner frees the flow's state for a room after the peer has given up creating the room, and has the backend delete it. An older
+// backend only drops the room. If the row is pending, RowChanged tells the backend to drop the room once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	if t := in.bridge.owner.Tunnel(in.target.Backend); t != nil {
 		t.Conn.CancelCreate(id, epoch)
@@ -139,6 +140,7 @@ func (b *Bridge) RowChanged(key room.Key) {
 	if c == nil {
 		return
 	}
+
 	row := b.rooms.Row(key)
 	switch in := c.room.in; {
 	case !row.Assigns(c.tunnel.Backend, c.room.epoch):

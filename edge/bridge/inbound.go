@@ -41,10 +41,10 @@ type Inbound struct {
 	ended           atomic.Bool   // Ended has begun; the sessions remain for up to reopenTimeout
 	lastSeq         atomic.Uint64 // sequence number of the last ToSession message; the peer uses it to reassemble fragments
 	backlogBytes    atomic.Int64  // the payloads in the backlogs of all rooms
-	backlogRequests atomic.Int64  // the requests in them
+	backlogRequests atomic.Int64  // the requests in the backlogs of all rooms
 
 	ackTimer       *time.Timer // calls flushAcks; never changes
-	ackScheduled   atomic.Bool // that timer is running
+	ackScheduled   atomic.Bool // ackTimer is running
 	flushScheduled atomic.Bool // the goroutine of flushSoon has yet to flush
 
 	unflushed       pendingFlush // what the next Flush must write; used only by the link's reader
@@ -52,7 +52,7 @@ type Inbound struct {
 
 	mu       sync.Mutex
 	rooms    map[wire.RoomID]*remoteRoom // the latest epoch of each room that the peer has not released
-	sessions map[uint32]*remoteSession   // by channel; may belong to a room that has left rooms
+	sessions map[uint32]*remoteSession   // by channel; a session may belong to a room that is no longer in the map above
 }
 
 // Receive handles a batch of frames from the peer.
@@ -79,6 +79,7 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 		s.forwardUnreliable(payload)
 		return
 	}
+
 	done := false
 	if s.backlog.Load() == 0 {
 		var state room.SendState
@@ -109,6 +110,7 @@ func (s *remoteSession) forward(seq uint64, payload []byte, a *room.SendState, f
 func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.SendState, f *pendingFlush) bool {
 	r.Lock()
 	defer r.Unlock()
+
 	if !s.joined || s.hosted.ShouldDrop(seq) {
 		return true
 	}
@@ -118,6 +120,7 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 			return true
 		}
 	}
+
 	a.Space = s.hosted.AwaitTurn(seq)
 	if a.Space != nil {
 		return false
@@ -127,6 +130,7 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 	if !maySend {
 		return false
 	}
+
 	s.hosted.Send(seq, payload, false)
 	f.addTunnel(downlink.Conn)
 	if downlink.NoAcks {
@@ -142,6 +146,7 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 		in.env.Stats.DroppedNotReady.Add(1)
 		return
 	}
+
 	r.Lock()
 	defer r.Unlock()
 	conn := r.SendUnreliable(s.hosted, payload)

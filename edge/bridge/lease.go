@@ -13,10 +13,10 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 )
 
-// This file stops the flows of an app while the node has no permit for it. A flow has one app, but a link carries the flows
-// of many. The link's reader therefore leaves the work of paused apps in a queue, and continues for those that serve without a quorum.
+// This file stops the flows of an app while the node has no permit for it. A flow has one app, but a link carries the flows of many.
+// The link's reader therefore queues the work of paused apps, and continues with the apps that serve without a quorum.
 
-// maxPostponedBytes limits that queue. The node cuts a flow whose frames do not fit.
+// maxPostponedBytes limits the queue of postponed events. The node cuts a flow whose frames do not fit.
 const maxPostponedBytes = 64 << 20
 
 // flowReceiver is an Inbound or an Outbound. Its Flush may wait for the permit.
@@ -31,7 +31,7 @@ type gatedFlow struct {
 	flowReceiver
 	permit lease.Permit
 	later  *postponed
-	queued atomic.Int32 // events in later; while there are any, the link's reader leaves the receiver alone
+	queued atomic.Int32 // the flow's events in later; while there are any, the link's reader does not call the receiver
 	failed atomic.Bool  // a postponed event has ended the flow
 }
 
@@ -46,6 +46,7 @@ func (f *gatedFlow) Receive(batch []byte) error {
 	case f.later.full():
 		return errCut
 	}
+
 	kept := bytes.Clone(batch)
 	f.postpone(len(kept), func() {
 		if f.failed.Load() || !f.permit.Wait(f.later.env.Done()) {
@@ -114,6 +115,7 @@ func (p *postponed) full() bool { return p.bytes.Load() >= maxPostponedBytes }
 func (p *postponed) add(size int, run func()) {
 	e := postponedEvent{int64(size) + requestOverhead, run}
 	p.bytes.Add(e.size)
+
 	p.mu.Lock()
 	p.events = append(p.events, e)
 	wasActive := p.active.Swap(true)
@@ -151,7 +153,7 @@ func (p *postponed) drain(context.Context) {
 	}
 }
 
-// take removes all events. If there are none, the caller's goroutine must end.
+// take removes and returns all events. If there are none, it marks the queue as inactive, and the caller's goroutine must end.
 func (p *postponed) take() (events []postponedEvent) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

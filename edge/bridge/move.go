@@ -14,6 +14,7 @@ func (rr *remoteRoom) Drain() <-chan struct{} {
 		close(drained)
 		return drained
 	}
+
 	rr.drains = append(rr.drains, drained)
 	rr.in.far.DrainRoom(rr.id, rr.epoch)
 	rr.in.flushSoon()

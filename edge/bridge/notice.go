@@ -60,6 +60,7 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 		}
 		return
 	}
+
 	b.OnNotice(from, notice)
 	b.peersChanged.Broadcast()
 }
@@ -87,11 +88,13 @@ func (b *Bridge) AnnounceInFlight(app wire.AppID, backend wire.BackendID, report
 	if b.env.Table.Level() < inFlightLevel {
 		return
 	}
+
 	peers := b.peers()
 	parts := slices.Collect(slices.Chunk(report, (link.MaxNotice-inFlightHeader)/inFlightSize))
 	if len(parts) == 0 {
 		parts = append(parts, nil)
 	}
+
 	for _, part := range parts {
 		notice := appendInFlight(nil, app, backend, part)
 		for _, peer := range peers {

@@ -20,10 +20,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has a flow on the client's node: first how it opens and ends, and then the frames that it receives.
+// This file has a flow on the client's node: first how it opens and ends, and then how it handles the frames that it receives.
 
 const (
-	// lastFramesWait is how long a flow stays open after its backend is gone, or at most after it has changed its node.
+	// lastFramesWait is how long a flow stays open after its backend is gone. It is also the longest that a flow stays open after its
+	// backend has moved to another node.
 	lastFramesWait = time.Second
 	responsePoll   = 5 * time.Millisecond
 	// idleTimeout is how long an unused flow stays open.
@@ -53,12 +54,12 @@ type Outbound struct {
 	done   chan struct{} // closed when the flow has shut down
 
 	// These parts are safe for concurrent use.
-	channels room.Channels[channel] // those that are open, on a path that is open
+	channels room.Channels[channel] // the open channels of all open paths
 	creates  owner.PendingCreates   // the creates that await the backend's answer
 	waits    announcedWaits         // why the backend's rooms wait, as far as the peer has said
-	isolator *room.Isolator         // the turns of suspect messages
+	isolator *room.Isolator         // lets suspect messages pass one at a time
 
-	state             atomic.Int32  // flowOpen, and then for good flowBroken or flowClosed
+	state             atomic.Int32  // flowOpen, and then permanently flowBroken or flowClosed
 	gen               atomic.Uint32 // generation of the backend's latest tunnel to the peer
 	peerUnreachable   atomic.Bool   // the last sweep has found the link disconnected for unreachableAfter
 	hasBlockedClients atomic.Bool   // a client waits for the link to reconnect; cleared by Resumed
@@ -88,6 +89,7 @@ func (b *Bridge) Connect(id wire.BackendID) *Outbound {
 	if !live || !b.IsPeer(entry.Node) || b.env.Stopped() {
 		return nil
 	}
+
 	if b.outbound[id] == nil {
 		b.outbound[id] = b.openFlow(&entry)
 	}
@@ -106,13 +108,15 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 		paths: make(map[wire.RoomID]*path), pendingReleases: make(map[wire.RoomID]wire.Epoch),
 	}
 	defer close(out.opened)
+
 	out.protocol = b.owner.ProtocolOf(out.Process)
 	out.gen.Store(uint32(entry.Gen))
 	gated := &gatedFlow{flowReceiver: out, permit: b.env.Permit(entry.App), later: &b.postponed}
 	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, gated), func() { out.Ended(errCut) })
 	out.flow.memory.SetConsumer(b.env.Consumer(entry.App))
 	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
-	// The peer's own level counts, because the cluster's follows only an hour after an upgrade.
+
+	// Use the peer's own feature level, because the cluster's level rises only an hour after an upgrade.
 	peer, _ := b.env.Table.Lease(entry.Node)
 	out.level = peer.Level
 	if peer.Level >= placement.EntrancesLevel {
@@ -124,6 +128,7 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	if peer.Level >= placement.RoundTripsLevel {
 		out.near.AllowRoundTrips()
 	}
+
 	b.env.Stats.OutboundFlows.Add(1)
 	return out
 }
@@ -138,11 +143,13 @@ func (b *Bridge) Path(r *room.Room, row room.Row) room.Path {
 	if out == nil {
 		return nil
 	}
+
 	out.mu.Lock()
 	defer out.mu.Unlock()
 	p := &path{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
 	p.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
 	out.paths[r.ID] = p
+
 	// Send pending leave notifications first. Each one briefly reopens an old session, which would otherwise displace the
 	// same client's new session.
 	if out.protocol.Traits().Sessions {
@@ -164,6 +171,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	if len(sessions) == 0 {
 		return
 	}
+
 	out := b.Connect(entry.ID)
 	if out != nil {
 		for _, s := range sessions {
@@ -184,6 +192,7 @@ func (b *Bridge) Reconcile(id wire.BackendID) {
 	if out == nil {
 		return
 	}
+
 	switch {
 	case !live:
 		out.backendGone()
@@ -204,6 +213,7 @@ func (out *Outbound) backendGone() {
 	if alreadyGone {
 		return
 	}
+
 	rooms := len(out.Rooms())
 	out.bridge.owner.LogGone(out.Process, out.Backend, rooms, out.shuttingDown.Load())
 	if rooms > 0 && out.protocol.Traits().Acks && out.bridge.IsPeer(out.node) {
@@ -258,10 +268,12 @@ func (out *Outbound) Ended(err error) {
 	if !wasOpen {
 		return
 	}
+
 	out.env.Stats.FlowsBroken.Add(1)
 	if errors.Is(err, errCut) {
 		out.env.Stats.FlowsCut.Add(1)
 	}
+
 	out.env.Go(func(ctx context.Context) {
 		<-out.opened
 		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
@@ -302,6 +314,7 @@ func (out *Outbound) sweep(unreachable bool) {
 	if wasUnreachable != unreachable {
 		out.updateRooms()
 	}
+
 	out.mu.Lock()
 	leaving := maps.Clone(out.pendingReleases)
 	used := len(out.paths) > 0
@@ -401,7 +414,7 @@ func (out *Outbound) Writable() {
 	}
 }
 
-// awaitLink makes Resumed update the flow's rooms. It reports whether the link is still disconnected.
+// awaitLink requests that Resumed update the flow's rooms. It reports whether the link is still disconnected.
 func (out *Outbound) awaitLink() bool {
 	out.hasBlockedClients.Store(true)
 	return !out.flow.Connected() // check again, because Resumed may have run before the flag was set
@@ -463,6 +476,7 @@ func (out *Outbound) lockRoom(id wire.RoomID, epoch wire.Epoch) *room.Room {
 		p = out.path(id)
 		out.lastPath = p
 	}
+
 	if p != nil && p.row.Epoch != epoch {
 		out.env.Stats.DroppedStaleEpoch.Add(1)
 		return nil
@@ -545,7 +559,7 @@ func (out *Outbound) Gap(number uint32) {
 	out.updateSession(number, func(s *room.Session) { s.Gap() })
 }
 
-// Sequence passes the backend's count to a session.
+// Sequence tells a session the number of the backend's next message, and the first message that the backend can resend.
 func (out *Outbound) Sequence(number uint32, next, first uint64) {
 	out.updateSession(number, func(s *room.Session) { s.Sequence(next, first) })
 }
@@ -561,6 +575,7 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		if !c.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			out.env.Stats.Kicks.Add(1)
 		}
+
 		p := c.path
 		rooms := out.bridge.rooms
 		// Fall back to the path's copy of the row, because the owner node may have removed the row already.
@@ -569,13 +584,15 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(p.room.Key), p.row).Tentative {
 			rooms.Deny(p.room.Key, room.Denial{Reason: reasonForOthers(c.info, reason), OnlyByID: !room.IsByName(c.info)})
 		}
+
 		c.sendClose(code)
 		c.Discard() // the owner node notifies the backend
 		c.client.Kick(code, string(reason))
 	})
 }
 
-// reasonForOthers returns the reason of a close if it can only concern the whole room. A session's may be meant for its user alone.
+// reasonForOthers returns the part of a close reason that other clients may see. A request's reason can only concern the whole room,
+// but a session's reason may be meant for its user alone.
 func reasonForOthers(closed *tunnel.Session, reason []byte) string {
 	if !closed.Kind.IsRequest() {
 		return ""

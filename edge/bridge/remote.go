@@ -36,8 +36,8 @@ type remoteRoom struct {
 
 	// The room's lock guards these fields.
 	room     *room.Room        // nil until the first session has joined
-	hosted   *owner.HostedRoom // likewise; it has this audience while users is not empty
-	users    map[string]int    // joined sessions per user; has no zero
+	hosted   *owner.HostedRoom // nil until then too; has this remoteRoom as an audience while users is not empty
+	users    map[string]int    // joined sessions per user; no count is zero
 	accepted int               // sessions that receive broadcasts
 	handover bool              // the peer will reopen the sessions on the backend's new node
 }
@@ -58,7 +58,7 @@ type remoteSession struct {
 	joined   bool           // the session is in its hosted room, and counts in parent.users
 	accepted bool           // it receives broadcasts, and counts in parent.accepted
 	paused   bool           // Pause has been called at least once
-	numbered bool           // the backend has stated its count, so the peer may acknowledge
+	numbered bool           // the backend has stated its sequence number, so the peer may acknowledge
 	ackIndex int            // index of the session's latest entry in pendingFlush.acks
 }
 
@@ -89,15 +89,18 @@ func (in *Inbound) Ended(err error) {
 	if alreadyEnded {
 		return
 	}
+
 	if errors.Is(err, errCut) {
 		in.env.Stats.FlowsCut.Add(1)
 		in.flow.Close()
 	}
+
 	b := in.bridge
 	b.inbound.Delete(in)
 	in.ackTimer.Stop()
 	in.far.Fail(err)
 	_ = in.flow.memory.Close()
+
 	if len(in.allRooms()) == 0 {
 		return
 	}
@@ -132,10 +135,12 @@ func (*Inbound) Resumed() {}
 func (in *Inbound) findOrAddRoom(id wire.RoomID, epoch wire.Epoch) *remoteRoom {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	rr := in.rooms[id]
 	if rr != nil && rr.epoch > epoch {
 		return nil
 	}
+
 	if rr == nil || rr.epoch < epoch || rr.closed.Load() {
 		rr = &remoteRoom{
 			in: in, id: id, epoch: epoch, uplink: in.far.Uplink(id, epoch), backlog: backlog{wake: make(chan struct{}, 1)},
@@ -153,6 +158,7 @@ func (in *Inbound) Open(info tunnel.Session) {
 		in.sendNotOwner(info.Room, info.Epoch)
 		return
 	}
+
 	info.Conn.Node = in.node // prevents the peer from impersonating another node
 	s := &remoteSession{parent: rr, channel: info.Channel, info: info}
 	s.hosted = in.bridge.owner.NewSession(&s.info, s)
@@ -193,7 +199,7 @@ func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
 
 // reject sends NOT_OWNER, which makes the peer look up the room again. The caller must call close afterwards.
 func (rr *remoteRoom) reject() {
-	wasClosed := rr.closed.Swap(true) // first, so that the peer's retry gets a new remoteRoom
+	wasClosed := rr.closed.Swap(true) // set before sending, so that the peer's retry gets a new remoteRoom
 	if !wasClosed {
 		rr.in.sendNotOwner(rr.id, rr.epoch)
 	}
@@ -215,12 +221,14 @@ func (rr *remoteRoom) close() {
 	rr.closed.Store(true)
 	rr.confirmDrains()
 	chans.Wake(rr.wake)
+
 	in.mu.Lock()
 	if in.rooms[rr.id] == rr {
 		delete(in.rooms, rr.id)
 	}
 	sessions := slices.Collect(maps.Values(rr.sessions))
 	in.mu.Unlock()
+
 	for _, s := range sessions {
 		s.unregister()
 		if r := s.room.Load(); r != nil {
@@ -247,11 +255,13 @@ func (s *remoteSession) join(key room.Key) (joined bool) {
 		if hosted == nil || rr.closed.Load() {
 			return
 		}
+
 		if len(rr.users) == 0 {
 			rr.room = r
 			rr.hosted = hosted
 			hosted.AddAudience(rr)
 		}
+
 		joined = true
 		s.joined = true
 		rr.users[s.info.User]++
@@ -267,6 +277,7 @@ func (s *remoteSession) leave(code wire.Code) {
 	if !s.joined {
 		return
 	}
+
 	rr := s.parent
 	s.joined = false
 	s.setAccepted(false)
@@ -279,6 +290,7 @@ func (s *remoteSession) leave(code wire.Code) {
 	}
 	s.countSession(-1)
 	chans.Wake(rr.wake)
+
 	if rr.handover {
 		s.hosted.Discard()
 	} else {
@@ -349,8 +361,8 @@ func (s *remoteSession) mayBeNumbered() bool {
 // Resume implements owner.Client.
 func (s *remoteSession) Resume() {
 	chans.Wake(s.parent.wake)
-	if s.info.Kind.SendsEarly() && !s.paused { // the peer does not wait
-		s.parent.uplink.AckSoon(s.channel, 0) // a Resume that can share the response's write
+	if s.info.Kind.SendsEarly() && !s.paused { // the peer sends without waiting for a Resume
+		s.parent.uplink.AckSoon(s.channel, 0) // acts as a Resume, but can share the response's write
 		return
 	}
 	s.parent.uplink.Resume(s.channel)

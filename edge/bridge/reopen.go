@@ -20,11 +20,11 @@ const (
 	overflowMemory = 3 * maxReopenDelay
 )
 
-// reopenings spaces the replacements of a flow that keeps overflowing. Each one reopens all sessions and resends their
+// reopenings spaces the replacements of a flow that keeps overflowing. Each replacement reopens all sessions and resends their
 // messages, which can break the flow again. It is safe for concurrent use.
 type reopenings struct {
 	mu        sync.Mutex
-	overflows map[wire.BackendID]overflow // the latest of each backend; nil before the first
+	overflows map[wire.BackendID]overflow // the latest overflow of each backend's flow; nil before the first
 }
 
 type overflow struct {
@@ -34,16 +34,18 @@ type overflow struct {
 
 // delayAfter returns how long to wait before a new flow replaces one that err has broken.
 func (r *reopenings) delayAfter(backend wire.BackendID, err error) time.Duration {
-	if !errors.Is(err, errCut) && !errors.Is(err, link.ErrOverflow) && !errors.Is(err, io.EOF) { // the last is the owner node's cut
+	if !errors.Is(err, errCut) && !errors.Is(err, link.ErrOverflow) && !errors.Is(err, io.EOF) { // EOF: the owner node has cut the flow
 		return reopenDelay
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.overflows, func(_ wire.BackendID, o overflow) bool { return time.Since(o.at) > overflowMemory })
 	if r.overflows == nil {
 		r.overflows = map[wire.BackendID]overflow{}
 	}
+
 	delay := max(r.overflows[backend].nextDelay, reopenDelay)
 	r.overflows[backend] = overflow{time.Now(), backoff.Next(delay, reopenDelay, maxReopenDelay)}
-	return max(backoff.Jitter(delay), reopenDelay) // the flows of one link break together
+	return max(backoff.Jitter(delay), reopenDelay) // jitter, because the flows of one link break together
 }

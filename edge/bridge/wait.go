@@ -11,13 +11,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file passes the reasons to wait from an owner node to the nodes of its clients: that of a whole backend, and the stalls of
-// single rooms. The notices are
+// This file tells the clients' nodes why an owner node's rooms wait: either for a reason that applies to a whole backend, or because
+// single rooms are stalled. The notices are
 //
 //	wait    u8 4 | u64 backend | u32 reason
 //	stalls  u8 6 | u64 backend | repeated: u64 room, u64 epoch, u32 reason
 //
-// The second needs no feature level, because it changes nothing but what clients are told. An older node counts it as invalid, and
+// The notice "stalls" needs no feature level, because it only changes what clients are told. An older node counts it as invalid, and
 // drops it.
 
 const (
@@ -54,7 +54,7 @@ func (b *Bridge) AnnounceWait(id wire.BackendID, reason wire.WaitReason) {
 	}
 }
 
-// AnnounceStalls tells each peer which of its clients' rooms stand still, and which have gone on since the last call. One goroutine
+// AnnounceStalls tells each peer which of its clients' rooms are stalled, and which have recovered since the last call. One goroutine
 // must call it several times within waitTTL.
 func (b *Bridge) AnnounceStalls() {
 	for _, in := range b.Inbound() {
@@ -77,6 +77,7 @@ func (in *Inbound) nextStalls(stalls map[wire.RoomID]room.Stall) (news []roomSta
 		}
 	}
 	ends := len(news)
+
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for id, stall := range stalls {

@@ -34,7 +34,7 @@ type HostedRoom struct {
 	audiences  []Audience                    // one for each peer that has sessions in the room
 	loading    bool                          // the driver waits for the backend to load the room; false without a tunnel
 	local      bool                          // this node's own sessions have a path to the room
-	handedOver bool                          // the backend has received the handover list from the room's previous backend, if any; never cleared
+	handedOver bool                          // the backend has the previous backend's handover list, if there was one; never cleared
 
 	move       *move     // nil unless the room is moving
 	saveSentOn *Tunnel   // the tunnel that carried an unanswered SaveRoom, or nil; outlasts a move that times out

@@ -202,7 +202,7 @@ func (u unstartedMover) prove(key room.Key, failed []wire.BackendID, took time.D
 	}
 	for _, id := range failed[:min(len(failed), maxStarts)] {
 		mv.env.Go(func(ctx context.Context) {
-			_ = mv.deps.StartTargets.PassProof(ctx, Proof{Key: key, Failed: id, Took: took}) // if this proof is lost, the backend's next failed room brings another
+			_ = mv.deps.StartTargets.PassProof(ctx, Proof{Key: key, Failed: id, Took: took}) // its next failed room brings another proof
 		})
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A Denial is a backend's answer that a room does not exist. The node repeats it to the clients who come next, so that made-up rooms
-// cost the backend little.
+// A Denial is a backend's answer that a room does not exist. The node caches it and gives it to later clients, so that requests for
+// nonexistent rooms cost the backend little.
 type Denial struct {
 	Reason string // may be empty
-	// OnlyByID means that the backend has not known the room's name. It may well load the room for a caller by name.
+	// OnlyByID means that the backend refused without knowing the room's name. It may still load the room for a caller by name.
 	OnlyByID bool
 }
 
-// refuse returns nil for a caller who must reach the backend. That includes each post and wake: its sender has its own pauses, and
-// would give a post up for a load that has only failed.
+// refuse returns the refusal for a caller, or nil if the caller must reach the backend. Posts and wakes always must: their senders have
+// their own backoff, and would give up a post although the load has merely failed.
 func (d Denial) refuse(caller *tunnel.Session) *entrance.Refusal {
 	if caller.Kind.IsFromNode() || d.OnlyByID && IsByName(caller) {
 		return nil
@@ -32,7 +32,7 @@ func IsByName(caller *tunnel.Session) bool {
 	return err == nil && len(body.Room) > 0
 }
 
-// Deny repeats a denial to the room's clients until Config.DeniedTTL has passed.
+// Deny caches a denial, which the room's clients then get until Config.DeniedTTL has passed.
 func (g *Registry) Deny(key Key, d Denial) {
 	if known, ok := g.denied.Get(key); ok && known.OnlyByID && !d.OnlyByID {
 		g.denied.Take(key)

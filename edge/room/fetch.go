@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The backend that has asked shows these errors to the developer.
+// The backend that has sent the fetch shows these errors to the developer.
 var (
 	errFetchTooBig   = errors.New("the response's body exceeds the limit of 1 MiB; ask for less at a time")
 	errFetchNoMemory = errors.New("the node has no memory left for the responses to this backend; make fewer large requests at a time")
@@ -59,8 +59,10 @@ func idempotenceOf(head *wire.RequestHead) delivery.Idempotence {
 // Join describes the fetch for the limits of its app. The caller must not change the result.
 func (f *Fetch) Join() *entrance.JoinRequest { return &f.join }
 
-// Fetch passes a request to its room, as often as its state machine says. It returns the room's response or the node's own, encoded for
-// the backend that has asked. reserve must allow each part of a response before it is kept; any goroutine may call it until Fetch returns.
+// Fetch passes a request to its room, and repeats it for as long as its delivery.Request allows. It returns the room's response or the
+// node's own, encoded for the backend that has asked.
+//
+// Fetch keeps a part of a response only if reserve allows it. Any goroutine may call reserve until Fetch returns.
 func (g *Registry) Fetch(ctx context.Context, f *Fetch, reserve func(size int) bool) (response []byte, err error) {
 	for pause := time.Duration(0); ; pause = backoff.Next(pause, minPostPause, maxPostPause) {
 		end := g.attemptFetch(ctx, f, reserve)
@@ -109,7 +111,8 @@ func (g *Registry) attemptFetch(ctx context.Context, f *Fetch, reserve func(int)
 	if why != nil {
 		return fetchEnd{why: why, verdict: fate.NoChannel(why.Code)}
 	}
-	q.Send(ctx, f.body) // the cause of a failure reaches responder or ctx
+
+	q.Send(ctx, f.body) // if this fails, responder or ctx reports the cause
 	q.Flush()
 	end := responder.await(ctx, q)
 	q.Cancel(wire.CodeGoingAway, "")
@@ -129,7 +132,7 @@ type fetchResponder struct {
 	mu       sync.Mutex        // guards the fields below
 	head     wire.ResponseHead // from the first message
 	body     []byte            // at most wire.MaxFetchBody bytes
-	messages uint64            // the number of those that have arrived
+	messages uint64            // the number of messages that have arrived
 	end      *fetchEnd         // the first cause of the end, after which nothing changes; nil before
 }
 

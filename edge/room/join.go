@@ -16,8 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file joins a session or a request to its room. Its functions stand in the order of a join: the caller is checked, queued on its room,
-// and waits there until reconcile has a ready path and gives it a channel.
+// This file joins a session or a request to its room. Its functions follow the order of a join: the caller is checked, is queued on its
+// room, and waits there until reconcile has a ready path and gives it a channel.
 
 var (
 	refusalNoLease    = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The node has lost contact with its cluster; connect to another node"}
@@ -44,8 +44,10 @@ func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.
 	if refusal := g.checkJoin(q); refusal != nil {
 		return nil, refusal
 	}
+
 	s := newSession(q, &g.agentModes)
 	g.describe(&s.caller, q)
+
 	start := time.Now()
 	stats := &g.env.Stats
 	refusal := g.joinRoom(ctx, newcomer{&s.caller, q.Home, s.enter}, q)
@@ -53,6 +55,7 @@ func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.
 		stats.JoinsRefused.Add(1)
 		return nil, refusal
 	}
+
 	s.out.Flush()
 	stats.Sessions.Add(1)
 	stats.Joins.Add(1)
@@ -65,6 +68,7 @@ func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to e
 	if refusal := g.checkJoin(join); refusal != nil {
 		return nil, refusal
 	}
+
 	q := &Request{responder: to, fate: join.Fate}
 	g.describe(&q.caller, join)
 	q.output.To = to
@@ -86,7 +90,7 @@ func (g *Registry) checkJoin(q *entrance.JoinRequest) *entrance.Refusal {
 	return nil
 }
 
-// describe fills in a new caller.
+// describe initializes a new caller from its join request.
 func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	body := wire.JoinBody{
 		Room: []byte(q.RoomName), Name: []byte(q.Name), Data: q.Data, Transport: []byte(q.Transport),
@@ -98,12 +102,14 @@ func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	if q.Transport == wire.AgentTransport {
 		body.Version = []byte(wire.AgentControlVersion)
 	}
+
 	c.version.text = q.BackendVersion
 	c.version.inQuery = q.VersionInQuery
 	c.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed, Kind: tunnel.KindOf(&body),
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
 	}
+
 	if len(q.Request) > 0 {
 		c.Info.Join = body.Append(make([]byte, 0, 128+len(q.Data)+len(q.Request)))
 	} else {
@@ -114,7 +120,7 @@ func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	}
 }
 
-// joinRoom adds a caller to its room, unless that is known not to exist, and waits until it has a channel.
+// joinRoom adds a caller to its room, unless the room is known not to exist, and waits until the caller has a channel.
 func (g *Registry) joinRoom(ctx context.Context, c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	key := Key{q.App, q.Room}
 	if refusal := g.checkDenial(key, &c.Info); refusal != nil {
@@ -134,6 +140,7 @@ func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	if refusal := g.CheckBan(q.App, q.User); refusal != nil {
 		return refusal
 	}
+
 	addsRoom := !r.HasClients() && !r.placing && g.Row(r.Key).Backend == 0
 	if addsRoom && c.Info.Kind != tunnel.Wake {
 		allowed := g.newRooms.take(q, r.env.Consumer(q.App), time.Now())
@@ -142,6 +149,7 @@ func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 			return &entrance.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
 		}
 	}
+
 	r.setName(q.RoomName)
 	r.joining = append(r.joining, c)
 	r.placeTried = false // this client may need another version, or the leader no longer keeps free rooms after a recovery
@@ -157,6 +165,7 @@ func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (ref
 		r.Unlock()
 		return nil
 	}
+
 	wake := make(chan struct{}, 1)
 	c.wake = wake
 	refusal = c.closeReason
@@ -164,6 +173,7 @@ func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (ref
 	if refusal != nil {
 		return refusal
 	}
+
 	if q.Out != nil {
 		q.Out.Waiting()
 	}
@@ -178,6 +188,7 @@ func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (ref
 	case <-r.env.Done():
 		refusal = Refusal(wire.CodeRestart)
 	}
+
 	r.env.Slots.Pass() // a backend that attaches wakes all its joins at once
 	r.Update(func() {
 		if c.channel != nil {
@@ -190,8 +201,8 @@ func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (ref
 	return refusal
 }
 
-// channelWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
-// hold that it has missed. It does not require the room's lock.
+// channelWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients may wait for
+// Config.Hold, as it would have done had it stayed connected. channelWait does not require the room's lock.
 func (r *Room) channelWait(q *entrance.JoinRequest) time.Duration {
 	if g := r.registry; g.agentModes.mayBeReconnecting(q, g.Row(r.Key).Backend) {
 		return max(r.env.Config.Hold, r.env.Config.BackendWait)
@@ -204,6 +215,7 @@ func (c *caller) noBackendRefusal() *entrance.Refusal {
 	if !c.room.env.Lease.Held() {
 		return refusalNoLease
 	}
+
 	refusal := Refusal(wire.CodeNoBackend)
 	r := c.room
 	required := c.requiredVersion()
@@ -226,7 +238,7 @@ func (r *Room) rejectJoins(why *entrance.Refusal) {
 	r.joining = nil
 }
 
-// denyJoins rejects the waiting joins that a denial concerns.
+// denyJoins rejects the waiting joins to which a denial applies.
 func (r *Room) denyJoins(d Denial) {
 	var others []newcomer
 	for _, c := range r.joining {
@@ -245,6 +257,7 @@ func (r *Room) serveNextNewcomer(row Row) {
 	if row.Backend != r.row.Backend { // a path to a peer can outlive its row
 		row = r.row
 	}
+
 	c := r.joining[0]
 	r.joining[0] = newcomer{}
 	if len(r.joining) == 1 {
@@ -252,6 +265,7 @@ func (r *Room) serveNextNewcomer(row Row) {
 	} else {
 		r.joining = r.joining[1:]
 	}
+
 	c.closeReason = c.checkBackend(row)
 	if c.closeReason != nil {
 		chans.Wake(c.wake)

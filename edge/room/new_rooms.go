@@ -42,9 +42,10 @@ func (l *newRoomLimits) take(q *entrance.JoinRequest, app ratelimit.Consumer, no
 	if l.exemptLoopback && q.Addr.Unmap().IsLoopback() {
 		return true
 	}
-	if isFromServer(q) { // it acts for all users of its app
+	if isFromServer(q) { // a server acts for all users of its app, so only the app's limit applies
 		return l.perApp.Allow(q.App, now)
 	}
+
 	allowed = l.perAddr.Allow(q.Addr, now)
 	if allowed && q.User != "" {
 		allowed = l.perUser.Allow(appUser{q.App, q.User}, now)
@@ -70,8 +71,8 @@ type roomCounter interface {
 
 // spareRooms keeps one user or address from taking the last tenth of an app's limit of rooms, by the rule of [ratelimit.Places].
 //
-// The table does not know who has added a room. So a node counts the spare rooms that its own clients ask for, and forgets
-// them when it finds the app below that tenth. spareRooms is safe for concurrent use.
+// The table does not know who has added a room. So a node counts the rooms of that last tenth that its own clients ask for, and forgets
+// the counts when it finds the app below that tenth. spareRooms is safe for concurrent use.
 type spareRooms struct {
 	table roomCounter
 
@@ -85,6 +86,7 @@ func (s *spareRooms) take(key Key, consumer ratelimit.Consumer) (allowed bool) {
 	if counted || left <= 0 {
 		return true
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	spare := ratelimit.SpareOf(limit)
@@ -94,6 +96,7 @@ func (s *spareRooms) take(key Key, consumer ratelimit.Consumer) (allowed bool) {
 	if left > spare {
 		return true
 	}
+
 	if s.taken[key.App] == nil {
 		s.taken[key.App] = new(ratelimit.Tally)
 	}

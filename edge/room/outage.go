@@ -14,15 +14,15 @@ import (
 // WaitNoticeDelay is how long a room waits before its clients learn the reason, or a new reason.
 const WaitNoticeDelay = 500 * time.Millisecond
 
-// Hold describes the start or the end of a wait for a room's backend. A session that leaves during the wait has its own end.
+// Hold describes the start or the end of a wait for a room's backend. A session that leaves during the wait gets a separate end report.
 type Hold struct {
 	App      wire.AppID
 	Room     wire.RoomID
 	Sessions []entrance.SessionInfo // the waiting sessions of this node
 	Since    time.Time
-	Epoch    wire.Epoch // served the sessions until Since
+	Epoch    wire.Epoch // the epoch that served the sessions until Since
 	Until    time.Time  // zero at the start
-	Next     wire.Epoch // serves the sessions from Until, and may equal Epoch; 0 if the sessions have ended instead
+	Next     wire.Epoch // the epoch that serves them from Until, which may equal Epoch; 0 if they have ended instead
 
 	// EpochEnded is true if the room has left Epoch. It is set only at the end of the whole room's wait, which may have no sessions left.
 	EpochEnded bool
@@ -46,8 +46,8 @@ type outage struct {
 	reported    bool       // the start of the running pause has been reported
 
 	told      wire.WaitReason // the reason that the clients have learned
-	noticeAt  time.Time       // when they learn another reason; zero unless one is waiting for that time
-	noticeDue bool            // that time has come, and Notify has yet to be called; noticeAt is then zero
+	noticeAt  time.Time       // when the clients are to learn another reason; zero unless a notice is pending
+	noticeDue bool            // noticeAt has passed, and Notify has yet to be called; noticeAt is then zero
 
 	timer   *time.Timer // nil while there is no deadline
 	timerAt time.Time   // the deadline for which the timer is set; zero if there is none, or after Fired
@@ -77,6 +77,7 @@ func (o *outage) CheckHold(state holdState, now time.Time) holdAction {
 		o.heldSince = time.Time{}
 		return holdAction{ended: true, lasted: lasted}
 	}
+
 	if start := o.holdStart(state, now); !o.IsHolding() || start.Before(o.heldSince) {
 		o.heldSince = start
 	}
@@ -105,12 +106,12 @@ func (o *outage) IsPaused() bool { return !o.pausedSince.IsZero() }
 // Told returns the reason to wait that the clients have learned.
 func (o *outage) Told() wire.WaitReason { return o.told }
 
-// outageState is what Observe needs to know of a room. The first session stands for all.
+// outageState is what Observe needs to know of a room. The room's first session represents all of its sessions.
 type outageState struct {
 	hasSessions  bool
 	served       bool // the session's messages reach a backend that has accepted it
 	accepted     bool // the current backend has accepted the session
-	everAccepted bool // some backend has
+	everAccepted bool // some backend has accepted the session
 	backendAcks  bool // the backend of the latest path accepts sessions explicitly
 
 	epoch wire.Epoch      // of the latest path
@@ -146,6 +147,7 @@ func (o *outage) Observe(state outageState, now time.Time) (action outageAction)
 	} else {
 		action = o.endPause(state, now)
 	}
+
 	reason := o.waitReason(state)
 	switch {
 	case reason == o.told || reason == wire.NotWaiting:
@@ -160,6 +162,7 @@ func (o *outage) continuePause(state outageState, now time.Time) outageAction {
 	if !o.IsPaused() {
 		o.pausedSince = now
 	}
+
 	awaitsItsJoin := o.servedBy == 0 || state.backendAcks && !state.everAccepted
 	if o.reported || awaitsItsJoin {
 		return outageAction{}
@@ -177,6 +180,7 @@ func (o *outage) endPause(state outageState, now time.Time) (action outageAction
 			action = outageAction{report: reportEnd, hold: end}
 		}
 	}
+
 	o.pausedSince = time.Time{}
 	o.reported = false
 	o.servedBy = 0
@@ -235,6 +239,7 @@ func (o *outage) SetTimer(holdLimit time.Duration, retryAt time.Time, target tim
 	if !next.IsZero() && next.Equal(o.timerAt) {
 		return
 	}
+
 	if o.timer != nil {
 		o.timer.Stop()
 		o.timer = nil
@@ -253,7 +258,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// Fired records that the timer has fired, so that SetTimer must follow. It reports whether the caller owes a call of Notify.
+// Fired records that the timer has fired, so the caller must call SetTimer again. It reports whether the caller must also call Notify.
 func (o *outage) Fired(now time.Time) (mustNotify bool) {
 	o.timerAt = time.Time{}
 	if o.noticeAt.IsZero() || now.Before(o.noticeAt) {
@@ -276,9 +281,10 @@ func (o *outage) Notify(state outageState) (notify bool) {
 // limitHold is the step of reconcile that applies Config.Hold. It reports whether it has closed the sessions and requests.
 func (r *Room) limitHold(pathReady bool) (expired bool) {
 	held := len(r.sessions)+len(r.requests) > 0 && !pathReady
-	if !held && !r.outage.IsHolding() { // spares the usual Update the clock
+	if !held && !r.outage.IsHolding() { // avoids reading the clock in the usual Update
 		return false
 	}
+
 	state := holdState{held: held, backendEnded: r.path == nil && r.backendEnded(), limit: r.env.Config.Hold, grace: r.env.Config.Grace}
 	action := r.outage.CheckHold(state, time.Now())
 	if action.ended && len(r.sessions) > 0 {
@@ -296,6 +302,7 @@ func (r *Room) expireHold() {
 		r.closeSessions(refusalNoLease)
 		return
 	}
+
 	r.registry.Waiters.NoteRejection(r.App)
 	mayLog := r.env.MayLog("hold", r.App.String())
 	if mayLog {
@@ -359,8 +366,8 @@ func (r *Room) setTimer() {
 	r.outage.SetTimer(r.env.Config.Hold, retryAt, r)
 }
 
-// timerFired implements timerTarget. The notices of many rooms are due at once, so each waits for a slot. The other deadlines
-// do not wait with it.
+// timerFired implements timerTarget. The notices of many rooms are due at once, so each notice waits for an overload slot. The room's
+// other deadlines are not delayed by that wait.
 func (r *Room) timerFired() {
 	r.env.Go(func(context.Context) {
 		r.Lock()
@@ -369,8 +376,10 @@ func (r *Room) timerFired() {
 			r.updateAndUnlock(nil)
 			return
 		}
+
 		r.setTimer()
 		r.Unlock()
+
 		r.env.Slots.Pass()
 		r.Update(func() {
 			notify := r.outage.Notify(r.outageState())
@@ -401,7 +410,7 @@ func (r *Room) reportLeave(s *Session) {
 	r.reportHold(r.outage.Describe(time.Now(), next), s.out)
 }
 
-// reportHold completes hold, and passes it on after the room is unlocked, because Info makes a system call.
+// reportHold fills in the room and its sessions, and calls OnHold. That happens after the unlock, because Info makes a system call.
 func (r *Room) reportHold(hold Hold, clients ...entrance.Out) {
 	if r.registry.OnHold == nil {
 		return

@@ -28,13 +28,14 @@ type Post struct {
 	batch []byte               // never empty
 }
 
-// NewPost copies what a backend's frame asks for.
+// NewPost builds a Post from a backend's request, whose batch it copies.
 func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
 	target, err := entrance.ParseRoom(sender.App, q.Target)
 	if err != nil {
 		return nil, err
 	}
-	// Each sender is one client, so that the search for crashes treats its posts like messages.
+
+	// Each sending room counts as one client, so that crash detection treats its posts like a client's messages.
 	client := wire.ClientID(binary.BigEndian.AppendUint64([]byte("posts of"), uint64(sender.ID)))
 	head := q.Head()
 	return &Post{batch: bytes.Clone(q.Batch), join: entrance.JoinRequest{
@@ -54,6 +55,7 @@ func (g *Registry) Post(ctx context.Context, p *Post) wire.PostResult {
 		if result.Code != wire.CodeUnhandled {
 			return result
 		}
+
 		slept := chans.Sleep(ctx, pause)
 		if !slept {
 			return ResultOf(refusalPostTimeout)
@@ -67,7 +69,8 @@ func (g *Registry) attemptPost(ctx context.Context, p *Post) wire.PostResult {
 	if why != nil {
 		return ResultOf(why)
 	}
-	q.Send(ctx, p.batch) // the cause of a failure reaches ended or ctx
+
+	q.Send(ctx, p.batch) // if this fails, ended or ctx reports the cause
 	q.Flush()
 	end := postEnd{why: refusalPostTimeout}
 	select {
@@ -75,6 +78,7 @@ func (g *Registry) attemptPost(ctx context.Context, p *Post) wire.PostResult {
 	case <-ctx.Done():
 	}
 	q.Cancel(wire.CodeGoingAway, "")
+
 	if end.why == nil {
 		return end.response
 	}

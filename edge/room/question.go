@@ -58,7 +58,7 @@ func (g *Registry) attemptQuestion(ctx context.Context, join *entrance.JoinReque
 	}
 	defer q.Cancel(wire.CodeGoingAway, "")
 
-	q.Send(ctx, nil) // the cause of a failure reaches reader or ctx
+	q.Send(ctx, nil) // if this fails, reader or ctx reports the cause
 	q.Flush()
 	select {
 	case why = <-reader.ended:

@@ -8,11 +8,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Stall is a backend's report that one of its rooms stands still.
+// Stall is a backend's report that one of its rooms makes no progress.
 type Stall struct {
 	Epoch  wire.Epoch
 	Reason wire.WaitReason
-	Detail string    // the backend's own words, which only the owner node has
+	Detail string    // the backend's own explanation, which only the owner node has
 	At     time.Time // when this node last got the report
 }
 
@@ -27,6 +27,7 @@ type Stalls struct {
 func (s *Stalls) Set(id wire.RoomID, stall Stall) (changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	old := s.rooms[id]
 	switch {
 	case stall.Epoch < old.Epoch:
@@ -41,7 +42,7 @@ func (s *Stalls) Set(id wire.RoomID, stall Stall) (changed bool) {
 	return stall.Reason != old.Reason || stall.Epoch != old.Epoch
 }
 
-// Get returns the zero value unless the room stands still in that epoch.
+// Get returns a room's stall, or the zero value if the room is not stalled in that epoch.
 func (s *Stalls) Get(id wire.RoomID, epoch wire.Epoch) Stall {
 	s.mu.Lock()
 	defer s.mu.Unlock()

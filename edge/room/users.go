@@ -20,17 +20,19 @@ func (u *userIndex) add(s *Session) {
 	(*u)[s.Info.User] = s
 }
 
-// remove takes out a session that was added.
+// remove unlinks a session, which must have been added.
 func (u *userIndex) remove(s *Session) {
 	if !hasUser(s) {
 		return
 	}
+
 	head := (*u)[s.Info.User]
 	at := &head
 	for *at != s {
 		at = &(*at).next
 	}
 	*at = s.next
+
 	if head == nil {
 		delete(*u, s.Info.User)
 	} else {
