@@ -16,6 +16,7 @@ func (p *Proposer) commitOnce(ctx context.Context, cmd placement.Command) (place
 		return placement.Result{}, err
 	}
 	defer p.requests.release(counter)
+
 	prop := newProposal(cmd)
 	prop.Request = placement.Request{Lease: p.leaseID(), Counter: counter}
 	resp, err := p.submit(ctx, prop)

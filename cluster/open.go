@@ -64,7 +64,7 @@ func (n *Node) openKeys() (err error) {
 	case path == "":
 		n.keys = trust.NewKeys(defaultClusterName)
 	default:
-		if s, _ := n.dir.readState(); s.Recovered { // a new secret would open none of the table's records
+		if s, _ := n.dir.readState(); s.Recovered { // a new secret could not decrypt the table's records
 			return fmt.Errorf("data directory %s was restored or recovered, and has no key file; set --key-file", n.cfg.DataDir)
 		}
 		if err = osfile.WritePrivate(path, trust.NewKeys(defaultClusterName).File()); err == nil {
@@ -80,6 +80,7 @@ func (n *Node) openState() error {
 	if err = cmp.Or(err, n.checkState(s)); err != nil {
 		return err
 	}
+
 	if s.Node != "" && (s.Server == "" || s.Left) {
 		if err := consensus.SetAside(n.dir.path(raftDir)); err != nil {
 			return err
@@ -89,9 +90,11 @@ func (n *Node) openState() error {
 		s = &nodeState{Node: n.cfg.NodeID, Cluster: clusterInfo{Name: n.keys.Name()}, Peers: map[string]peerState{}}
 	}
 	n.state.current.Store(s)
+
 	if s.Recovered {
 		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.state.times().ExpireAfter)
 	}
+
 	if s.Cluster.exists() || len(n.cfg.Join) > 0 {
 		return nil
 	}
@@ -153,6 +156,7 @@ func (n *Node) openReplica() error {
 	if s.Server == "" || n.replica.Load() != nil {
 		return nil
 	}
+
 	err := n.loadReplica(s)
 	switch {
 	case !errors.Is(err, consensus.ErrCorrupt) && !errors.Is(err, errReplicaMissing):
@@ -161,6 +165,7 @@ func (n *Node) openReplica() error {
 		return fmt.Errorf("load %s: %w; run 'trunkline snapshot restore', recover another node that has the table, "+
 			"or start with an empty data directory", dir, err)
 	}
+
 	// The replica may have forgotten a vote, so its server ID must not be used again.
 	n.log.Error("this node's table is damaged; keeping the files and fetching the table from the other nodes", "dir", dir, "err", err)
 	if err := n.state.update((*nodeState).dropReplica); err != nil {
@@ -177,6 +182,7 @@ func (n *Node) loadReplica(s *nodeState) error {
 	if err != nil {
 		return err
 	}
+
 	fresh, err := r.IsEmpty()
 	switch {
 	case err != nil || !fresh:
@@ -190,6 +196,7 @@ func (n *Node) loadReplica(s *nodeState) error {
 		n.raftListener = n.port.Listener(nodeport.Raft) // Close has closed the listener, and the next replica needs one
 		return err
 	}
+
 	n.replica.Store(r)
 	return nil
 }

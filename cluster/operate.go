@@ -53,6 +53,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err := n.removeSelf(ctx); err != nil {
 		return fmt.Errorf("leave cluster: %w", err)
 	}
+
 	n.left.Store(true)
 	n.log.Info("this node has left the cluster")
 	err := n.state.update(func(s *nodeState) { s.Left = true })
@@ -72,11 +73,13 @@ func (n *Node) removeSelf(ctx context.Context) error {
 	if len(n.leader.otherVoters()) == 0 {
 		return ErrOnlyVoter
 	}
+
 	n.leaving.Store(true)
 	// The removal frees the rooms of this node's backends, so the node and its backends must stop serving them first.
 	if left := n.holder.resign(); n.cfg.DetachBackends != nil {
 		n.cfg.DetachBackends(ctx, left)
 	}
+
 	err := n.requestRemoval(ctx, removeRequest{Mode: removeLeave, Node: n.cfg.NodeID, Lease: n.LeaseID()})
 	if err != nil {
 		n.leaving.Store(false)
@@ -122,6 +125,7 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 		again := errors.Is(err, ErrNoLeader) || self && errors.Is(err, rpc.ErrUnknown)
 		return !again
 	})
+
 	if errors.Is(err, ErrNoNode) {
 		return ErrNoNode // the RPC details would not help the operator
 	}

@@ -10,13 +10,18 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// This file changes the profile of a running cluster. Each renewal names the profile whose lease the node will assume, and the
-// leader rejects a longer one than its table allows. A longer profile needs one step, because that table sets grants and limit.
+// This file changes the profile of a running cluster. Each renewal names the profile whose lease the node will assume, and the leader
+// rejects a longer lease than its table allows. A change to longer leases needs one step, because the leader's table determines both
+// the leases that it grants and the limit at which it expires them.
 //
-// A shorter profile needs two. In LeavingMultiRegion, the leader grants short leases but keeps the long limit. It commits the last
-// step after it has seen that state for the long limit in its own term. Every long lease counts from a request that was sent
-// before this wait began: the same leader read its table after the request arrived, an earlier leader was confirmed after it
-// arrived, and a later leader has the middle state. The table rejects a return from that state, which keeps the wait valid.
+// A change to shorter leases needs two steps. In the state LeavingMultiRegion, the leader grants short leases but keeps the long
+// limit. It commits the second step after it has seen that state for the long limit in its own term. Every long lease counts from a
+// request that was sent before this wait began, whichever leader granted it:
+//   - This leader read its table after the request arrived.
+//   - An earlier leader was confirmed after the request arrived.
+//   - A later leader has the state LeavingMultiRegion, and so grants no long lease.
+//
+// The table rejects a return from that state, which keeps the wait valid.
 //
 // placement.ShortLeasesLevel shortens the leases of multi-region in the same two steps, through the state ShorteningLeases.
 
@@ -33,13 +38,14 @@ func ProfileOf(n *Node) Profile { return Profile{n.leader, n.Proposer, n.keeper}
 // Chosen returns placement.OneRegion or placement.MultiRegion.
 func (p Profile) Chosen() uint8 { return p.leader.profile().ChosenProfile() }
 
-// NeedsRestart reports whether Raft and gossip still run with the timeouts of another profile. Their libraries fix some at the start.
+// NeedsRestart reports whether Raft and gossip still run with the timeouts of another profile. Their libraries read some timeouts only
+// at the start.
 func (p Profile) NeedsRestart() bool {
 	r := p.leader.replica()
 	return r != nil && p.keeper.holder.leaseID() != 0 && r.Timing() != raftTiming(p.Chosen())
 }
 
-// Set changes the profile, and waits until the leader ends leases by it.
+// Set changes the profile, and waits until the leader expires leases according to the new profile.
 func (p Profile) Set(ctx context.Context, profile uint8) error {
 	err := outcomeError(p.proposer.commit(ctx, &placement.SetProfile{Profile: profile}))
 	if errors.Is(err, placement.ErrStale) {
@@ -62,8 +68,8 @@ func raftTiming(profile uint8) consensus.Timing {
 	return consensus.OneRegion()
 }
 
-// profile returns the cluster with the profile that is in force. Below placement.ProfileLevel the nodes go by their state
-// files. The table may differ from those, if an earlier release has restored the snapshot of another cluster.
+// profile returns a ClusterInfo with the profile that is in force. Below placement.ProfileLevel, the nodes take the profile from their
+// state files. The table may have another profile, if an earlier release has restored the snapshot of another cluster.
 func (l *Leader) profile() placement.ClusterInfo {
 	if l.table.Level() < placement.ProfileLevel {
 		return placement.ClusterInfo{Profile: l.state.get().Cluster.Profile}
@@ -71,7 +77,7 @@ func (l *Leader) profile() placement.ClusterInfo {
 	return l.table.Cluster()
 }
 
-// keepProfile is a SetProfile that follows a RaiseLevel in the same entry, so that the profile in force stays.
+// keepProfile is a SetProfile that follows a RaiseLevel in the same entry, so that raising the level does not change the profile in force.
 type keepProfile struct{ placement.SetProfile }
 
 func (*keepProfile) NeedsLevel() uint16 { return 0 }
@@ -95,13 +101,13 @@ func (l *Leader) expireAfter() time.Duration {
 	return longLeaseTimes.ExpireAfter
 }
 
-// asksTooMuch reports whether a node renews an open lease for longer than the profile allows, because its table is behind.
+// asksTooMuch reports whether a node asks to renew an open lease for longer than the profile allows. Such a node's table is behind.
 func (l *Leader) asksTooMuch(req renewRequest) bool {
 	_, open := l.table.Lease(req.Lease)
 	return open && req.lease() > timesAt(l.profile().ChosenProfile(), l.table.Level()).Lease
 }
 
-// finishProfileLoop ends a state with longer leases once this term has seen it for as long as they last.
+// finishProfileLoop commits the second step of a change to shorter leases, once this term has outwaited the longer leases.
 func (l *Leader) finishProfileLoop(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
 		wait := checkInterval

@@ -127,6 +127,7 @@ func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (place
 	if p.table.Level() >= placement.CreatorsLevel {
 		create.RefusedBy = r.RefusedBy
 	}
+
 	for range maxConflicts {
 		resp, err := p.submit(ctx, create)
 		if err != nil {
@@ -211,6 +212,7 @@ func (p *Proposer) submit(ctx context.Context, prop *proposal) (response, error)
 	if !p.waitApplied(ctx, resp.Index) {
 		return response{}, fmt.Errorf("%w: the local table has not applied entry %d", placement.ErrUnknown, resp.Index)
 	}
+
 	p.stats.CommitTime.Observe(time.Since(start))
 	switch resp.Status {
 	case statusNoBackend:
@@ -226,17 +228,19 @@ func (p *Proposer) waitApplied(ctx context.Context, index uint64) bool {
 	if p.table.Index() >= index {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, p.timeout())
 	defer cancel()
 	if p.table.WaitIndex(ctx, index) == nil {
 		return true
 	}
+
 	last, cancelLast := context.WithTimeout(context.Background(), outcomeWait)
 	defer cancelLast()
 	return p.table.WaitIndex(last, index) == nil
 }
 
-// timeout is short on a stopping node, because some callers, such as Unlock, ignore the end of their context.
+// timeout returns the limit for a proposal. It is short on a stopping node, because callers such as Unlock ignore their context's end.
 func (p *Proposer) timeout() time.Duration {
 	if p.stopping() {
 		return stoppingTimeout
@@ -251,6 +255,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 		ctx, cancel = context.WithTimeout(ctx, p.timeout())
 		defer cancel()
 	}
+
 	var responses []response
 	var lost error // set if any attempt may have committed the proposal
 	err := p.retry(ctx, func() (done bool) {
@@ -265,6 +270,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 		}
 		return err == nil
 	})
+
 	if err == nil {
 		switch resp := responses[0]; resp.Status {
 		case statusRejected:
@@ -275,6 +281,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 			return resp, nil
 		}
 	}
+
 	if lost != nil {
 		err = fmt.Errorf("%w: %w", placement.ErrUnknown, lost)
 	}
@@ -300,7 +307,7 @@ func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error 
 	return ctx.Err()
 }
 
-// startForward is the flush of the batches that go to the leader. They need no order.
+// startForward is the flush function for batches that go to the leader. Their order does not matter, so the returned function sends them.
 func (p *Proposer) startForward(batch []*proposal) awaitResponses {
 	return func() ([]response, error) { return p.forward(batch) }
 }
@@ -315,6 +322,7 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	responses, ok := decodeBatch(body, codeResponse)
 	if !ok {
 		return nil, errors.New("forward proposals: malformed response from the leader")

@@ -74,6 +74,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 		if _, held := p.table.LockHolder(name); !held {
 			err = p.commitRecord(ctx, &placement.TakeLock{Name: name, Lease: p.leaseID()})
 		}
+
 		switch {
 		case errors.Is(err, placement.ErrStale):
 			err = ErrLeaseOver

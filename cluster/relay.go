@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	maxRelayedPerPeer = 512 // connections that this node relays for one dialer; as many as its links have in all
+	maxRelayedPerPeer = 512 // connections that this node relays for one dialer, enough for all connections of that dialer's links
 	relayBuffer       = 32 << 10
 	// relayIdle ends a relayed connection that moves no bytes in one direction. A working link pings much more often.
 	relayIdle = 30 * time.Second
@@ -45,11 +45,13 @@ func (r *relay) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	defer r.byPeer.Release(peer.NodeID)
 	r.stats.Connections.Add(1)
 	defer r.stats.Connections.Add(-1)
+
 	target, err := r.dialTarget(ctx, conn)
 	if err != nil {
 		r.log.Debug("relay request failed", "peer", peer.NodeID, "err", err)
 		return
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var copies sync.WaitGroup
@@ -59,6 +61,7 @@ func (r *relay) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 			r.copy(ends[0], ends[1])
 		})
 	}
+
 	<-ctx.Done()
 	_ = target.Close()
 	_ = conn.Close()
@@ -70,6 +73,7 @@ func (r *relay) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 func (r *relay) dialTarget(ctx context.Context, conn net.Conn) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, linkHeaderTimeout)
 	defer cancel()
+
 	if err := conn.SetReadDeadline(time.Now().Add(linkHeaderTimeout)); err != nil {
 		return nil, err
 	}
@@ -77,6 +81,7 @@ func (r *relay) dialTarget(ctx context.Context, conn net.Conn) (net.Conn, error)
 	if _, err := io.ReadFull(conn, request[:]); err != nil {
 		return nil, fmt.Errorf("read relay request: %w", err)
 	}
+
 	target, err := r.nodes.Lease(wire.LeaseID(binary.BigEndian.Uint64(request[:])))
 	if err != nil {
 		return nil, err

@@ -78,10 +78,12 @@ type dialResult struct {
 func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := make(chan dialResult)
 	go l.offerPath(ctx, to, Member{}, results)
 	next := time.NewTimer(max(l.directHeadStart(to), l.paths.pauseLeft(to.ID)))
 	defer next.Stop()
+
 	relays, directFailed := chooseRelays(l.members(), l.self, to.Node), false
 	var errs []error
 	for started := 1; len(errs) < started; {
@@ -90,7 +92,8 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 			if r.err == nil {
 				return l.trackPath(r, to), nil
 			}
-			if errs = append(errs, r.err); started == 1 && l.paths.pauseLeft(to.ID) > 0 {
+			errs = append(errs, r.err)
+			if started == 1 && l.paths.pauseLeft(to.ID) > 0 {
 				return nil, r.err
 			}
 			directFailed = directFailed || r.via.Node == ""
@@ -101,16 +104,19 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 		case <-ctx.Done():
 			return nil, errors.Join(append(errs, ctx.Err())...)
 		}
+
 		if len(relays) > 0 {
 			go l.offerPath(ctx, to, relays[0], results)
 			started++
 			wait := headStart
-			if relays = relays[1:]; len(relays) == 0 {
+			relays = relays[1:]
+			if len(relays) == 0 {
 				wait = relayPause
 			}
 			next.Reset(wait)
 		}
 	}
+
 	l.paths.recordFailure(to.ID)
 	return nil, errors.Join(errs...)
 }
@@ -121,8 +127,8 @@ func (l *Links) directHeadStart(to placement.Lease) time.Duration {
 	return headStart + 3*peer.RTT
 }
 
-// dialPathOf dials the path that another connection to the node takes. A link has many lanes, and if each searched for a path of its
-// own, a slow peer would get several handshakes for every one that it has failed to answer in time.
+// dialPathOf dials the same path that another connection to the node takes. A link has many lanes. If each lane searched for its own
+// path, a slow peer would get several more handshakes for every handshake that it has failed to answer in time.
 func (l *Links) dialPathOf(ctx context.Context, to placement.Lease, other net.Conn) (net.Conn, error) {
 	var relay Member
 	if relayed, ok := other.(*relayedConn); ok {
@@ -167,6 +173,7 @@ func (l *Links) offerPath(ctx context.Context, to placement.Lease, relay Member,
 func chooseRelays(members []Member, from, to string) []Member {
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.Lease == 0 || m.Node == from || m.Node == to })
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(cmp.Or(a.RTT, time.Hour), cmp.Or(b.RTT, time.Hour)) })
+
 	rank, inRegion := map[wire.LeaseID]int{}, map[string]int{}
 	for _, m := range members {
 		if m.Status != "live" || m.Draining {
@@ -177,6 +184,7 @@ func chooseRelays(members []Member, from, to string) []Member {
 		inRegion[m.Region]++
 	}
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(rank[a.Lease], rank[b.Lease]) })
+
 	if len(members) <= nearestRelays+randomRelays {
 		return members
 	}
@@ -213,7 +221,7 @@ func (p *linkPaths) relayedTo(to wire.LeaseID) []*relayedConn {
 	return slices.DeleteFunc(slices.Clone(p.relayed), func(c *relayedConn) bool { return c.to != to })
 }
 
-// isOldest reports whether c acts for all relayed connections to its node.
+// isOldest reports whether c is the oldest relayed connection to its node, which tests the direct path on behalf of all of them.
 func (c *relayedConn) isOldest() bool { return slices.Index(c.paths.relayedTo(c.to), c) == 0 }
 
 // trackPath returns the connection of a successful dial. It registers a relayed connection and starts testing the direct path.
@@ -221,11 +229,13 @@ func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
 	if r.via.Node == "" {
 		return r.conn
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &relayedConn{Conn: r.conn, paths: &l.paths, to: to.ID, via: r.via, since: time.Now(), stopTesting: cancel}
 	l.paths.mu.Lock()
 	l.paths.relayed = append(l.paths.relayed, c)
 	l.paths.mu.Unlock()
+
 	if c.isOldest() {
 		l.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via.Node)
 	}
@@ -249,6 +259,7 @@ func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to pla
 		if !c.isOldest() {
 			continue
 		}
+
 		dialCtx, cancel := context.WithTimeout(ctx, l.directHeadStart(to)+relayTook)
 		direct, err := l.port.Dial(dialCtx, to.NodeAddr, to.Node, nodeport.Link)
 		cancel()
@@ -261,7 +272,8 @@ func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to pla
 	}
 }
 
-// closeInTurn closes relayed connections one after another. Lanes dial in turn too, and their rooms play on until then.
+// closeInTurn closes relayed connections one after another. Lanes also redial one after another, and the rooms of each lane keep running
+// until its connection is closed.
 func (l *Links) closeInTurn(conns []*relayedConn) {
 	for _, c := range conns {
 		c.stopTesting()

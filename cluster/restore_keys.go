@@ -11,9 +11,9 @@ import (
 
 // RecordsReport tells which encrypted records of a snapshot the restored node can read.
 type RecordsReport struct {
-	// Reencrypted counts the records that only RestoreConfig.OldKeyFile opens.
+	// Reencrypted counts the records that only RestoreConfig.OldKeyFile can decrypt.
 	Reencrypted int `json:"reencrypted,omitempty"`
-	// Unreadable lists the records that no key file opens. They stay in the table, where they count as missing.
+	// Unreadable lists the records that no key file can decrypt. They stay in the table, where they count as missing.
 	Unreadable []SealedRecord `json:"unreadable,omitempty"`
 	// Unchecked lists all records if the node's key file is unknown.
 	Unchecked []SealedRecord `json:"unchecked,omitempty"`
@@ -53,6 +53,7 @@ func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 			return k, fmt.Errorf("load --old-key-file: %w", err)
 		}
 	}
+
 	switch isNew := !dir.has(nodeDir, stateFile); {
 	case cfg.KeyFile != "":
 		k.current, err = trust.LoadKeys(cfg.KeyFile)
@@ -69,8 +70,8 @@ func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 	return k, err
 }
 
-// reencrypt returns the commands that make a snapshot's records readable with the current keys. They also cancel its invites,
-// which may have been used or cancelled since.
+// reencrypt returns the commands that make a snapshot's records readable with the current keys. The commands also cancel the snapshot's
+// invites, which may have been used or cancelled since it was saved.
 func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Command, report RecordsReport) {
 	report.AdoptedOldKeyFile = k.adoptOld
 	edits = append(edits, &placement.DeleteRecords{Name: inviteRecordPrefix})
@@ -78,11 +79,13 @@ func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Co
 		if strings.HasPrefix(r.Name, inviteRecordPrefix+"/") {
 			continue
 		}
+
 		sealed := SealedRecord{r.Name, trust.SealingKeyID(r.Data)}
 		if k.current == nil {
 			report.Unchecked = append(report.Unchecked, sealed)
 			continue
 		}
+
 		data, err := k.current.Open(r.Name, r.Data)
 		if err == nil {
 			continue
@@ -94,6 +97,7 @@ func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Co
 			report.Unreadable = append(report.Unreadable, sealed)
 			continue
 		}
+
 		report.Reencrypted++
 		edits = append(edits, &placement.PutRecord{Name: r.Name, Data: k.current.Seal(r.Name, data)})
 	}

@@ -18,12 +18,14 @@ func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placeme
 	placed := false
 	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid, Version: r.Version}
 	p.addHome(place, r.Home, r.Asker)
+
 	for range maxConflicts {
 		if row, ok := p.table.Lookup(r.App, r.Room); ok && !row.Free {
 			return row, nil
 		} else if !ok && placed && r.KeepRemoved {
 			return placement.Row{}, nil
 		}
+
 		resp, err := p.submit(ctx, place)
 		if err != nil {
 			return placement.Row{}, fmt.Errorf("place room %s: %w", r.Room, err)
@@ -61,8 +63,8 @@ func (p *Proposer) ReportFailure(ctx context.Context, app wire.AppID, room wire.
 	return wrapf(err, "report the failure of room %s", room)
 }
 
-// PinReminder makes a room's reminder due at once. It commits even if the reminder is held, which disarms any earlier Rest that is
-// still on its way. It returns placement.ErrStale if the row has another epoch, or if its backend is gone.
+// PinReminder makes a room's reminder due at once. It commits even if the reminder is already held, so that an earlier Rest that is
+// still in flight cannot change the reminder. It returns placement.ErrStale if the row has another epoch, or if its backend is gone.
 func (p *Proposer) PinReminder(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	err := outcomeError(p.commit(ctx, &placement.HoldReminder{App: app, Room: room, Epoch: epoch}))
 	return wrapf(err, "hold the reminder of room %s", room)
@@ -123,6 +125,7 @@ func (p *Proposer) removeRows(ctx context.Context, match func(*placement.Room) b
 		cmds = nil
 		return err
 	}
+
 	for row := range p.table.All() {
 		if match(&row) {
 			cmds = append(cmds, &placement.Remove{App: row.App, Room: row.Room, Epoch: row.Epoch})
@@ -133,6 +136,7 @@ func (p *Proposer) removeRows(ctx context.Context, match func(*placement.Room) b
 			}
 		}
 	}
+
 	if len(cmds) == 0 {
 		return nil
 	}

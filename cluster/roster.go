@@ -109,8 +109,8 @@ func (r *roster) stoppedOnRequest(lease placement.Lease) bool {
 	return lease.ID <= peer.Meta.Stopped
 }
 
-// possibleLeaders returns the addresses of the voters and of sampledNonVoters random other peers, in random order. With all peers,
-// every node would connect to every other during an election.
+// possibleLeaders returns the addresses of the voters and of sampledNonVoters random other peers, in random order. If it returned all
+// peers, every node would connect to every other node during an election.
 func (r *roster) possibleLeaders() []string {
 	roles, isVoter := r.roles(), map[string]bool{}
 	for node, p := range r.state.get().Peers {
@@ -118,6 +118,7 @@ func (r *roster) possibleLeaders() []string {
 			isVoter[p.Addr], isVoter[r.addrOf(node)] = true, true
 		}
 	}
+
 	addrs, others := r.peerAddrs(), 0
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	return slices.DeleteFunc(addrs, func(addr string) bool {
@@ -148,6 +149,7 @@ func callLeaderOrPeers[Req, Resp any](ctx context.Context, r *roster, method rpc
 	if !errors.Is(err, ErrNoLeader) {
 		return resp, err
 	}
+
 	for _, addr := range r.possibleLeaders() {
 		ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 		resp, err := method.Call(ctx, r.client, addr, "", req)

@@ -70,6 +70,7 @@ func (r *Rotation) broadcast(ctx context.Context, req keysRequest) (map[string][
 	if r.leaseID() == 0 {
 		return nil, ErrNotMember
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
 	leases := r.table.Leases()
@@ -79,6 +80,7 @@ func (r *Rotation) broadcast(ctx context.Context, req keysRequest) (map[string][
 		calls.Go(func() { lists[i], errs[i] = peers.Call(ctx, r.nodes, lease.ID, methodKeys, req) })
 	}
 	calls.Wait()
+
 	byNode := map[string][]trust.KeyInfo{}
 	for i, lease := range leases {
 		byNode[lease.Node] = lists[i]
@@ -98,6 +100,7 @@ func (r *Rotation) Status(ctx context.Context) (states []KeyState, _ error) {
 	if len(ids) == 0 {
 		return nil, err
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
 		st := KeyState{ID: id}
 		for _, node := range slices.Sorted(maps.Keys(byNode)) {

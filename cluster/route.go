@@ -8,12 +8,12 @@ import (
 )
 
 // PutRoute creates or replaces a route, which the caller has checked with package hostroute. It returns placement.ErrNoApp if
-// the app is not listed, placement.ErrStale if the route has a rival, and placement.ErrFull at [placement.MaxRoutes].
+// the app is not listed, placement.ErrStale if the route conflicts with another, and placement.ErrFull at [placement.MaxRoutes].
 func (p *Proposer) PutRoute(ctx context.Context, route placement.Route) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.PutRoute{Route: route})), "set route %s", route.Host)
 }
 
-// DeleteRoute removes a route. It returns placement.ErrStale unless the app has the host.
+// DeleteRoute removes a route. It returns placement.ErrStale unless the app has a route for the host.
 func (p *Proposer) DeleteRoute(ctx context.Context, app wire.AppID, host string) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.DeleteRoute{App: app, Host: host})), "delete route %s", host)
 }

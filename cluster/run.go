@@ -27,6 +27,7 @@ func (n *Node) Run(ctx context.Context) error {
 	spawn(n.port.Run)
 	spawn(n.roster.client.Run)
 	spawn(newJoiner(n, spawn).run)
+
 	err := n.prepareNextRun(g.Wait())
 	mayReopen := err == nil || errors.Is(err, ErrLeaseOver)
 	if mayReopen && n.replicaStuck.Load() { // a new Node would share its files with the blocked replica
@@ -43,6 +44,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	if n.replica.Load() == nil { // the Raft files were damaged and moved aside; restart to get a new replica
 		return ErrLeaseOver
 	}
+
 	// Reopen gossip if joining has changed the node's profile or keys.
 	if g := n.gossip.Load(); n.state.get().Cluster.Profile != n.gossipProfile || n.cfg.Invite != nil {
 		g.Close()
@@ -53,6 +55,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	if err := n.gossip.Load().UpdateMeta(n.gossipMeta()); err != nil {
 		return err
 	}
+
 	n.port.Reauthorize()
 	spawn(n.gossip.Load().Run)
 	spawn(func(ctx context.Context) error {
@@ -62,6 +65,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	})
 	spawn(n.leader.run)
 	spawn(n.watchMembership)
+
 	if n.state.get().Forming {
 		return wrapf(n.formTable(ctx), "form the cluster")
 	}
@@ -78,10 +82,12 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if !open {
 		return ErrLeaseOver
 	}
+
 	n.holder.lease.Store(&lease)
 	if _, err := n.holder.waitForRenewal(ctx, time.Time{}); err != nil {
 		return err
 	}
+
 	err := n.state.update(func(s *nodeState) {
 		s.Joined, s.Recovered = true, false
 		s.Stopped = min(s.Stopped, id-1) // a recovery may have lowered the IDs of leases
@@ -93,6 +99,7 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if err = cmp.Or(err, n.gossip.Load().UpdateMeta(n.gossipMeta())); err != nil {
 		return err
 	}
+
 	n.port.Reauthorize() // a node with a lease checks its peers' keys more strictly
 	n.log.Info("this node is a member of the cluster", "cluster", n.keys.Name(),
 		"lease", uint64(id), "number", lease.Number, "boot", lease.Boot, "server", n.state.get().Server)
@@ -111,6 +118,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 		tick      = time.Tick(time.Second) // Raft roles and secrets change outside the table, so they need polling
 		due       = true
 	)
+
 	for ctx.Err() == nil {
 		changed, index := n.table.Changed(), n.table.Index()
 		changes, complete := n.table.Changes(seen, nil)
@@ -122,6 +130,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 			n.port.Reauthorize()
 			err = n.state.update(n.syncStateFromTable)
 		}
+
 		if only := n.replica.Load().IsOnlyVoter(); err == nil && only != onlyVoter && n.LeaseID() != 0 {
 			n.stale.disarm() // other nodes may lead from now on
 			if err = n.state.update(func(s *nodeState) { s.OnlyVoter, s.OnlyVoterTerm = only, n.replica.Load().Term() }); err == nil {
@@ -131,9 +140,11 @@ func (n *Node) watchMembership(ctx context.Context) error {
 		if err != nil {
 			n.limitedLog.Error("writing the state file failed; retrying", "err", err)
 		}
+
 		if meta := n.gossipMeta(); meta != published && n.gossip.Load().UpdateMeta(meta) == nil {
 			published = meta
 		}
+
 		seen, due = index, false
 		select {
 		case <-changed:
@@ -157,6 +168,7 @@ func (n *Node) syncStateFromTable(s *nodeState) {
 	if !current { // the table is still replaying old entries
 		return
 	}
+
 	for _, server := range n.replica.Load().Servers() {
 		members[nodeOf(server.ID)] = true
 	}
@@ -173,6 +185,7 @@ func (n *Node) syncStateFromTable(s *nodeState) {
 			delete(s.Peers, node)
 		}
 	}
+
 	s.Cluster.Incarnation, s.Cluster.Generation = n.table.Incarnation(), n.table.Generation()
 	if n.table.Level() >= placement.ProfileLevel {
 		s.Cluster.Profile = n.table.Cluster().ChosenProfile()

@@ -86,6 +86,7 @@ func (st *stateStore) get() *nodeState { return st.current.Load() }
 func (st *stateStore) update(change func(*nodeState)) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
+
 	next := *st.get()
 	next.Peers = maps.Clone(next.Peers)
 	change(&next)

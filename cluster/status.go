@@ -65,6 +65,7 @@ func (n *Node) OwnStatus() NodeStatus {
 		Server: n.state.get().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(), TooFar: n.fit.farthest(),
 	}
+
 	st.Leader, _ = n.Leader()
 	if r := n.replica.Load(); r != nil {
 		st.Term, st.LastIndex, st.CommitIndex = r.Term(), r.LastIndex(), r.CommitIndex()
@@ -87,7 +88,7 @@ func (n *Node) Status(ctx context.Context) []NodeStatus {
 	return n.statusOfAll(ctx, slices.SortedFunc(maps.Values(n.peers.Leases()), byID))
 }
 
-// statusOfAll asks all nodes at once, so that silent nodes use up no other node's time.
+// statusOfAll asks the nodes of all leases for their status concurrently, so that a silent node does not delay the others.
 func (n *Node) statusOfAll(ctx context.Context, leases []placement.Lease) []NodeStatus {
 	out := make([]NodeStatus, len(leases))
 	var calls sync.WaitGroup
@@ -147,6 +148,7 @@ func (n *Node) WaitingFor() string {
 	if _, led := n.Leader(); led || r == nil || n.LeaseID() != 0 {
 		return ""
 	}
+
 	var others []string
 	own := 0
 	for _, s := range r.Servers() {
@@ -158,6 +160,7 @@ func (n *Node) WaitingFor() string {
 			others = append(others, nodeOf(s.ID))
 		}
 	}
+
 	more := (len(others)+own)/2 + 1 - own
 	if more <= 0 || len(others) == 0 {
 		return ""
@@ -184,6 +187,7 @@ func (n *Node) Peers() []Peer {
 	if r == nil {
 		return nil
 	}
+
 	leader, _ := r.Leader()
 	now := n.cfg.Now()
 	var out []Peer

@@ -46,6 +46,7 @@ func (j *joiner) fatalError(results []joinResult) error {
 	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
 		delete(j.rejectedSince, codeBadInvite)
 	}
+
 	aboutToLeadAlone := !j.replicaStarted && n.stale.isArmed() && len(s.Peers) == 0
 	for _, r := range results {
 		switch {

@@ -58,6 +58,7 @@ func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 		}
 	}
 	s.goneSince = goneSince
+
 	deleting := map[wire.AppID]bool{}
 	for _, a := range s.table.DeletingApps() {
 		deleting[a.ID] = true
@@ -66,6 +67,7 @@ func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	if len(expired) == 0 && len(deleting) == 0 && !orphans {
 		return nil
 	}
+
 	err := s.proposer.removeRows(ctx, func(row *placement.Room) bool {
 		return row.Free && (expired[row.Backend] || deleting[row.App]) ||
 			orphans && (row.Pending || row.Tentative) && row.Epoch.Index() < uint64(s.oldestLease)
@@ -105,6 +107,7 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 		return err
 	}
 	defer s.serversLock.Release(1)
+
 	level := s.cfg.Level
 	for _, lease := range s.table.Leases() {
 		level = min(level, lease.Level)
@@ -115,6 +118,7 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	if level != s.level {
 		s.level, s.levelSince = level, now
 	}
+
 	if level <= s.table.Level() || now.Sub(s.levelSince) < s.cfg.RaiseLevelAfter {
 		return nil
 	}
@@ -125,8 +129,8 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// raiseLevelIfAlone raises the feature level at once if the cluster has no other node. Config.RaiseLevelAfter serves upgrades that
-// go node by node, and a development node seldom runs that long. The caller must hold serversLock.
+// raiseLevelIfAlone raises the feature level at once if the cluster has no other node. Config.RaiseLevelAfter exists for rolling
+// upgrades, and a development node seldom runs that long. The caller must hold serversLock.
 func (l *Leader) raiseLevelIfAlone(ctx context.Context, term uint64) error {
 	isOfPeer := func(lease placement.Lease) bool { return lease.Node != l.cfg.NodeID }
 	if l.table.Level() >= l.cfg.Level || len(l.replica().Servers()) > 1 || slices.ContainsFunc(l.table.Leases(), isOfPeer) {
@@ -146,12 +150,14 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	if s.cfg.ForgetAfter == 0 {
 		return nil
 	}
+
 	absent, liveVoters := s.absentNodes()
 	since := map[string]time.Time{}
 	for node := range absent {
 		since[node] = cmp.Or(s.absentSince[node], now)
 	}
 	s.absentSince = since
+
 	for node, voter := range absent {
 		info, _ := s.table.NodeInfo(node)
 		ended := since[node]

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Set is the cluster's nodes as one of them sees them. It is safe for concurrent use.
+// Set is one node's view of the cluster's nodes. It is safe for concurrent use.
 type Set struct {
 	self   string
 	table  *placement.Table
@@ -66,7 +66,7 @@ func (s *Set) caller() nodeport.Peer {
 	return nodeport.Peer{Claims: nodeport.Claims{NodeID: s.self}, Kind: nodeport.Control}
 }
 
-// CallOwner calls m, a method with Failures, on a backend's owner node. Its errors are worded for an operator.
+// CallOwner calls m on a backend's owner node. m must have rpc.Method.Failures set. The errors are worded for an operator.
 func CallOwner[Req any](ctx context.Context, s *Set, id wire.BackendID, m rpc.Method[Req, struct{}], req Req) error {
 	backend, found := s.table.Backend(id)
 	if !found || backend.Gone {
@@ -110,6 +110,7 @@ func CallOthers[Req, Resp any](ctx context.Context, s *Set, m rpc.Method[Req, Re
 			}
 		})
 	}
+
 	calls.Wait()
 	slices.Sort(unresponsive)
 	return responses, unresponsive

@@ -36,12 +36,12 @@ type Method[Req, Resp any] struct {
 	// Join allows nodes that are not yet members to call the method. Each call uses its own connection of kind
 	// nodeport.Join.
 	Join bool
-	// Fresh gives each call its own connection, for a caller that suspects the shared one.
+	// Fresh gives each call its own connection, for a caller that suspects that the shared connection has stalled.
 	Fresh bool
 	// ExtraTime raises the limit on the handler's time, which is one minute.
 	ExtraTime time.Duration
 	// Failures, if not nil, marks a method whose Resp is struct{} and whose response is a JSON string: the text of the handler's
-	// error, or "". The caller gets a [Failure]. The map gives codes to the errors that errors.Is must recognize in it.
+	// error, or "". The caller gets a [Failure]. The map assigns codes to the errors that errors.Is must recognize in that Failure.
 	Failures map[Code]error
 }
 
@@ -72,6 +72,7 @@ func (m Method[Req, Resp]) send(ctx context.Context, c *Client, addr, nodeID str
 	if err != nil {
 		return err
 	}
+
 	if m.Join || m.Fresh {
 		kind := nodeport.Control
 		if m.Join {
@@ -84,6 +85,7 @@ func (m Method[Req, Resp]) send(ctx context.Context, c *Client, addr, nodeID str
 		defer conn.close(nil)
 		return conn.roundTrip(ctx, m.Name, body, out)
 	}
+
 	for attempt := 1; ; attempt++ {
 		conn, err := c.sharedConn(ctx, addr, nodeID, m.Bulk || len(body) > bulkThreshold)
 		if err != nil {
@@ -103,6 +105,7 @@ func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool)
 	if nodeID == "" {
 		key.addr = addr
 	}
+
 	c.mu.Lock()
 	conn := c.conns[key]
 	if conn == nil || conn.ctx.Err() != nil {
@@ -145,6 +148,7 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 		return wrapNotSent(err)
 	}
 	defer c.budget.Release(budgetCost(size))
+
 	pending := &requestBody{data: bytes.NewReader(body)}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/"+method, pending)
 	if err != nil {
@@ -154,6 +158,7 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 	if deadline, ok := ctx.Deadline(); ok {
 		req.Header.Set(timeoutHeader, time.Until(deadline).String())
 	}
+
 	resp, err := c.http.RoundTrip(req)
 	switch {
 	case err == nil:
@@ -196,6 +201,7 @@ func readResponse(resp *http.Response, out any) error {
 	if err != nil {
 		return wrapUnknown(err)
 	}
+
 	if resp.StatusCode != http.StatusOK {
 		return &Error{Code: Code(resp.Header.Get(errorHeader)), Text: truncate(string(body))}
 	}

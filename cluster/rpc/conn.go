@@ -31,7 +31,7 @@ const (
 	transferTimeout = 10 * time.Second // timeout for reading a request or writing a response
 	pingInterval    = 2 * time.Second  // time without incoming data before a ping is sent
 	deadTimeout     = 6 * time.Second  // time without incoming data before the connection is closed
-	idleTimeout     = 15 * time.Second // time without calls before the connection, and with it the pings, end
+	idleTimeout     = 15 * time.Second // time without calls after which the connection is closed, which also ends its pings
 )
 
 // requestWindow is the HTTP/2 flow control window for a connection's requests, in bytes. It is smaller than a typical socket
@@ -66,6 +66,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	defer conn.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	c := &serverConn{server: s, peer: peer, maxBody: MaxBody, budget: semaphore.NewWeighted(connBudget)}
 	server := &http.Server{
 		Handler:        c,
@@ -80,6 +81,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 			}
 		},
 	}
+
 	server.Protocols, server.HTTP2 = http2Settings()
 	server.HTTP2.MaxReceiveBufferPerConnection = requestWindow
 	if peer.Kind == nodeport.Join {
@@ -87,6 +89,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 		server.HTTP2.MaxConcurrentStreams = maxJoinCalls
 		server.HTTP2.MaxReceiveBufferPerConnection = maxJoinCalls * maxJoinBody
 	}
+
 	_ = server.Serve(&singleListener{conn: conn}) // returns at once; net/http serves conn in the background
 	<-ctx.Done()
 	_ = c.budget.Acquire(context.Background(), connBudget) // wait for running handlers and block new ones
@@ -189,6 +192,7 @@ func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(c.ctx, func() { _ = conn.Close() })()
+
 	transport := &http.Transport{
 		DialContext:            func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 		IdleConnTimeout:        idleTimeout,
@@ -204,6 +208,7 @@ func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 			c.close(errConnLost)
 		}
 	})
+
 	close(c.ready)
 	<-c.ctx.Done()
 	return nil

@@ -23,7 +23,7 @@ type Server struct {
 
 	mu       sync.RWMutex
 	handlers map[string]Handler
-	missing  error // for a method without a handler
+	missing  error // the error for a method without a handler
 }
 
 // NewServer returns a server for the given handlers. If several handlers have the same method name, the last one wins.
@@ -33,15 +33,15 @@ func NewServer(log *slog.Logger, handlers ...Handler) *Server {
 	return s
 }
 
-// ExpectMore makes methods without a handler fail with err until the next Add. ErrUnknownMethod would tell the caller that this
-// node has an older version.
+// ExpectMore makes methods without a handler fail with err until the next Add. The usual ErrUnknownMethod would wrongly tell the caller
+// that this node has an older version.
 func (s *Server) ExpectMore(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.missing = err
 }
 
-// Add serves more methods, on open connections too.
+// Add registers more handlers. They also serve connections that are already open.
 func (s *Server) Add(handlers ...Handler) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,6 +123,7 @@ func (c *serverConn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		status, body = http.StatusInternalServerError, []byte(truncate(err.Error()))
 		w.Header().Set(errorHeader, string(codeOf(err)))
 	}
+
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTimeout))
@@ -144,16 +145,19 @@ func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
 		return nil, wrapNotSent(errors.New("too many requests in progress"))
 	}
 	defer c.budget.Release(budgetCost(r.ContentLength))
+
 	body, err := readBody(r.Body, r.ContentLength)
 	if err != nil {
 		return nil, wrapNotSent(err)
 	}
+
 	timeout, err := time.ParseDuration(r.Header.Get(timeoutHeader))
 	if err != nil || timeout > handler.limit {
 		timeout = handler.limit
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
+
 	defer func() {
 		if v := recover(); v != nil {
 			err = ErrPanicked

@@ -29,6 +29,7 @@ func OpenIdentity(path string) (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open node key: %w", err)
 	}
+
 	template := &x509.Certificate{NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

@@ -54,10 +54,12 @@ func ParseInvite(word string) (*Invite, error) {
 	if !ok || err != nil || len(b) < inviteHeaderSize+inviteChecksumSize || len(word) > maxInviteSize {
 		return nil, errDamagedInvite
 	}
+
 	b, sum := b[:len(b)-inviteChecksumSize], b[len(b)-inviteChecksumSize:]
 	if want := sha256.Sum256(b); !bytes.Equal(sum, want[:inviteChecksumSize]) {
 		return nil, errDamagedInvite
 	}
+
 	if b[0] != inviteVersion {
 		return nil, fmt.Errorf("unsupported invite version %d; run the same Trunkline version as the cluster", b[0])
 	}

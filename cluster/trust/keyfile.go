@@ -72,6 +72,7 @@ func parseKeyring(text []byte) (*keyring, error) {
 	if len(text) > maxKeyFileSize {
 		return nil, fmt.Errorf("file has more than %d bytes; check that it is a key file from 'trunkline keygen'", maxKeyFileSize)
 	}
+
 	lines := strings.Split(string(text), "\n")
 	head := strings.Fields(lines[0])
 	switch {
@@ -85,6 +86,7 @@ func parseKeyring(text []byte) (*keyring, error) {
 	if err := CheckName(head[2]); err != nil {
 		return nil, err
 	}
+
 	r := &keyring{name: head[2], primary: -1}
 	for i, line := range lines[1:] {
 		if err := r.parseLine(line); err != nil {
@@ -122,6 +124,7 @@ func (r *keyring) parseLine(line string) error {
 	if err != nil {
 		return err
 	}
+
 	marked := len(words) == 2 && words[1] == primaryMark
 	switch {
 	case len(words) > 1 && !marked:

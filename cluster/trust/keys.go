@@ -53,7 +53,7 @@ func LoadKeys(path string) (*Keys, error) {
 }
 
 func loadKeyring(path string) (*keyring, error) {
-	read := osfile.ReadPrivate // it refuses a symbolic link, which a change of the keys would replace
+	read := osfile.ReadPrivate // ReadPrivate refuses a symbolic link, which a change of the keys would replace
 	if osfile.IsMountedSecret(path) {
 		read = osfile.ReadSecret
 	}
@@ -196,6 +196,7 @@ func (k *Keys) Drop(id KeyID) error {
 func (k *Keys) update(step func(*keyring) (*keyring, error)) error {
 	k.updateMu.Lock()
 	defer k.updateMu.Unlock()
+
 	old := k.currentKeyring()
 	next, err := step(old)
 	if err != nil {
@@ -228,6 +229,7 @@ func (k *Keys) writeFile(old, next *keyring) error {
 	if err != nil {
 		return err
 	}
+
 	text := next.encode()
 	if onDisk.name != next.name {
 		return fmt.Errorf("key file %s now belongs to cluster %s instead of %s; restore the original file", k.path, onDisk.name, next.name)
