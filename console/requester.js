@@ -33,6 +33,7 @@ async function send(app, room, { method, path, body }) {
   const { clientUrl } = state.viewer ?? { clientUrl: "" };
   last = shown;
   redraw();
+
   try {
     const token = await issueToken(app, room, { user: "playground" });
     const start = performance.now();
@@ -42,6 +43,7 @@ async function send(app, room, { method, path, body }) {
     shown.status = `Status ${response.status} after ${Math.ceil(performance.now() - start)} ms`;
     shown.failed = !response.ok;
     redraw();
+
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader?.read()) {
       const text = shown.body + chunk.value;
@@ -52,6 +54,7 @@ async function send(app, room, { method, path, body }) {
     const { message } = /** @type {Error} */ (error);
     shown.note = running.signal.aborted ? "Stopped." : `The request failed: ${message}. Check that this browser reaches the client port.`;
   }
+
   shown.running = undefined;
   redraw();
 }

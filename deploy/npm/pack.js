@@ -13,7 +13,7 @@ import { join } from "node:path";
 /** @typedef {{ name: string } & Record<string, unknown>} Manifest */
 
 const ROOT = join(import.meta.dirname, "../..");
-/** Node's names for the systems and processors that Go calls otherwise. @type {Record<string, string>} */
+/** Node's names for the systems and processors that have different names in Go. @type {Record<string, string>} */
 const NODE_NAMES = { windows: "win32", amd64: "x64" };
 const EXECUTABLES = ["trunkline", "trunkline.exe", "trunkline.js", "create.js"];
 
@@ -33,6 +33,7 @@ function complete(folder, manifest, directory) {
   const whole = { ...manifest, version, license: "Apache-2.0", repository, publishConfig: { access: "public" } };
   writeFileSync(join(folder, "package.json"), JSON.stringify(whole, null, 2) + "\n");
   cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
+
   for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) { // npm packs the modes, which depend on the umask
     const path = join(folder, name);
     chmodSync(path, EXECUTABLES.includes(name) || statSync(path).isDirectory() ? 0o755 : 0o644);
@@ -46,6 +47,7 @@ function stageProgram(platform) {
   for (const file of [os === "win32" ? "trunkline.exe" : "trunkline", "THIRD-PARTY-LICENSES"]) {
     cpSync(join(programs, platform, file), join(folder, file));
   }
+
   const name = `@trunkline/cli-${os}-${cpu}`;
   const description = `The program trunkline for ${os} on ${cpu}. Install @trunkline/cli, which chooses the package for your system.`;
   writeFileSync(join(folder, "README.md"), `# ${name}\n\n${description}\n`);
@@ -72,6 +74,7 @@ try {
   stageSource("sdk/js/client");
   stageSource("sdk/js/backend");
   stageSource("sdk/js/rooms");
+
   mkdirSync(out, { recursive: true });
   const folders = readdirSync(staging).map((name) => join(staging, name));
   execFileSync("npm", ["pack", "--loglevel", "warn", "--pack-destination", out, ...folders], { stdio: "inherit" });

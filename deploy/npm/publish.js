@@ -39,6 +39,7 @@ function publish(tarball) {
     execFileSync("npm", ["publish", tarball.path, "--loglevel", "warn"], { stdio: "inherit" });
     return;
   }
+
   if (published !== "sha512-" + createHash("sha512").update(readFileSync(tarball.path)).digest("base64")) {
     throw new Error(`${id} is published with other content, which npm never replaces; use the first run's tarballs, or a new version`);
   }
@@ -50,6 +51,7 @@ try {
   if (!folder) throw new Error("name the folder with the tarballs, such as dist/npm");
   const files = readdirSync(folder).filter((file) => file.endsWith(".tgz"));
   if (files.length === 0) throw new Error(`${folder} has no tarballs; run \`make release\``);
+
   const tarballs = files.map((file) => readTarball(resolve(folder, file)));
   tarballs.sort((a, b) => LAST.indexOf(a.name) - LAST.indexOf(b.name));
   for (const tarball of tarballs) publish(tarball);

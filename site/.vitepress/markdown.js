@@ -10,13 +10,14 @@ import { ROOT, onGitHub } from "./repository.js";
 function siteLink(href, page) {
   const [, path, anchor] = /^([^#:]+)(#.*|)$/.exec(href) ?? [];
   if (!path) return href; // a whole URL, or an anchor on the same page
+
   const file = posix.join("docs", posix.dirname(page), path);
   if (!existsSync(join(ROOT, file))) throw new Error(`docs/${page} links to ${file}, which does not exist`);
   if (file === "docs/README.md") return "/" + anchor;
   return /^docs\/.*\.md$/.test(file) ? href : onGitHub(file) + anchor;
 }
 
-/** Leads links to GitHub if their target is no page of the site. @param {Markdown} md */
+/** Points links to GitHub if their target is not a page of the site. @param {Markdown} md */
 export function repositoryLinks(md) {
   md.core.ruler.after("inline", "repository-links", ({ tokens, env }) => {
     for (const token of tokens.flatMap((block) => block.children ?? [])) {

@@ -16,6 +16,7 @@ export function readSidebar() {
   const parts = [];
   /** @type {Group | undefined} */
   let group;
+
   for (const [, level, heading, text, path] of contents.matchAll(/^(###?) (.+)|^- \[(.+?)\]\((.+?)\)/gm)) {
     if (heading) {
       group = { text: heading, collapsed: parts.length > 0, items: [] };
@@ -25,6 +26,7 @@ export function readSidebar() {
       listed.push(path);
     }
   }
+
   const pages = readdirSync(docs, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".md"));
   const missing = pages.filter((page) => !listed.includes(page.replaceAll(sep, "/")));
   if (missing.length) throw new Error(`Add these pages to a list in docs/README.md: ${missing.join(", ")}`);

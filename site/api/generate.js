@@ -69,9 +69,11 @@ async function render(name, entry) {
     simplifyServe(project);
     for (const internal of Object.values(project.reflections).filter(isInternal)) project.removeReflection(internal);
   });
+
   const project = await app.convert();
   if (project) await app.generateOutputs(project);
   if (!project || app.logger.hasErrors()) throw new Error(`TypeDoc could not describe sdk/js/${name}`);
+
   const notice = `This page is generated from the JSDoc in [sdk/js/${name}](../../sdk/js/${name}). To change it, edit the JSDoc and run \`make site-api\`.`;
   const body = readFileSync(join(out, "README.md"), "utf8").replace(EMPTY_TABLE, "");
   return `# JavaScript ${name} API\n\n${notice}\n\n${body}`;

@@ -7,12 +7,14 @@ const require = createRequire(import.meta.url);
 /** Returns the path of the program, or the value of TRUNKLINE if that is set. @returns {string} */
 export function binaryPath() {
   if (process.env.TRUNKLINE) return process.env.TRUNKLINE;
+
   const platform = `${process.platform}-${process.arch}`;
   const name = `@trunkline/cli-${platform}`;
   const { optionalDependencies = {} } = /** @type {{ optionalDependencies?: Record<string, string> }} */ (require("./package.json"));
   if (!optionalDependencies[name]) {
     throw new Error(`@trunkline/cli has no program for ${platform}. Build Trunkline with Go, and set TRUNKLINE to the program's path.`);
   }
+
   try {
     return require.resolve(`${name}/${process.platform === "win32" ? "trunkline.exe" : "trunkline"}`);
   } catch (cause) {

@@ -27,7 +27,8 @@ function start(path, args) {
       if (!isWindows) program.kill(signal);
     });
   }
-  // If TRUNKLINE names this launcher, passing it on would start launchers without end.
+
+  // Unset TRUNKLINE for the child. If the variable names this launcher, it would otherwise start launchers endlessly.
   const program = spawn(path, args, { stdio: "inherit", env: { ...process.env, TRUNKLINE: undefined } });
   program.on("error", (error) => fail(`cannot run ${path}: ${error.message}`));
   program.on("exit", endLikeProgram);
@@ -36,7 +37,7 @@ function start(path, args) {
 
 /**
  * SIGKILL cannot be passed on. So a shell waits on a pipe from this process, and kills the program when the pipe closes.
- * Windows needs none, because Node's children are in a job that ends with it.
+ * Windows needs no such watcher, because Node's children are in a job object that ends with Node.
  * @param {ChildProcess} program
  */
 function killWithLauncher(program) {

@@ -82,7 +82,7 @@ export function homing(nodes, move) {
       const displaced = isNearer(homeRTT, connection.leastRTT), given = addresses(nodes);
       if (!open || connection.leastRTT < NEAR || Date.now() - began > (displaced ? LONG_SEARCH : SEARCH)) return;
 
-      // Ask for the list of regions, because requests to a DNS name keep reaching the far node, and `auto` has missed regions that were down.
+      // Fetch the regions, because requests to a DNS name keep reaching the far node, and `auto` has missed regions that were down.
       if (displaced || nodes.nearest) ask(own + "/discovery/v2/ping").then((list) => regions = urlsOf(list, own)).catch(() => {});
 
       // A node that may have restarted stays a candidate, because it looks far while it is busy.

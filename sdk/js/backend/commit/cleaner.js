@@ -11,7 +11,7 @@ const MAX_OBSOLETE_FILES = 256;
  */
 export class Cleaner {
   #bucket;
-  /** Oldest first. @type {{ folder: string, name: string }[]} */
+  /** The files that wait for their deletion, oldest first. @type {{ folder: string, name: string }[]} */
   #files = [];
   /** The deletion of the oldest file. @type {Promise<void> | undefined} */
   #running;
@@ -51,6 +51,6 @@ export class Cleaner {
       this.#running = undefined;
       throw error;
     });
-    this.#running.catch(() => {}); // the next commit repeats it
+    this.#running.catch(() => {}); // the next commit retries a failed deletion
   }
 }

@@ -14,7 +14,7 @@ import { nthPause } from "../util/backoff.js";
 
 /** How many commits in a row the bucket may reject before the room asks for another backend. */
 const MAX_REJECTIONS = 4;
-/** How long a room waits for its own turn after another room's rejected commit has got through. */
+/** After another room's retried commit has succeeded, a room with rejected commits waits this long before it asks for another backend. */
 const SHARED_FAULT_MS = 10_000;
 /** How many commits in a row may fail without a fault of the bucket before the room is reloaded. */
 const MAX_INVALID_SAVES = 5;
@@ -44,7 +44,7 @@ export class Committer {
   /** @type {{ handle: NodeJS.Timeout, due: number } | undefined} */
   #timer;
   #rejections = 0;
-  /** The first rejection since the last commit. @type {number | undefined} */
+  /** The time of the first rejection since the last successful commit. @type {number | undefined} */
   #rejectedSince;
   #invalidSaves = 0;
   /** Whether the room is abandoned, and has had its last commit. */
@@ -93,10 +93,11 @@ export class Committer {
     this.advance();
   }
 
-  /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */
+  /** Schedules the next commit. A commit that is due is queued behind the room's waiting tasks, so that it covers their changes too. */
   advance() {
     if (!this.#stored.uncommitted) return this.#schedule.clear();
     if (this.#queued || !this.#mayStart) return;
+
     const now = performance.now(), due = this.#schedule.due(now);
     if (due === this.#timer?.due) return;
     this.#stopTimer();
@@ -104,6 +105,7 @@ export class Committer {
       this.#queued = { task: () => this.#startQueued(), since: now };
       return this.#room.enqueue(this.#queued.task);
     }
+
     const handle = setTimeout(() => {
       this.#timer = undefined;
       this.advance();
@@ -143,7 +145,7 @@ export class Committer {
     await this.#room.awaitLease();
   }
 
-  /** Commits the room for as long as it is ahead. @param {() => boolean} isAhead */
+  /** Commits the room repeatedly, for as long as `isAhead` holds and changes are uncommitted. @param {() => boolean} isAhead */
   async #commitWhile(isAhead) {
     await this.#flight?.catch(ignore);
     while (isAhead() && this.#stored.uncommitted) {
@@ -206,6 +208,7 @@ export class Committer {
     stored.closed = true;
     await this.saveWithRetries(); // commits only if a timer has changed the alarm or deleted the room meanwhile
     if (!stored.abandoned) return;
+
     await this.#commitLastCheckpoint();
     const opens = stored.writer.opensSinceCommit;
     const delay = !stored.skipsBackoff && opens > 1 ? nthPause(opens - 1, SAVE_INTERVAL_MS, MAX_RELEASE_DELAY_MS) : 0;
@@ -287,7 +290,8 @@ export class Committer {
       this.#succeed(commit);
       return undefined;
     }
-    // An idle room pauses too, so that its clients learn why. A timer may fire a little early.
+
+    // Wake the room when this commit becomes overdue, so that an idle room pauses too and its clients learn why. Timers may fire early.
     const untilPause = Math.min(Math.max(this.#schedule.pauseAt - performance.now(), 0) + TIMER_MARGIN_MS, MAX_TIMER_MS);
     const pause = setTimeout(() => this.#room.enqueue(ignore), untilPause).unref();
     this.#flight = this.#write(commit).then(() => this.#succeed(commit), (error) => this.#fail(error)).finally(() => {
@@ -333,24 +337,28 @@ export class Committer {
   #handleFailure(error) {
     const { uplink, id: room, epoch, phase } = this.#room, { store } = this.#router;
     if (phase === "gone") return; // `saveLast` follows
+
     if (!store?.hasThrown(error)) this.#invalidSaves++;
     if (this.#invalidSaves >= MAX_INVALID_SAVES) { // the room is about to pause, and no handler could then repair its content
       this.#room.trace.reportFailure("save");
       this.#stored.abandon();
       this.#room.unsavable.gaveUp();
     }
+
     this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
     if (this.#stored.abandoned) return this.#room.release();
+
     this.#rejections = store?.hasThrown(error) && !store.health ? this.#rejections + 1 : 0;
     if (!store?.hasThrown(error)) return;
     this.#rejectedSince ??= performance.now();
-    // If other rooms get through after rejections, this one will too, and a move would only rewind it.
+
+    // If other rooms' retries succeed, this room's retry will too, and a move would only rewind it.
     const isShared = store.retryWorkedAt > Math.max(this.#rejectedSince, performance.now() - SHARED_FAULT_MS);
-    // The checks miss this failure, so the node takes only this room, if another backend can try it.
+    // The store's health checks miss this failure, so ask the node to move only this room, if another backend can try it.
     if (this.#rejections >= MAX_REJECTIONS && !isShared) uplink.send({ type: ROOM_STORE, room, epoch });
   }
 
-  /** Tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails. */
+  /** Tries once to commit the last checkpoint of an abandoned room, and then fails all remaining waiters. */
   async #commitLastCheckpoint() {
     await this.#flight?.catch(ignore); // the checkpoint includes that commit's changes
     if (!this.#finished && !this.#stored.writer.fenced && this.#stored.checkpointUnsaved) {

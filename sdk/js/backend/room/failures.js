@@ -93,7 +93,7 @@ export class Failures {
     if (this.#room.handlers.error) room.stored?.changed();
     const goesOn = await this.#ask(handler, error, session);
     if (goesOn) return this.survived.add(handler);
-    if (handler === "request" && !room.stored) return this.survived.add(handler); // an exception in this handler would not release the room either
+    if (handler === "request" && !room.stored) return this.survived.add(handler); // as after a thrown exception
 
     const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
     recentRejections.set(this.#router, recent);

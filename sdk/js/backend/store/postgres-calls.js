@@ -26,7 +26,7 @@ const XMAX_REFUSALS = ["42703", "0A000", "42501"];
 
 /**
  * A suffix that makes a SELECT fail in a read-only transaction, and so on any standby. A backend that acted on a stale answer could rewind
- * a room. The suffix adds no row and needs no privilege. A separate statement would not do: behind PgBouncer, it could reach another server.
+ * a room. The suffix adds no row and needs no privilege. Behind PgBouncer, a separate statement could reach another server.
  */
 export const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
 

@@ -4,7 +4,10 @@ import { Queue } from "../util/queue.js";
 
 /** The size to which a window may grow. */
 const MAX_WINDOW = 3 << 20;
-/** The range of round trips for which a window grows. A nearer receiver needs no larger window, and a later one is slow, not distant. */
+/**
+ * A receiver with a round trip below the minimum needs no larger window. One whose answers all take longer than the maximum is slow
+ * rather than distant.
+ */
 const MIN_ROUND_TRIP_MS = 30, MAX_ROUND_TRIP_MS = 400;
 
 /** The bytes that a receiver has taken lately. */

@@ -4,11 +4,14 @@ import { nameOf } from "../shared/protocol.js";
 import { Link } from "./link.js";
 /** @import { Dial, Expectation } from "./link.js" */
 
-/** Makes a link to a room that no other part of the page uses, for each function of a game. @type {WeakMap<object, (id: string) => Link>} */
+/**
+ * For each kind's function on a game, such as `game.match`, a function that makes a new link, which no other part of the page shares.
+ * @type {WeakMap<object, (id: string) => Link>}
+ */
 export const linkMakers = new WeakMap();
 
 /**
- * Returns an object that has a value for each further name.
+ * Returns a proxy of `known` that creates a value on demand for every other property name.
  * @param {object} known
  * @param {(name: string) => unknown} make is called once for each name, unless `made` has it
  * @param {Map<string, unknown>} [made]
@@ -60,6 +63,7 @@ export function gameOf({ user, version, dial, call = (link, name, input) => link
       rooms.set(name, { link, handle });
       return handle;
     };
+
     linkMakers.set(entrance, makeLink);
     return entrance;
   }

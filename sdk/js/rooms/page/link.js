@@ -19,19 +19,19 @@ const LARGE_MESSAGE = 1024;
 
 /** A page's side of the protocol, for one session in one room. */
 export class Link {
-  /** It is replaced at each change. @type {Snapshot} */
+  /** The room as the page sees it. Each change replaces the whole object. @type {Snapshot} */
   snapshot = { state: undefined, status: "connecting", waiting: undefined, error: undefined };
   #page = (Math.random().toString(36) + Math.random().toString(36)).replaceAll("0.", "");
   #dial;
   #expected;
   /** @type {Connection | undefined} */
   #connection;
-  /** In the order in which they were made. @type {OpenCall[]} */
+  /** The unanswered calls, in the order in which they were made. @type {OpenCall[]} */
   #calls = [];
   #lastNumber = 0;
-  /** It is undefined until the room has answered. @type {string | undefined} */
+  /** Distinguishes the room from deleted ones of the same name. It is undefined until the room has answered. @type {string | undefined} */
   #life;
-  /** The number of the sync whose answer the page waits for, or 0. Patches and replies mean nothing until then. */
+  /** The number of the sync whose answer the page waits for, or 0. Patches and replies are ignored until that answer arrives. */
   #awaitedSync = 0;
   #isConnected = false;
   #isOutdated = false;
@@ -101,6 +101,7 @@ export class Link {
       this.#expected.version ??= version;
       this.#isOutdated = version !== this.#expected.version;
     }
+
     if (isValid) this.#show(view, patches);
     for (const [event, data] of this.#isOutdated ? [] : events) this.#emit(event, data);
     if (!isValid) return;
@@ -124,6 +125,7 @@ export class Link {
     if (this.snapshot.status === "closed") return;
     const refusal = code === REFUSED ? reason : reason === "Room deleted" && "deleted";
     const error = refusal ? new Refusal(refusal) : code === 1000 && this.#closing ? undefined : new Error(reason || `Closed with code ${code}`);
+
     for (const { n, call, reject } of this.#calls.splice(0)) {
       reject(n ? new CallError("unknown", `the room has closed before it answered ${call}`, error) : notSent(call, error));
     }
@@ -140,6 +142,7 @@ export class Link {
       if (!this.#calls.length) this.#onIdle();
     });
     clearTimeout(timer);
+
     this.end(1000, "");
     await this.#connection?.close();
   }
@@ -153,7 +156,11 @@ export class Link {
     this.#update({ state });
   }
 
-  /** A call before an answered sync has been handled, so it has a stored reply or none at all. @param {Reply[]} replies @param {number} sync */
+  /**
+   * Resolves or rejects the calls whose outcome is known. The room has handled every call that precedes an answered sync, so such a call
+   * either has a stored reply or will never get one.
+   * @param {Reply[]} replies @param {number} sync
+   */
   #settle(replies, sync) {
     this.#calls = this.#calls.filter(({ n, call, resolve, reject }) => {
       const reply = n ? replies.find((each) => each.n === n) : undefined;
@@ -165,19 +172,23 @@ export class Link {
     });
   }
 
-  /** The calls without a reply have come after the deletion. */
+  /** Ends the link to a deleted room. Calls that still have no reply arrived after the deletion, so they are refused. */
   #endAsDeleted() {
     for (const { reject } of this.#calls.splice(0)) reject(new Refusal("deleted"));
     this.end(REFUSED, "deleted");
     void this.close();
   }
 
-  /** Calls wait for the first view, which shows that the room exists, takes the user, and has the page's version. `create` needs no view. */
+  /**
+   * Sends the unsent calls that fit into the window. Calls other than `create` wait for the first view, which shows that the room exists,
+   * admits the user, and has the page's version.
+   */
   #sendCalls() {
     if (this.#isOutdated) {
       for (const { reject } of this.#calls.filter(({ n }) => !n)) reject(new Refusal("outdated"));
       this.#calls = this.#calls.filter(({ n }) => n);
     }
+
     if (!this.#life) return;
     for (const open of this.#calls.slice(0, WINDOW)) {
       if (this.snapshot.state === undefined && open.call !== "create") return;
@@ -214,7 +225,7 @@ export class Link {
     for (const listener of [...this.#listeners.get(event) ?? []]) {
       try {
         listener(data);
-      } catch (error) { // the page's error must not keep a call from its reply
+      } catch (error) { // a listener's exception must not keep a call from getting its reply
         queueMicrotask(() => {
           throw error;
         });

@@ -13,7 +13,10 @@ class Membership {
   #link;
   /** @type {(() => void) | undefined} */
   #notify;
-  /** Each passes an event's listener on to a link, and returns how to stop that. @type {Map<(link: Link) => () => void, () => void>} */
+  /**
+   * Maps each function that attaches a listener to a link to the function that detaches it again.
+   * @type {Map<(link: Link) => () => void, () => void>}
+   */
   #listeners = new Map();
   /** The room's calls, which stay the same functions across renders. @type {Map<string, unknown>} */
   #calls = new Map();
@@ -46,7 +49,7 @@ class Membership {
     return withAnyName({ ...snapshot, on: this.#on }, (name) => (/** @type {unknown} */ input) => this.#call(name, input), this.#calls);
   }
 
-  /** A call before the mount or after it joins the room for itself. @param {string} name @param {unknown} input */
+  /** Makes a call. While the component is not mounted, it joins the room just for that call. @param {string} name @param {unknown} input */
   #call(name, input) {
     this.#link.open();
     return this.#link.call(name, input).finally(this.#leaveUnlessMounted);
@@ -61,7 +64,7 @@ class Membership {
     };
   }
 
-  /** A hidden component may be shown again, and then joins with the next link. */
+  /** Closes the link unless the component is mounted. It prepares a new link, because a hidden component may be shown again. */
   #leaveUnlessMounted = () => {
     if (this.#notify) return;
     void this.#link.close();

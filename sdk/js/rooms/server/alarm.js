@@ -7,7 +7,7 @@ const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 60_000;
 
 /** Runs a typed room's `alarm`, and tries it again after an exception. The SDK's own retry would reload the room. */
 export class Alarm {
-  /** Until then, the alarm waits for the users of the room's last backend. A move that was made in time thus beats its deadline. */
+  /** Until this time, the alarm waits for the users of the room's last backend, so that a call made before a deadline still beats it. */
   heldUntil;
   #host;
   #pause = FIRST_RETRY_MS;
@@ -18,7 +18,10 @@ export class Alarm {
     this.heldUntil = host.record.online.length ? Date.now() + RETURN_MS : 0;
   }
 
-  /** @param {number} retries the runs that have crashed a backend. Such an alarm is not held, because the SDK would count anew and never drop it */
+  /**
+   * @param {number} retries how many runs of this alarm have crashed a backend. Such an alarm is not postponed, because the SDK would
+   *   restart its count and never drop the alarm
+   */
   async fire(retries) {
     const host = this.#host, { room, record, instance } = host;
     if (Date.now() < this.heldUntil && !retries) {

@@ -6,7 +6,7 @@ import { decodeUse } from "./posts.js";
 /** @import { Outcome } from "../shared/protocol.js" */
 /** @import { Host } from "./host.js" */
 
-/** A refusal has an error's status, so that it does not put a missing room into the store. */
+/** A refusal is sent with an error status, so that the request does not put a missing room into the store. */
 const STATUS_OF_REFUSAL = 422;
 
 /** @param {Room} room @param {string} target @param {string} question */

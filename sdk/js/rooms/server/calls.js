@@ -1,4 +1,4 @@
-// The messages of pages.
+// Handles the messages that pages send to a typed room.
 
 import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
@@ -23,7 +23,7 @@ export async function receiveMessage(host, session, data) {
   let outcome = { failed: true };
   try {
     outcome = await runCall(host, session, call, input);
-  } finally { // a refusal and a failure are kept too, because a second run could end otherwise
+  } finally { // refusals and failures are stored too, because a second run could have another outcome
     const reply = { n, ...outcome };
     replies.add(user, page, reply);
     host.publish({ session, replies: [reply] });
@@ -45,7 +45,7 @@ function decode(data) {
 function runCall(host, { user, name: userName }, name, input) {
   const { instance, record } = host, call = instance.calls.get(name);
   if (!call) return { refused: "unknown-call" };
-  if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" }; // she has not passed `join`
+  if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" }; // the user has not passed `join`
 
   const action = async () => call.run(call.schema && await validate(call.schema, input));
   return host.runIfPresent({ name, action, caller: { user, name: userName }, returns: true });

@@ -25,6 +25,7 @@ const REJOIN_WAIT_MS = 10_000;
 export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity } = {}) {
   if (releaseAfter <= rejoinWait) throw new RangeError(`releaseAfter must exceed the rejoinWait of ${rejoinWait} ms, or users who leave during a crash stay online`);
   if (typeof rooms !== "object" || !rooms) throw new TypeError("missing rooms: pass an object with a class for each kind, such as { lobby: Lobby }");
+
   /** @type {Map<RoomClass, string>} */
   const names = new Map();
   for (const [name, Class] of Object.entries(rooms)) {

@@ -12,7 +12,7 @@ import { Run } from "./run.js";
 
 /**
  * @typedef {object} Step
- * @property {string} name the function's. `create` and the functions in WITHOUT_CALLER have rules of their own
+ * @property {string} name the function's name. `create` and the functions in WITHOUT_CALLER have rules of their own
  * @property {() => unknown} action
  * @property {Caller} [caller]
  * @property {readonly string[]} [online] replaces the room's list if the function succeeds
@@ -23,7 +23,7 @@ import { Run } from "./run.js";
 /** The size limit of a call's result as JSON, in bytes. Results are saved, unlike the answers to other rooms. */
 const MAX_RESULT = 32 << 10;
 const MAX_DETAIL = 1000;
-/** Nobody would learn of a refusal that an `ask` throws in these functions, so it counts as an exception. */
+/** The functions without a caller who could receive a refusal. In them, a refusal that an `ask` throws counts as an exception. */
 const WITHOUT_CALLER = ["leave", "alarm", "tick", "postFailed"];
 /** How long a deleted room waits for its pages to fetch their last replies and leave. Its alarm then removes it from the store. */
 const LAST_REPLIES_MS = 10_000;
@@ -45,6 +45,7 @@ export class Host {
       ask: (target, question) => askRoom(room, target, question),
       runAfterEnd: () => this.#runAfterEnd(),
     };
+
     this.instance = kind.instantiate(id, this.#surroundings);
     this.record = new RoomRecord(kind, this.instance, room.saved);
     this.publisher = new Publisher(room, { version: kind.version, life: this.record.life }, {
@@ -70,6 +71,7 @@ export class Host {
       const result = await run.enter(action);
       if (result instanceof Refusal) return outcomeOf(result);
       if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
+
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
       if (access === "write") this.#apply(run, value);
       return { value };
@@ -93,7 +95,7 @@ export class Host {
     return outcome;
   }
 
-  /** Shows the pages the room as it is now, once that is committed. @param {Omit<Change, "moment">} [extra] */
+  /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */
   publish(extra) {
     this.publisher.add({ moment: this.#moment, ...extra });
   }
@@ -105,12 +107,13 @@ export class Host {
     });
   }
 
-  /** Whatever can throw comes before the first change. @param {Run} run @param {unknown} result */
+  /** Applies a run's changes to the room. Everything that can throw comes before the first change. @param {Run} run @param {unknown} result */
   #apply(run, result) {
     const { room, record } = this, before = this.#moment, state = run.finishState();
     if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
       throw new RangeError("the result exceeds the limit of 32 KiB; show large data in the view");
     }
+
     const movesAlarm = run.alarmAt !== before.alarmAt;
     if (movesAlarm && run.alarmAt !== null && !this.instance.object.alarm) throw new Error("alarmAt is set, but the class has no function alarm; add it");
     room.checkPosts(run.posts);
@@ -126,7 +129,7 @@ export class Host {
     if (showsChange || run.events.length || run.posts.length) this.publish({ events: run.events });
   }
 
-  /** @param {Moment} moment @param {Caller} viewer @param {unknown} before her last view */
+  /** @param {Moment} moment @param {Caller} viewer @param {unknown} before the viewer's previous view */
   #viewOf(moment, viewer, before) {
     const run = new Run(this.#surroundings, moment, viewer, "read");
     try {
@@ -139,7 +142,10 @@ export class Host {
     }
   }
 
-  /** An exception in a timer would end the process, so late code gets a copy of the room, and the log gets the exception. */
+  /**
+   * Returns a run without effect, for code that uses the room after its function has returned. The mistake is logged instead of thrown,
+   * because an exception in a timer would end the process.
+   */
   #runAfterEnd() {
     if (!this.#hasReportedLateUse) {
       this.report(new Error(`${this.kind.name}: code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer`));

@@ -6,7 +6,7 @@ import { adopt, runOf } from "./run.js";
 
 /** The functions that only this package calls. */
 const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick", "postFailed"];
-/** These names stand beside a room's calls, and beside a game's kinds. */
+/** Reserved names. On a page, a room's handle has these members beside its calls, and a game has these beside its kinds. */
 const TAKEN_BY_HANDLES = ["id", "state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
 const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];
 const DEFAULT_TICK_MS = 1000;
@@ -27,7 +27,7 @@ export class Kind {
     const sample = construct(Class, "");
     checkMembers(Class.name, sample);
     this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
-    /** It is 0 for a kind without ticks. */
+    /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     this.tickEvery = sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0;
     this.hasPostFailed = Boolean(sample.postFailed);
     /** Whether its rooms exist only after `create`. */
@@ -73,7 +73,10 @@ export class Instance {
     Object.freeze(object); // any other field would be neither saved nor undone
   }
 
-  /** Returns a method for other rooms, or throws. A later release may bring it. @param {unknown} name @returns {(...args: unknown[]) => unknown} */
+  /**
+   * Returns a method that other rooms may call. It throws if the method is missing, which a later release may fix.
+   * @param {unknown} name @returns {(...args: unknown[]) => unknown}
+   */
   method(name) {
     const isReachable = typeof name === "string" && !(name in Room.prototype) && !HOOKS.includes(name);
     const method = isReachable && Reflect.get(this.object, name);

@@ -1,4 +1,4 @@
-// The posts that reach a typed room, and the failures of its own.
+// Handles the posts that reach a typed room, and the failures of the posts that it has sent.
 
 import { CloseError } from "@trunkline/backend";
 import { REFUSED, TRY_LATER } from "../shared/protocol.js";
@@ -7,7 +7,7 @@ import { encodeUse } from "./run.js";
 /** @import { FailedPost } from "../shared/types.js" */
 /** @import { Host } from "./host.js" */
 
-/** How much of a lost post the log shows, so that an operator can make up for it. */
+/** How much of a lost post the log shows, so that an operator can repair the loss. */
 const MAX_LOGGED = 500;
 
 /** Reads `["method", argument, ...]`, and returns undefined for anything else. @param {string} text */
@@ -20,10 +20,14 @@ export function decodeUse(text) {
   }
 }
 
-/** An exception asks the sender for another try. The SDK's own retry would reload the room. @param {Host} host @param {Buffer} data @param {string} from */
+/**
+ * Runs the method that a post names. If the method throws, the sender is asked to retry, because the SDK's own retry would reload the room.
+ * @param {Host} host @param {Buffer} data @param {string} from
+ */
 export async function receivePost(host, data, from) {
   const use = decodeUse(String(data));
   if (!use) throw new CloseError(REFUSED, 'a post to a typed room must be ["method", argument, ...]');
+
   const { method, args } = use, { object } = host.instance, isOwnFailure = method === "postFailed" && from === host.room.name;
   if (host.record.phase === "deleted") {
     if (isOwnFailure) return reportLost(host, String(data));
@@ -38,12 +42,16 @@ export async function receivePost(host, data, from) {
   if (refused && !isOwnFailure) throw new CloseError(REFUSED, refused);
 }
 
-/** After an exception, the room posts the failure to itself, so that it is tried again like a post. @param {Host} host @param {PostFailure} failure */
+/**
+ * Runs the room's `postFailed`. If that throws, the room posts the failure to itself, so that it is retried like any other post.
+ * @param {Host} host @param {PostFailure} failure
+ */
 export async function receiveFailure(host, { target, data, reason, detail }) {
   /** @type {FailedPost} */
   const failed = { target, reason, detail, ...decodeUse(String(data)) ?? { method: "", args: [String(data)] } };
-  const retry = encodeUse("postFailed", [failed]); // before the function can change it
+  const retry = encodeUse("postFailed", [failed]); // encoded now, because the function may modify its argument
   if (host.record.phase === "deleted") return reportLost(host, retry);
+
   try {
     await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed) });
   } catch (error) {

@@ -64,13 +64,15 @@ export class Presence {
     }
   }
 
-  /** A user is gone even if `leave` throws. @param {string} user */
+  /** Takes a user without sessions offline, and runs `leave`. The user is gone even if `leave` throws. @param {string} user */
   async #depart(user) {
     const host = this.#host, { record, room, instance } = host;
     if (!record.online.includes(user) || room.sessions.some((session) => session.user === user)) return;
+
     record.online = Object.freeze(record.online.filter((other) => other !== user));
     record.replies.noteDeparture(user);
     if (record.phase === "deleted" && !record.online.length) return room.delete();
+
     try {
       await host.runIfPresent({ name: "leave", action: () => instance.object.leave?.(), caller: { user } });
     } finally {
@@ -78,7 +80,11 @@ export class Presence {
     }
   }
 
-  /** The time counts from the commit, after which the page has its answer, and only for a page that is connected. @param {Session} session */
+  /**
+   * Closes a session unless its room is created within CREATE_WAIT_MS. The time counts from the commit, after which the page has its
+   * answer. It starts again if the page is disconnected when it runs out.
+   * @param {Session} session
+   */
   #awaitCreate(session) {
     const { room } = this.#host, wait = {};
     const giveUp = () => {
@@ -90,7 +96,10 @@ export class Presence {
     void room.committed().then(() => setTimeout(() => void room.do(giveUp), CREATE_WAIT_MS).unref());
   }
 
-  /** The session may be the creator's, so it first gets its reply. @param {Session} session @param {unknown} error */
+  /**
+   * Closes a session whose join has failed. The session may be the creator's, so it first gets its reply.
+   * @param {Session} session @param {unknown} error
+   */
   #turnAway(session, error) {
     const { room, publisher } = this.#host, { code, message } = error instanceof CloseError ? error : new CloseError(TRY_LATER, "Try again");
     if (!(error instanceof CloseError)) this.#host.report(error);

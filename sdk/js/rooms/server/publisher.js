@@ -6,7 +6,7 @@ import { Views } from "./views.js";
 /** @import { Viewer } from "./views.js" */
 
 /**
- * What one step of the room owes its pages.
+ * What the room's pages must be told about one step of the room.
  * @typedef {object} Change
  * @property {Moment} moment the room after the step
  * @property {Emitted[]} [events]
@@ -17,7 +17,7 @@ import { Views } from "./views.js";
 /**
  * A page that has asked for its view.
  * @typedef {object} Seat
- * @property {unknown} [view] the one that the page has
+ * @property {unknown} [view] the view that the page currently has
  * @property {Moment} [moment] what that view shows
  * @property {Down} owed the answers that the page gets with its next view
  */
@@ -77,24 +77,27 @@ export class Publisher {
     const views = new Views(this.#source.viewerOf(moment)), online = new Set(moment.online);
     clearTimeout(this.#retry);
     let hasFailed = false;
+
     for (const session of this.#room.sessions) {
       const seat = this.#seats.get(session), events = eventsFor(session.user, withEvents);
       try {
         if (!seat) send(session, events);
         else showSeat(session, seat, moment, events, online.has(session.user) ? views : undefined);
       } catch (error) {
-        // The session stays, because a fixed release could not undo the user's `leave`. Its replies wait, as many as a page may have open.
+        // Keep the session, because a fixed release could not undo the user's `leave`. Its replies wait for the next try, limited to
+        // the number of calls that a page may have open.
         seat?.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
         if (!hasFailed) this.#source.report(error);
         hasFailed = true;
       }
     }
+
     if (hasFailed) this.#retry = setTimeout(() => this.#room.signal.aborted || this.#show(moment, []), RETRY_MS).unref();
   }
 }
 
 /**
- * If it throws, the seat is unchanged.
+ * Sends a page its pending replies, its view's changes and its events. If this throws, the seat is unchanged.
  * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} events
  * @param {Views | undefined} views undefined for a user who has not joined
  */

@@ -19,10 +19,11 @@ import { seal } from "./run.js";
  * @typedef {object} Saved
  * @property {number} typedRoom the number of this format
  * @property {number} version of the kind
- * @property {string} life tells the room from the deleted ones of the same name
+ * @property {string} life a random ID that distinguishes the room from deleted ones of the same name
  * @property {Phase} phase
  * @property {object} [state] a missing room has none
- * @property {string[]} fields those of the class's first state. They tell a field that a later release adds from one that was deleted
+ * @property {string[]} fields the field names of the class's initial state. They distinguish a field that a later release adds from one
+ *   that was deleted
  * @property {readonly string[]} online
  * @property {SavedReplies} replies
  */
@@ -64,7 +65,10 @@ export class RoomRecord {
   }
 }
 
-/** What plain handlers have saved counts as the state of version 0. @param {Buffer} content @param {Saved} blank @returns {Saved} */
+/**
+ * Decodes a room's stored content. Content that plain handlers have saved becomes the state of version 0.
+ * @param {Buffer} content @param {Saved} blank @returns {Saved}
+ */
 function decode(content, blank) {
   const isTyped = content.subarray(0, START.length).equals(START);
   return isTyped ? JSON.parse(String(content)) : { ...blank, version: 0, phase: "present", state: content, fields: [] };
@@ -82,7 +86,10 @@ function migrate({ state, version }, kind, object) {
   return migrated;
 }
 
-/** Gives the fields that the class has gained their first values. @param {unknown} state @param {object} first @param {string[]} known */
+/**
+ * Adds the fields that the class has gained since the room was saved, with their initial values.
+ * @param {unknown} state @param {object} first @param {string[]} known
+ */
 function withNewFields(state, first, known) {
   if (!isRecord(state) || !isRecord(first)) return state;
   const added = Object.entries(first).filter(([field]) => !known.includes(field) && !Object.hasOwn(state, field));

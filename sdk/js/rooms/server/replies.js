@@ -1,10 +1,13 @@
 /** @import { Reply } from "../shared/protocol.js" */
 
 /** @typedef {{ page: string, reply: Reply, size: number }} Kept */
-/** `seenAt` is the time of the user's last call, or of her departure. @typedef {{ seenAt: number, kept: Kept[], size: number }} Shelf */
+/**
+ * One user's stored replies. `seenAt` is the time of the user's last call or departure.
+ * @typedef {{ seenAt: number, kept: Kept[], size: number }} Shelf
+ */
 /** @typedef {[user: string, seenAt: number, replies: [page: string, reply: Reply][]][]} SavedReplies */
 
-/** The bytes of one user's replies. Beyond them, her own oldest ones go. */
+/** The size limit of one user's replies, in bytes. Beyond it, that user's oldest replies are dropped. */
 const MAX_PER_USER = 64 << 10;
 /** While all replies together exceed MAX_PER_ROOM, a user who calls keeps only MAX_IN_FULL_ROOM. */
 const MAX_PER_ROOM = 1 << 20, MAX_IN_FULL_ROOM = 4 << 10;
@@ -13,7 +16,7 @@ const KEEP_MS = 600_000;
 
 /** The replies that pages may not have yet. They are saved with the state, so that a page gets them after a crash. */
 export class Replies {
-  /** By user, so that nobody can push out another's. @type {Map<string, Shelf>} */
+  /** The replies by user, so that no user can evict another's. @type {Map<string, Shelf>} */
   #shelves = new Map();
   #size = 0;
 
@@ -76,10 +79,11 @@ export class Replies {
     this.#size += size;
   }
 
-  /** @param {string} user @param {(kept: Kept) => boolean} mustGo is asked for each of her replies, the oldest first */
+  /** @param {string} user @param {(kept: Kept) => boolean} mustGo is called for each of the user's replies, oldest first */
   #drop(user, mustGo) {
     const shelf = this.#shelves.get(user);
     if (!shelf) return;
+
     const rest = [];
     for (const kept of shelf.kept) {
       if (mustGo(kept)) {
@@ -89,6 +93,7 @@ export class Replies {
         rest.push(kept);
       }
     }
+
     shelf.kept = rest;
     if (!rest.length) this.#shelves.delete(user);
   }

@@ -1,4 +1,4 @@
-// What a game's classes are made of.
+// The building blocks of a game's classes: Room, call, event and refuse.
 
 import { Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
@@ -7,7 +7,7 @@ import { noteRefusal, runOf } from "./run.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
 
-/** A close reason has at most 123 bytes. */
+/** The format of a refusal's code. The code must fit into a close reason, which has at most 123 bytes. */
 const CODE = /^[\x20-\x7e]{1,100}$/;
 
 /** The ID of the room whose constructor runs, so that its first state can use it. */

@@ -5,12 +5,15 @@ import { checkJSON, copyJSON } from "../shared/json.js";
 /** @import { EventMessage } from "../shared/protocol.js" */
 /** @import { RoomClass } from "../shared/types.js" */
 
-/** A room between two functions. It never changes. @typedef {{ state: object, online: readonly string[], alarmAt: number | null, isDeleted: boolean }} Moment */
+/**
+ * An immutable snapshot of a room between two functions.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, isDeleted: boolean }} Moment
+ */
 /** @typedef {{ user?: string, name?: string, from?: string }} Caller */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
 
 /**
- * What a function can reach beyond its own moment.
+ * What a function can reach besides the room's Moment.
  * @typedef {object} Surroundings
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(event: object) => string} nameOfEvent
@@ -40,7 +43,7 @@ export function noteRefusal(code) {
   if (run) run.refusedWith = code;
 }
 
-/** A property without a value would be gone after the next load, so it goes at once. @param {any} container */
+/** Freezes an object or array. It first deletes undefined properties, which would be gone after the next load. @param {any} container */
 function settle(container) {
   if (!Array.isArray(container)) {
     for (const key of Object.keys(container)) if (container[key] === undefined) Reflect.deleteProperty(container, key);
@@ -74,7 +77,7 @@ export class Run {
   #caller;
   #before;
   #mayWrite;
-  /** The state has a wrapper, so that a function can also replace it. @type {{ state: object } | undefined} */
+  /** The Immer draft. It wraps the state, so that a function can also replace the whole state. @type {{ state: object } | undefined} */
   #draft;
 
   /** @param {Surroundings} surroundings @param {Moment} moment @param {Caller} caller @param {"read" | "write"} access */
@@ -87,7 +90,7 @@ export class Run {
     this.#mayWrite = access === "write";
   }
 
-  /** Calls a function, whose room then has this run. @template T @param {() => T} action */
+  /** Calls a function with this run as the current one. @template T @param {() => T} action */
   enter(action) {
     return runs.run(this, action);
   }

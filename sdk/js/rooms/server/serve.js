@@ -4,7 +4,7 @@ import { handlersOf } from "./handlers.js";
 /** @import { Backend, Options } from "@trunkline/backend" */
 /** @import { Rooms } from "./handlers.js" */
 
-/** What `trunkline dev` offers, and where its backends keep their rooms. */
+/** The address and secret of `trunkline dev`, and the folder in which its backends keep their rooms. */
 const DEV_NODE = "localhost:7147", DEV_SECRET = "dev-secret", DEV_STORE = ".trunkline/rooms";
 /** The tunnel port of a node on this machine, which needs no TLS. */
 const LOCAL_PORT = /^\s*(localhost|127(\.\d+){3}|\[::1\]):\d+\s*$/i;
@@ -28,6 +28,7 @@ function complete(options) {
   const given = options.nodes ?? variable("NODE_URL")?.split(",").filter((node) => node.trim()), nodes = given ?? DEV_NODE;
   const secret = options.secret ?? variable("APP_SECRET") ?? (given ? undefined : DEV_SECRET);
   if (!secret) throw new TypeError("missing secret: set APP_SECRET to the secret of your app");
+
   return {
     releaseAfter: Math.max(RELEASE_AFTER_MS, 2 * (options.rejoinWait ?? 0)),
     name: variable("BACKEND_NAME"),
@@ -42,7 +43,10 @@ function complete(options) {
 /** @param {string} name */
 const variable = (name) => process.env[name]?.trim() || undefined;
 
-/** A deployed game gets no default, because a folder in a container would lose its rooms. @param {boolean} isDev */
+/**
+ * Returns the bucket in STORE_DIR. Only development has a default folder, because a folder in a container would lose its rooms.
+ * @param {boolean} isDev
+ */
 function openDirectory(isDev) {
   const folder = variable("STORE_DIR");
   if (folder) return directoryBucket(folder);

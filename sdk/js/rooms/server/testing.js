@@ -12,7 +12,7 @@ import { handlersOf } from "./handlers.js";
 /** @import { Game, RoomClass } from "../shared/types.js" */
 /** @import { Loaded, Rooms } from "./handlers.js" */
 
-/** It exceeds the time for which a page waits in a missing room. */
+/** The default timeout of a step. It exceeds the time for which a page waits in a missing room. */
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 10;
 /** The close code for a failure of the backend. */
@@ -51,7 +51,10 @@ class Release {
     if (this.failures.length && !this.#allowFailures) throw this.failures[0];
   }
 
-  /** Records each exception. The answer "reload" makes the kit below fail the test. @param {TestOptions} options @returns {Handlers} */
+  /**
+   * Returns the game's handlers, wrapped to record each exception. The answer "reload" makes the backend's test kit fail the test.
+   * @param {TestOptions} options @returns {Handlers}
+   */
   handlers(options) {
     const { kinds } = handlersOf(this.rooms, options);
     for (const [name, handlers] of Object.entries(kinds)) {
@@ -100,7 +103,10 @@ class KitConnection {
     return this.#join().then((player) => this.#attach(player), (error) => this.#onClose(error instanceof CloseError ? error.code : 1006, error.message));
   }
 
-  /** Like a page, it comes back when the room says so, whether during the join or later. @param {number} code @param {string} reason */
+  /**
+   * Handles the session's end, during the join or later. Like a page, the connection rejoins after the code TRY_LATER.
+   * @param {number} code @param {string} reason
+   */
   #onClose(code, reason) {
     this.#player = undefined;
     if (code !== TRY_LATER || this.#link.isClosing) return this.#link.end(code, reason);
@@ -117,6 +123,7 @@ class KitConnection {
     player.on("gap", () => link.sync());
     player.on("lost", () => link.sync());
     player.on("close", ({ code, message }) => this.#onClose(code, message));
+
     link.noteConnection(true, undefined);
     for (const message of player.received) link.receive(String(message)); // events of `join` may have come first
     for (const text of this.#early.splice(0)) player.post(text);
@@ -213,7 +220,7 @@ export class TestGame {
     }
   }
 
-  /** Each page makes a call that no room has. Its refusal arrives after all earlier changes of the room. */
+  /** Waits until all views are current. Each page makes an unknown call, whose refusal arrives after all earlier changes of its room. */
   async #awaitViews() {
     const joined = [...this.#links].filter(({ snapshot }) => snapshot.status === "connected");
     await Promise.allSettled(joined.map((link) => link.call("", undefined)));

@@ -2,7 +2,10 @@ import { diff } from "../shared/patch.js";
 /** @import { Down } from "../shared/protocol.js" */
 
 /** @typedef {{ user: string, name: string }} User */
-/** Computes a user's view, given her last one. `isPersonal` is false if the function has not asked who she is. @typedef {(user: User, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer */
+/**
+ * Computes a user's view, given the previous one. `isPersonal` is false if the view function has not read the user's identity.
+ * @typedef {(user: User, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer
+ */
 
 /** From this many patches on, the whole view may be smaller. */
 const MANY_PATCHES = 100;
@@ -12,7 +15,7 @@ export class Views {
   #compute;
   /** @type {unknown} */
   #common;
-  /** What leads to the common view, by the view that a page has. @type {Map<unknown, Down>} */
+  /** The updates that lead to the common view, keyed by the view that a page has. @type {Map<unknown, Down>} */
   #updates = new Map();
 
   /** @param {Viewer} compute */
@@ -20,7 +23,7 @@ export class Views {
     this.#compute = compute;
   }
 
-  /** Returns a user's view, and the message that brings her page there. @param {User} user @param {unknown} before undefined for none */
+  /** Returns a user's view, and the message that updates the page to it. @param {User} user @param {unknown} before undefined for none */
   next(user, before) {
     if (this.#common === undefined) {
       const { view, isPersonal } = this.#compute(user, before);

@@ -1,6 +1,6 @@
-// Checks that a value comes back from JSON as it went in.
+// Checks that a value survives a round trip through JSON unchanged.
 
-/** It also ends the walk through a cycle. */
+/** The nesting limit. It also stops the traversal of a cyclic value. */
 const MAX_DEPTH = 100;
 
 /** @param {any} value @returns {value is Record<string, any>} */
@@ -10,7 +10,7 @@ export function isRecord(value) {
   return prototype === null || Object.getPrototypeOf(prototype) === null; // a test runner may have an Object of its own
 }
 
-/** Returns a copy for a loop. V8 makes it in much less time than it takes to read a frozen array item by item. @param {unknown[]} array */
+/** Copies an array before a loop. V8 copies a frozen array much faster than it reads one item by item. @param {unknown[]} array */
 export const thaw = (array) => Array.from(array);
 
 /** @param {unknown} value */
@@ -68,5 +68,8 @@ export function checkJSON(root, name, checked, visit) {
   return root;
 }
 
-/** Returns a copy that later changes do not reach, or throws like `checkJSON`. @param {unknown} value @param {string} name @returns {unknown} */
+/**
+ * Returns a deep copy, or throws like `checkJSON`.
+ * @param {unknown} value @param {string} name @returns {unknown}
+ */
 export const copyJSON = (value, name) => value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name)));

@@ -1,10 +1,10 @@
-// The difference between two views. Immer's own patches describe the state, and would show a user what her view hides.
+// Computes the difference between two views. Immer's own patches describe the state, and would reveal what a user's view hides.
 
 import { isRecord, thaw } from "./json.js";
 
 /** @typedef {(string | number)[]} Path */
 /**
- * It deletes a property, sets a value, or replaces a range of an array.
+ * A patch deletes a property, sets a value, or replaces a range of an array.
  * @typedef {[path: Path] | [path: Path, value: unknown] | [path: Path, start: number, count: number, items: unknown[]]} Patch
  */
 
