@@ -120,7 +120,7 @@ func New(cfg Config) (*Agent, error) {
 	return a, nil
 }
 
-// chooseServers sets a.servers, and adapts a.cfg to them. Nothing else asks whether the agent runs processes.
+// chooseServers sets a.servers, and adapts a.cfg to them.
 func (a *Agent) chooseServers() error {
 	cfg := &a.cfg
 	if cfg.Process == nil {

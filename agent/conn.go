@@ -50,7 +50,7 @@ type serverConn struct {
 	unanswered  atomic.Int32 // pings of the client that await their pong
 
 	replies replyWatch // whether the server still owes a reply on this connection
-	// isClosedForGood is set by a close frame that announces no restart. The client then gets that frame's code.
+	// isClosedForGood is set by a close frame whose code does not announce a restart. The client then gets that frame's code.
 	isClosedForGood atomic.Bool
 
 	unconfirmed atomic.Bool   // a message was written after the last ping
@@ -71,6 +71,7 @@ func dialServer(ctx context.Context, u *url.URL, options websocket.Options) (*se
 	if err != nil {
 		return nil, err
 	}
+
 	c := &serverConn{Conn: conn.Conn, response: conn, pongs: make(chan struct{}, 1)}
 	c.reader = wsutil.Reader{
 		Source: bufio.NewReader(conn.Reader), State: ws.StateClientSide, MaxMessageSize: maxServerMessage,
@@ -93,6 +94,7 @@ func (c *serverConn) acceptExtensions() error {
 	if c.inflater == nil {
 		return &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server chose an extension that was not offered, or invalid parameters"}
 	}
+
 	c.reader.State |= ws.StateExtended
 	c.reader.Extensions = []wsutil.RecvExtension{&c.deflate}
 	c.reader.MaxMessageSize = int64(deflate.MaxCompressed(maxServerMessage))
@@ -118,7 +120,7 @@ func (c *serverConn) writeKeepAlive(m message) error {
 	return c.writeFrame(m.op, m.data)
 }
 
-// writeEnd ends the connection as the client has ended its own.
+// writeEnd closes the connection in the same way as the client closed its own: with a close code, without one, or without a close frame.
 func (c *serverConn) writeEnd(code wire.Code, reason string) error {
 	switch {
 	case code.Sendable():
@@ -126,13 +128,14 @@ func (c *serverConn) writeEnd(code wire.Code, reason string) error {
 	case code == wire.CodeNoStatus:
 		return c.writeFrame(ws.OpClose, nil)
 	}
+
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok { // Close could reset the connection and discard messages
 		return half.CloseWrite()
 	}
 	return c.Close()
 }
 
-// flushPing is random, so that a client's ping cannot confirm a flush.
+// flushPing is the payload of the ping in confirmWrites. It is random, so that a client's ping cannot confirm a flush.
 var flushPing = rand.Text()
 
 // confirmWrites pings the server, and reports whether the server has read all written messages before ctx ends.
@@ -143,6 +146,7 @@ func (c *serverConn) confirmWrites(ctx context.Context) bool {
 	if !hasWritten {
 		return true
 	}
+
 	_ = c.writeFrame(ws.OpPing, []byte(flushPing)) // the reader detects a broken connection
 	select {
 	case _, ok := <-c.pongs:
@@ -165,6 +169,7 @@ func (c *serverConn) readMessage() (m message, err error) {
 		m.op = header.OpCode
 		m.data, err = c.readContent(header)
 	}
+
 	if errors.Is(err, wsutil.ErrMessageTooLarge) || errors.Is(err, deflate.ErrTooBig) {
 		return m, errServerMessageTooBig
 	}
@@ -182,6 +187,7 @@ func (c *serverConn) readContent(header ws.Header) ([]byte, error) {
 		err = c.inflater.Inflate(&content, data, maxServerMessage)
 		data = content.Bytes()
 	}
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -202,6 +208,7 @@ func (c *serverConn) handleControl(header ws.Header, body io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	switch header.OpCode {
 	case ws.OpPing:
 		_ = c.writeFrame(ws.OpPong, data)

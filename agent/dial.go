@@ -23,6 +23,7 @@ func (r *relay) dial() (*serverConn, error) {
 		r.watchHandshake(ctx)
 		cancel()
 	})
+
 	if r.upgrade.isPending { // no node limits the wait of any other session
 		defer r.server.hang.limit.beginRequest()()
 	}
@@ -34,17 +35,20 @@ func (r *relay) dial() (*serverConn, error) {
 	})
 	r.server.hang.endWait(isAnswer(err))
 	r.wasRead = isUpgradeLeftOpen(err) || r.wasRead && !isAnswer(err)
+
 	if err == nil {
 		r.server.hang.watchSocket(r.url, conn)
 	}
 	cancel()
 	watching.Wait()
+
 	if err != nil && (r.ctx.Err() != nil || r.upgrade.passesRefusal() && errors.Is(err, context.Canceled)) {
 		return nil, err
 	}
 	if isWarming && r.server.warmUp.holdsUpgrade(err) {
 		return nil, errWarmingUp
 	}
+
 	if r.upgrade.passesRefusal() && isDropped(err) && r.server.health.isRunning(r.ctx) {
 		err = errServerDropped
 	}
@@ -57,6 +61,7 @@ func (r *relay) dial() (*serverConn, error) {
 	} else if isRefused && meansDown(err) && r.server.answers(r.ctx) {
 		err = explained // 503 concerns only this client, as with a room that is full
 	}
+
 	r.server.health.dialed(err)
 	if !meansDown(err) {
 		chans.Wake(r.responded)
@@ -73,7 +78,7 @@ func hasStatus(err error) bool {
 }
 
 // watchHandshake returns when the handshake should be given up. A paused server answers once it continues, so the handshake stays
-// open while the client waits, unless later ones succeed. If the client has chosen the path, the server may simply ignore that
+// open while the client waits, unless later handshakes succeed. If the client has chosen the path, the server may simply ignore that
 // path, and the client's node limits the wait.
 func (r *relay) watchHandshake(ctx context.Context) {
 	a := r.agent
@@ -83,6 +88,7 @@ func (r *relay) watchHandshake(ctx context.Context) {
 		if !r.upgrade.passesRefusal() && (answered || left) {
 			return
 		}
+
 		if r.upgrade.passesRefusal() && !answered {
 			answered = r.server.answers(ctx) || ctx.Err() != nil
 		}

@@ -24,7 +24,7 @@ func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
 	return roomURL(a.cfg.ServerURL, name)
 }
 
-// mapPaths returns the translation for req. server is the result of serverURL.
+// mapPaths returns the translation between the client's and the server's URLs for req. server is the result of serverURL.
 func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
 	m := &pathMap{server: server, roomParams: a.roomParams, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
 	if sdk.RequestFlags(req)&wire.RequestOwnHost != 0 {

@@ -25,9 +25,10 @@ const (
 	// probeAfter is how long a server may answer nothing before the agent probes it, or be silent before the agent pings it.
 	probeAfter = 2 * time.Second
 	pongWait   = time.Second
-	// probeTimeout limits one probe. The rooms move after two in a row at the earliest.
+	// probeTimeout limits one probe. The rooms move after two failed probes in a row at the earliest.
 	probeTimeout = 2 * time.Second
-	// maxUploadSilence is how long an upload excuses a server's silence. A hung server's socket takes a slow upload just as well.
+	// maxUploadSilence is how long a slow upload can explain a server's silence. It needs a limit, because the socket of a hung server
+	// accepts a slow upload too.
 	maxUploadSilence = 30 * time.Second
 	// probePath is a path that no server knows, so its 404 costs little and changes nothing.
 	probePath = "/.well-known/trunkline-probe"
@@ -39,7 +40,7 @@ const (
 // probe, which decides. A server without clients is never probed.
 type hangWatch struct {
 	probe  func(context.Context) bool // reports whether the server has reacted before the context's end
-	report func(sdk.Health)           // gets the result of each failed probe, and of the one that ends them
+	report func(sdk.Health)           // gets the result of each failed probe, and of the successful one that ends a series
 	limit  hangLimit                  // how long the server keeps its rooms without a reaction
 	gaveUp atomic.Bool                // the last report was sdk.Failed
 
@@ -54,7 +55,7 @@ type hangWatch struct {
 	mu           sync.Mutex                  // guards the fields below
 	waiting      int                         // requests and upgrades without a response
 	waitingSince time.Time                   // since when the server owes a response, even to a client that has left; or zero
-	answers      int                         // all so far; a change ends the probes
+	answers      int                         // the number of answers so far; a change ends a series of probes
 	open         map[*watchedReader]struct{} // WebSockets and response bodies, whose silence causes a probe
 }
 
@@ -62,7 +63,7 @@ func newHangWatch(probe func(context.Context) bool, report func(sdk.Health)) *ha
 	return &hangWatch{probe: probe, report: report, start: time.Now(), open: map[*watchedReader]struct{}{}}
 }
 
-// beginWait precedes a request or an upgrade, and endWait follows it.
+// beginWait records that the server owes the response to a request or an upgrade. Call endWait when that wait is over.
 func (w *hangWatch) beginWait() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -119,14 +120,14 @@ func (w *hangWatch) watch(r io.ReadCloser, conn *serverConn) *watchedReader {
 	return watched
 }
 
-// watchResponse replaces the response's body.
+// watchResponse replaces the response's body with a watchedReader.
 func (w *hangWatch) watchResponse(response *http.Response) {
 	body := w.watch(response.Body, nil)
 	body.isDownload = response.ContentLength > 0
 	response.Body = body
 }
 
-// watchSocket must precede the first read of a WebSocket that the server has accepted at u.
+// watchSocket starts to watch a WebSocket that the server has accepted at u. Call it before the first read.
 func (w *hangWatch) watchSocket(u *url.URL, conn *serverConn) {
 	w.upgradeURL.Store(u)
 	watched := w.watch(io.NopCloser(conn.response.Reader), conn)
@@ -183,12 +184,14 @@ func (r *watchedReader) Close() error {
 func (w *hangWatch) run(ctx context.Context) {
 	var pings sync.WaitGroup
 	defer pings.Wait()
+
 	for pinged := false; chans.Sleep(ctx, hangCheckInterval); {
 		isQuiet := w.age(&w.heardAt) >= probeAfter
 		if isQuiet && !pinged {
 			pings.Go(w.ping) // the write may block
 		}
 		pinged = isQuiet
+
 		if w.needsProbe() {
 			w.probeUntilAnswer(ctx)
 			pinged = false
@@ -207,6 +210,7 @@ func (w *hangWatch) ping() {
 		}
 	}
 	w.mu.Unlock()
+
 	if conn != nil {
 		_ = conn.writeKeepAlive(message{op: ws.OpPing}) // the reader detects a broken connection
 	}
@@ -218,15 +222,17 @@ func (w *hangWatch) needsProbe() bool {
 			return true
 		}
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	isLate := !w.waitingSince.IsZero() && time.Since(w.waitingSince) >= probeAfter
-	isBusy := w.age(&w.downloadAt) < probeAfter // a probe would only queue behind that work, which ends
+	isBusy := w.age(&w.downloadAt) < probeAfter // a probe would only queue behind the download, which ends eventually
 	return isLate && !isBusy || len(w.open) > 0 && w.age(&w.heardAt) >= probeAfter+pongWait
 }
 
-// probeUntilAnswer lets the server keep its rooms for one more probe, in which the agents of other paused servers notice theirs.
-// A server that still sends messages keeps them too, because it may only be full.
+// probeUntilAnswer probes the server until it reacts, and reports its health after each probe. After the first failure, the server keeps
+// its rooms for one more probe, in which the agents of other paused servers notice their own pauses. A server that still sends messages
+// keeps its rooms too, because it may only be full.
 func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 	answers := w.countAnswers()
 	since := time.Now().Add(-probeAfter)
@@ -235,6 +241,7 @@ func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 		if reacted || w.countAnswers() != answers {
 			break
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -244,6 +251,7 @@ func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 			w.conclude(sdk.Failed)
 		}
 	}
+
 	w.noteAnswer()
 	w.conclude(sdk.Healthy)
 }
@@ -274,8 +282,8 @@ func (w *hangWatch) probeOnce(ctx context.Context) bool {
 
 var errReacted = errors.New("the server has reacted")
 
-// reacts reports whether the server answers or drops any of three requests before ctx ends. Many servers ignore the paths that
-// they do not know, or all that is no upgrade. The upgrade lacks its key, so it opens no session.
+// reacts reports whether the server answers or drops any of three requests before ctx ends. One would not do, because many servers ignore
+// unknown paths, or every request that is not an upgrade. The upgrade lacks its key, so it opens no session.
 func (s *upstream) reacts(ctx context.Context) bool {
 	home, err := roomURL(s.url, "")
 	if err != nil {
@@ -283,6 +291,7 @@ func (s *upstream) reacts(ctx context.Context) bool {
 	}
 	unknown := &url.URL{Scheme: home.Scheme, Host: home.Host, Path: probePath}
 	upgrade := http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var requests sync.WaitGroup
@@ -294,6 +303,7 @@ func (s *upstream) reacts(ctx context.Context) bool {
 			}
 		})
 	}
+
 	ask(unknown, http.Header{})
 	if chans.Sleep(ctx, probeTimeout/2) {
 		ask(home, http.Header{})
@@ -303,7 +313,7 @@ func (s *upstream) reacts(ctx context.Context) bool {
 	return errors.Is(context.Cause(ctx), errReacted)
 }
 
-// get returns the status of a request without the URL's query. With it, Socket.IO might open a session.
+// get sends a GET to u without its query, and returns the status. With the query, Socket.IO might open a session.
 func (s *upstream) get(ctx context.Context, u *url.URL, header http.Header) (int, error) {
 	return s.getWithQuery(ctx, &url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}, header)
 }

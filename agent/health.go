@@ -105,12 +105,14 @@ func (h *serverHealth) dialed(err error) {
 		h.set(sdk.Healthy)
 		return
 	}
+
 	if isDropped(err) && h.open > 0 {
 		return // many servers reject a single request in this way
 	}
 	if h.hang != sdk.Healthy && isTimeout(err) {
 		return // a server that is only busy accepts nothing either, so hangWatch decides
 	}
+
 	if h.health == sdk.Healthy {
 		h.downAt = time.Now()
 	}
@@ -121,8 +123,8 @@ func (h *serverHealth) dialed(err error) {
 	chans.Wake(h.failed)
 }
 
-// responded is like dialed without an error, for a request. That may have used an old connection, which a server keeps after it has
-// stopped listening. So only the probe ends such a server's downtime.
+// responded is like dialed without an error, for a request. The request may have used an old connection, which a server keeps after it
+// has stopped listening. So only the probe ends such a server's downtime.
 func (h *serverHealth) responded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -133,11 +135,13 @@ func (h *serverHealth) responded() {
 	}
 }
 
-// disconnected lets the server keep its rooms for at least grace. If it refuses connections, that time has begun with the refusals.
+// disconnected records the end of a connection, and lets the server keep its rooms for at least grace. If the server refuses
+// connections, that time counts from when it went down.
 func (h *serverHealth) disconnected(grace time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.open--
+
 	end := time.Now().Add(grace)
 	if h.health != sdk.Healthy && h.refuses {
 		end = h.downAt.Add(grace)
@@ -147,7 +151,7 @@ func (h *serverHealth) disconnected(grace time.Duration) {
 	}
 }
 
-// isRunning reports whether the server keeps an idle connection open. It tells a server that rejects a client by dropping its
+// isRunning reports whether the server keeps an idle connection open. That distinguishes a server that rejects a client by dropping its
 // connection from one that has crashed.
 func (h *serverHealth) isRunning(ctx context.Context) bool {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", h.addr)
@@ -188,6 +192,7 @@ func (h *serverHealth) check(ctx context.Context) (down bool) {
 	mustProbe := h.portClosed && h.health != sdk.Healthy
 	h.mu.Unlock()
 	portOpened := mustProbe && h.probe(ctx) == nil
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.health == sdk.Healthy || portOpened || !h.portClosed && time.Since(h.failedAt) >= failureTTL {
@@ -198,8 +203,8 @@ func (h *serverHealth) check(ctx context.Context) (down bool) {
 	return true
 }
 
-// setDown keeps the rooms of a server that is still in use, or may be restarting. Only a recovery ends Failed, because each
-// interruption would halt the moves. The caller holds h.mu.
+// setDown sets the health to Failed, or to Degraded if the server is still in use or may be restarting, so that it keeps its rooms. Only
+// a recovery ends Failed, because each interruption would halt the moves. The caller holds h.mu.
 func (h *serverHealth) setDown() {
 	if h.health != sdk.Failed && (h.isInUse() || time.Now().Before(h.graceEnd)) {
 		h.set(sdk.Degraded)
@@ -208,8 +213,8 @@ func (h *serverHealth) setDown() {
 	}
 }
 
-// isInUse treats a server that has stopped listening like a planned stop: its requests may finish, but its WebSockets and endless
-// streams get only the time of a restart. The caller holds h.mu.
+// isInUse reports whether a server that is down still serves clients. A server that has stopped listening counts as making a planned
+// stop: its requests may finish, but its WebSockets and endless streams get only the time of a restart. The caller holds h.mu.
 func (h *serverHealth) isInUse() bool {
 	if !h.refuses {
 		return h.open > 0

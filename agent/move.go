@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file gives a room to another agent.
+// This file hands a room over to another agent.
 
 const (
 	// firstConnectionWait is how long a room's first session may wait in Join. It lets restartGrace pass and a move begin.
@@ -56,6 +56,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 	chans.Wake(a.moveRequest(room))
 	stopCtx, cancel := context.WithTimeout(context.Background(), moveStopTime)
 	defer cancel()
+
 	var m *match
 	_ = room.Do(func() { // fails if the room is already released
 		m = useOf(room).match
@@ -64,6 +65,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 		if a.servers.takesNoMessages() {
 			wait = 0
 		}
+
 		ctx, cancel := context.WithTimeout(room.Context(), wait)
 		defer cancel()
 		var flushes sync.WaitGroup
@@ -72,6 +74,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 		}
 		flushes.Wait()
 	})
+
 	if m != nil {
 		m.stop(stopCtx)
 	}

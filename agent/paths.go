@@ -47,6 +47,7 @@ func (m *pathMap) toServer(target string) *url.URL {
 	if rest != "" {
 		path = strings.TrimSuffix(path, "/") + rest
 	}
+
 	u := &url.URL{Scheme: m.server.Scheme, Host: m.server.Host, Opaque: path, RawQuery: m.mergeQuery(query), ForceQuery: hasQuery}
 	if strings.HasPrefix(path, "//") { // as Opaque, it would name a host
 		u.Opaque = ""
@@ -79,6 +80,7 @@ func (m *pathMap) rewriteLocation(header http.Header) {
 	if u == nil {
 		return
 	}
+
 	isPublic := strings.EqualFold(u.Host, m.host)
 	keepsOrigin := u.Host == "" || isPublic && m.prefix == ""
 	if !keepsOrigin {
@@ -90,6 +92,7 @@ func (m *pathMap) rewriteLocation(header http.Header) {
 		u.Host = m.host
 		location.Origin = u.String()
 	}
+
 	_, knowsPrefix := rawurl.CutSegments(location.Path, m.prefix) // the server has used X-Forwarded-Prefix
 	rest, inside := rawurl.CutSegments(location.Path, strings.TrimSuffix(m.server.EscapedPath(), "/"))
 	if inside && !knowsPrefix {

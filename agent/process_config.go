@@ -58,8 +58,8 @@ type ProcessConfig struct {
 	// FinishWithin is how long running rooms may continue after the context of [Agent.Run] has ended. Their processes are then
 	// stopped, and have StopTimeout for their open requests.
 	FinishWithin time.Duration
-	// ReportOutput lets the last lines of a process that has failed through to the node, which shows them to all who may look at the
-	// room in its admin API. By default they stay in the agent's log, because they may hold game data.
+	// ReportOutput sends the last lines of a failed process's output to the node, whose admin API shows them to all who may look at the
+	// room. By default they stay in the agent's log, because they may hold game data.
 	ReportOutput bool
 	// StdinOpen gives each process a standard input that stays open and silent, for a server that reads commands from its console. By
 	// default, the input ends at once.
@@ -79,7 +79,7 @@ func withPort(serverURL, port string) string {
 	return strings.ReplaceAll(serverURL, portPlaceholder, port)
 }
 
-// check validates c for an agent's URL and secret, and logs what is only suspect.
+// check validates c for an agent's URL and secret. It logs warnings about what is only probably a mistake.
 func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error {
 	switch {
 	case len(c.Command) == 0:
@@ -93,12 +93,14 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 	case strings.Count(serverURL, portPlaceholder) > 1:
 		return fmt.Errorf("invalid server URL %.64q: {port} may stand only after the host", serverURL)
 	}
+
 	if err := checkRoomMemory(c.RoomMemory); err != nil {
 		return err
 	}
 	if err := checkReadyPath(c.ReadyPath); err != nil {
 		return err
 	}
+
 	for _, arg := range c.Command {
 		if revealsSecret(arg, secret) {
 			return errors.New("invalid command: it contains the app's secret, which every user of the machine could read there")
@@ -107,6 +109,7 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 			return fmt.Errorf("invalid argument %.64q: clients choose a room's name, so use {room-id}, or read TRUNKLINE_ROOM", arg)
 		}
 	}
+
 	warnings, err := command.Check(c.Command)
 	if err != nil {
 		return fmt.Errorf("%w %.64q: %w", ErrCannotRun, c.Command[0], err)
@@ -114,6 +117,7 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 	for _, warning := range warnings {
 		log.Warn("check the command: " + warning)
 	}
+
 	if !supervisor.IsReady() {
 		return errors.New("agent: Config.Process is set, so the program's main function must first call agent.Supervise")
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxFailures within failureWindow ban a room for as long again.
+	// A room that fails maxFailures times within failureWindow is banned for another failureWindow.
 	maxFailures   = 3
 	failureWindow = time.Minute
 )
@@ -33,6 +33,7 @@ func (h *failureHistory) addFailure(room wire.RoomID, name string) {
 	if h.byRoom == nil {
 		h.byRoom = map[wire.RoomID]roomFailures{}
 	}
+
 	maps.DeleteFunc(h.byRoom, func(_ wire.RoomID, f roomFailures) bool { return isOldFailure(f.times[len(f.times)-1]) })
 	recent := slices.DeleteFunc(h.byRoom[room].times, isOldFailure)
 	h.byRoom[room] = roomFailures{name: name, times: append(recent, time.Now())}
@@ -40,7 +41,7 @@ func (h *failureHistory) addFailure(room wire.RoomID, name string) {
 
 func isOldFailure(at time.Time) bool { return time.Since(at) >= failureWindow }
 
-// nameOf returns "" unless the room has failed lately.
+// nameOf returns the name of a room that has failed lately, or "" for any other room.
 func (h *failureHistory) nameOf(room wire.RoomID) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -19,7 +19,7 @@ const (
 	defaultStartsPerMinute = 30
 )
 
-// starter is the caller for whom a process starts. The zero value has the app's secret, and no limits of its own.
+// starter is the caller for whom a process starts. The zero value is a caller with the app's secret, who has no limits of its own.
 type starter struct {
 	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
 	addr netip.Addr // invalid for loopback, and for a create that has passed an older node
@@ -27,7 +27,8 @@ type starter struct {
 	isCreator bool // the address may be that of a matchmaker, which creates the rooms of all users
 }
 
-// countedAddr returns the address against which a limit counts the start, if there is one. Only a limit that is set counts creates.
+// countedAddr returns the address against which a limit counts the start, or an invalid address if there is none. A create counts only
+// if isSet, which states that the limit was configured explicitly.
 func (s starter) countedAddr(isSet bool) netip.Addr {
 	if s.isCreator && !isSet {
 		return netip.Addr{}
@@ -39,6 +40,7 @@ func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
 	if flags&wire.RequestServer != 0 {
 		return s
 	}
+
 	ip, _ := netip.ParseAddr(addr)
 	s.user = "user " + user
 	if flags&wire.RequestAnonymous != 0 {
@@ -76,8 +78,8 @@ type roomLimits struct {
 	isAddrRoomsSet, isStartsSet bool // MaxRoomsPerAddress and StartsPerMinute are not the defaults; constant
 
 	mu       sync.Mutex           // guards the fields below, and makes each decision over all limits atomic
-	rooms    int                  // that have a process
-	refusals map[string]time.Time // by user, so that no single one can order many machines; by room for callers with the secret
+	rooms    int                  // the number of rooms that have a process
+	refusals map[string]time.Time // by user, so that no single user can cause many machines to be added; by room for callers with the secret
 }
 
 func newRoomLimits(cfg ProcessConfig) *roomLimits {
@@ -93,10 +95,11 @@ func newRoomLimits(cfg ProcessConfig) *roomLimits {
 	}
 }
 
-// takePlace gives s a place for a room, until release.
+// takePlace reserves a place for a room that s starts, or returns the limit's error. The place is taken until release.
 func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser {
 		return errUserRooms
 	}
@@ -109,6 +112,7 @@ func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 		l.releaseAddress(addr)
 		return err
 	}
+
 	if s.user != "" {
 		l.userRooms.Acquire(s.user, l.cfg.MaxRoomsPerUser)
 	}
@@ -116,19 +120,21 @@ func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	return nil
 }
 
-// checkStart applies the limits that keep no place for s. The caller holds l.mu.
+// checkStart applies the limits that reserve nothing for s: the agent's capacity and the rates of starts. The caller holds l.mu.
 func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	now := time.Now()
 	key := s.user
 	if key == "" {
 		key = room.String()
 	}
+
 	if l.rooms >= l.cfg.MaxRooms {
 		if len(l.refusals) < maxRefusals {
 			l.refusals[key] = now
 		}
 		return errAgentFull
 	}
+
 	userMay := s.user == "" || l.userStarts.Allow(s.user, now)
 	if !userMay {
 		return rateError{errUserStarts, l.startInterval()}
@@ -138,6 +144,7 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	if !addrMay {
 		return rateError{errAddressStarts, l.startInterval()}
 	}
+
 	delete(l.refusals, key)
 	return nil
 }
@@ -168,6 +175,7 @@ func (l *roomLimits) load() float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.refusals, func(_ string, at time.Time) bool { return time.Since(at) >= refusalMemory })
+
 	if l.rooms < l.cfg.MaxRooms {
 		return 0
 	}

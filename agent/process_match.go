@@ -47,7 +47,7 @@ type matchEnv struct {
 	failures  failureHistory      // bans rooms
 	build     buildHealth         // shows a broken command
 	reports   processReports      // tell the node about the processes
-	slots     *semaphore.Weighted // processes. One that is stopping has its slot, but no longer counts in limits
+	slots     *semaphore.Weighted // one for each process. A process that is stopping keeps its slot, but no longer counts in limits
 	log       *slog.Logger        // never nil
 	running   sync.WaitGroup      // the goroutines of all matches
 }
@@ -59,7 +59,7 @@ type match struct {
 	env    *matchEnv      // the same for all matches of the agent
 	room   *sdk.Room      // it may have left the agent
 	use    *roomUse       // the room's Data, for calls outside its handlers
-	place  starter        // for whom the room counts
+	place  starter        // the caller against whose limits the room counts
 	data   []byte         // the body of the create, or nil
 	log    *slog.Logger   // names the room
 	report *processReport // tells the node about each process
@@ -124,10 +124,11 @@ func (m *match) stop(ctx context.Context) {
 	}
 }
 
-// leave implements roomServer. The match knows the room's use, and chooses the time itself.
+// leave implements roomServer. It ignores its arguments, because the match knows its roomUse, and chooses the TTL itself.
 func (m *match) leave(*roomUse, time.Duration) { m.endUse() }
 
-// endUse follows a call of roomUse.begin. A process costs the same whatever it has told a client, so all keep it equally long.
+// endUse ends a use that roomUse.begin has started. A process costs the same whatever it has told a client, so all clients keep it for
+// equally long.
 func (m *match) endUse() {
 	m.mu.Lock() // orders this with end
 	defer m.mu.Unlock()
@@ -138,11 +139,12 @@ func (m *match) endUse() {
 	}
 }
 
-// run starts processes until the match ends. The room's previous process goes first, because it may still be saving.
+// run starts processes until the match ends. It first waits for the room's previous process to end, because that may still be saving.
 func (m *match) run(previous *match) {
 	defer close(m.done)
 	defer m.end(nil)
 	defer context.AfterFunc(m.ctx, func() { m.end(nil) })() // the room has left
+
 	if previous != nil {
 		<-previous.done
 	}
@@ -150,10 +152,12 @@ func (m *match) run(previous *match) {
 		m.decline()
 		return
 	}
+
 	if err := m.env.slots.Acquire(m.ctx, 1); err != nil {
 		return
 	}
 	defer m.env.slots.Release(1)
+
 	for m.ctx.Err() == nil {
 		m.chooseStartTimeout()
 		output := newProcessOutput(m.log)
@@ -185,6 +189,7 @@ func (m *match) handleExit(wasReady bool, err error, output string) error {
 		reasons = memoryReasons
 		m.markOutOfMemory()
 	}
+
 	switch {
 	case m.ctx.Err() != nil:
 		m.log.Info("stopped a room's process", "reason", stopReason(m.ctx))
@@ -193,11 +198,13 @@ func (m *match) handleExit(wasReady bool, err error, output string) error {
 		m.log.Info("a room's process has finished")
 		return errMatchOver
 	}
+
 	failures.addFailure(id, m.room.Name())
 	if !wasReady {
 		m.log.Error("a room's process failed to start", "err", err, "output", output)
 		return m.startElsewhere(end, reasons.startFailed)
 	}
+
 	m.log.Error("a room's process has crashed", "err", err, "output", output)
 	switch {
 	case failures.isBanned(id):
@@ -255,6 +262,7 @@ func (m *match) awaitThat(ctx context.Context, wanted func(*upstream) bool) (*up
 		server := m.listening
 		changed := m.changed.Next()
 		m.mu.Unlock()
+
 		if wanted(server) {
 			return server, nil
 		}

@@ -17,7 +17,7 @@ const (
 	outputLineRate  = 100 // per second
 	outputLineBurst = 1000
 	keptOutputLines = 20
-	// An error's message is kept with this many lines in all, if the process writes its last line within errorLife of it.
+	// The first errorLines lines of an error's message are kept, if the process writes its last line within errorLife of the message.
 	errorLines = 3
 	errorLife  = 10 * time.Second
 	// errorPrefix is how much of a line is searched for the start of an error's message.
@@ -36,7 +36,7 @@ var (
 type processOutput struct {
 	log     *slog.Logger
 	limit   *rate.Limiter // of the lines in the log
-	line    []byte        // without its end so far
+	line    []byte        // the current line, which has not ended yet
 	last    lastLines     // whether logged or not
 	skipped int           // lines since the last one in the log
 }
@@ -62,6 +62,7 @@ func (o *processOutput) endLine() {
 	if line == "" {
 		return
 	}
+
 	o.last.add(line, time.Now())
 	allowed := o.limit.Allow()
 	if !allowed {
@@ -79,7 +80,7 @@ func (o *processOutput) logSkipped() {
 	}
 }
 
-// finish follows the last Write, and returns the last lines.
+// finish logs what remains, and returns the last lines. Call it after the last Write.
 func (o *processOutput) finish() string {
 	o.endLine()
 	o.logSkipped()
@@ -99,12 +100,15 @@ type lastLines struct {
 func (l *lastLines) add(line string, now time.Time) {
 	switch {
 	case errorStart.MatchString(line[:min(len(line), errorPrefix)]):
-		l.message, l.messageIndex, l.messageAt = []string{line}, l.count, now
+		l.message = []string{line}
+		l.messageIndex = l.count
+		l.messageAt = now
 	case now.Sub(l.messageAt) > errorLife:
 		l.message = nil
 	case len(l.message) < errorLines:
 		l.message = append(l.message, line)
 	}
+
 	l.tail = append(l.tail[max(len(l.tail)+1-keptOutputLines, 0):], line)
 	l.count++
 }

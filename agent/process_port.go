@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// The range is below those from which systems give out ports themselves, so no other socket gets a port by chance while its
-	// process starts.
+	// The range lies below the systems' ephemeral ports, so that no other socket gets a room's port by chance while the room's process
+	// starts.
 	firstPort    = 20000
 	portCount    = 10000
 	maxPortTries = 100
@@ -28,8 +28,8 @@ const (
 // reservedPorts is the set of the ports that this program's agents have given out.
 var reservedPorts sync.Map
 
-// portReservation keeps other rooms from a port on which its process does not listen yet, or no longer. Their clients would
-// otherwise meet in one process.
+// portReservation keeps other rooms away from a port on which a room's process does not listen yet, or no longer. Otherwise the clients
+// of two rooms could reach the same process.
 type portReservation struct {
 	port string
 	lock io.Closer // on Linux, an abstract socket that excludes the machine's other agents
@@ -59,6 +59,7 @@ func (r *portReservation) claim(host string) (err error) {
 			return err
 		}
 	}
+
 	// A trial listen would not do. A fork on another thread could keep a copy of that socket, which would pass for the room's process.
 	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, r.port), portCheckTimeout())
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// This file decides what a room's process is told.
+// This file builds the arguments and the environment of a room's process.
 
 // minEmbeddedSecret is the length from which a secret within a longer text is no coincidence.
 const minEmbeddedSecret = 8
@@ -47,11 +47,13 @@ func (t programTemplate) fill(room *sdk.Room, port string, files processFiles) (
 	if err != nil {
 		return p, err
 	}
-	// The usual form of an ID is text of the client's choice, such as "lobby".
+
+	// The arguments get the ID in hexadecimal, because its usual form is text of the client's choice, such as "lobby".
 	placeholders := strings.NewReplacer(portPlaceholder, port, roomIDPlaceholder, fmt.Sprintf("%016x", uint64(room.ID())))
 	for _, arg := range t.command {
 		p.Args = append(p.Args, placeholders.Replace(arg))
 	}
+
 	p.TempDir = files.dir
 	p.StdinOpen = t.stdinOpen
 	p.Env = slices.Concat(t.env, []string{

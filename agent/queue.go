@@ -48,12 +48,14 @@ func (q *queue) push(ctx context.Context, m message) error {
 		q.sessionBudget.Release(m.sessionCost())
 		return err
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := ctx.Err(); err != nil { // the relay may have called discard already
 		q.release(m)
 		return err
 	}
+
 	q.messages = append(q.messages, message{m.op, slices.Clone(m.data)})
 	chans.Wake(q.pushed)
 	return nil

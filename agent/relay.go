@@ -87,6 +87,7 @@ func (r *relay) enqueue(data []byte) {
 		r.handleControl(kind, payload)
 		return
 	}
+
 	var isBinary bool
 	if r.usesMarker {
 		data, isBinary = wire.CutBinaryMarker(data)
@@ -97,6 +98,7 @@ func (r *relay) enqueue(data []byte) {
 	if isBinary {
 		m.op = ws.OpBinary
 	}
+
 	ctx, cancel := context.WithTimeout(r.ctx, fullQueueWait)
 	defer cancel()
 	if err := r.queue.push(ctx, m); err != nil {
@@ -123,7 +125,7 @@ func (r *relay) leave(code wire.Code, reason string) {
 	}
 }
 
-// warnOfSize logs a close with 1009, because many clients silently reconnect and send the message again.
+// warnOfSize logs a close with the code 1009 (too big), because many clients silently reconnect and send the message again.
 func (r *relay) warnOfSize(end *sdk.CloseError) {
 	if end.Code == wire.CodeTooBig {
 		r.agent.warnings.Warn("a WebSocket was closed because of a size limit", "reason", end.Reason)
@@ -145,8 +147,10 @@ func (r *relay) run() {
 	if err == nil {
 		err = r.connectLoop()
 	}
+
 	r.stop(err)
 	r.queue.discard()
+
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
 	kicked := ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)
 	defer r.roomServer.leave(useOf(r.session.Room()), r.roomTTL(kicked))
@@ -156,6 +160,7 @@ func (r *relay) run() {
 		r.refuseUpgrade(cause)
 		r.closeSession(cause)
 	}
+
 	if chans.IsClosed(r.left) && r.awaitsReply.Load() { // after Leave, the session may already have another relay
 		_ = r.session.Close(wire.CodeCloseReply, "") // if the tunnel is down, the node replies after a timeout
 	}
@@ -195,7 +200,7 @@ func (r *relay) sendHello() {
 	}
 }
 
-// awaitRetry waits for half of delay or more, or until the server has recovered.
+// awaitRetry waits for a random time from half of delay up to delay, or until shortly after the server has recovered.
 func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct{}) {
 	select {
 	case <-time.After(delay/2 + rand.N(delay/2)):
@@ -212,6 +217,7 @@ func (r *relay) connectLoop() error {
 	delay := minRetryDelay
 	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
+
 	for {
 		isNew, err := r.findServer()
 		if err != nil {
@@ -220,6 +226,7 @@ func (r *relay) connectLoop() error {
 		if isNew {
 			downSince = time.Now()
 		}
+
 		recovery := r.server.health.recovered.Next()
 		conn, err := r.dial()
 		if err == nil {
@@ -234,12 +241,14 @@ func (r *relay) connectLoop() error {
 			isRejoin = true
 			recovery = r.server.health.recovered.Next()
 		}
+
 		if _, final := errors.AsType[*sdk.CloseError](err); final {
 			return err
 		}
 		if time.Since(downSince) >= r.agent.cfg.ServerWait && !errors.Is(err, errWarmingUp) {
 			return errServerUnreachable
 		}
+
 		awaitRetry(r.ctx, delay, recovery)
 		if r.ctx.Err() != nil && conn == nil {
 			r.agent.outages.suspend(client, downSince)
@@ -247,6 +256,7 @@ func (r *relay) connectLoop() error {
 		if r.ctx.Err() != nil || r.finished() {
 			return nil
 		}
+
 		delay = backoff.Next(delay, minRetryDelay, maxRetryDelay)
 		if !r.reconnects && !r.upgrade.isPending { // otherwise the queue starts with a new handshake
 			writeDelay = resumeDelay
@@ -264,6 +274,7 @@ func (r *relay) findServer() (isNew bool, err error) {
 	if !isNew {
 		return false, nil
 	}
+
 	address := *r.url // the hang watch may still read the old one
 	address.Host = server.host
 	r.url = &address
@@ -281,6 +292,7 @@ func (r *relay) explainEnd(err error) error {
 			return reason
 		}
 	}
+
 	keeps := !r.reconnects && r.namespaces.canRejoin(r.engineIO)
 	switch {
 	case deliberate && keeps && closed != errReconnectSocketIO && closed != errOtherProtocol &&
@@ -302,6 +314,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	defer r.server.health.disconnected(grace)
 	defer conn.Close()
 	defer context.AfterFunc(r.ctx, func() { r.disconnect(conn) })()
+
 	if err := r.acceptUpgrade(conn.response); err != nil {
 		return err
 	}
@@ -311,6 +324,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	}
 	r.conn.Store(conn)
 	defer r.conn.Store(nil)
+
 	var readErr error
 	readDone := make(chan struct{})
 	go func() {
@@ -319,6 +333,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 		readErr = r.copyToClient(conn, isRejoin)
 		_ = conn.Close() // interrupts a blocked write
 	}()
+
 	for _, packet := range connectPackets {
 		_ = conn.writeFrame(ws.OpText, packet) // the reader detects a broken connection
 	}
@@ -334,6 +349,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 		r.stop(errReconnectSocketIO)
 	case <-readDone:
 	}
+
 	_ = conn.SetReadDeadline(time.Now().Add(serverTimeout)) // limits the wait for the server's close frame
 	<-readDone
 	return readErr
@@ -354,6 +370,7 @@ func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 			r.queue.pop()
 			continue
 		}
+
 		select {
 		case <-r.queue.pushed:
 		case m := <-r.keepAlives:
@@ -374,16 +391,19 @@ func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
 			_ = r.session.SendUnreliable(wire.AppendAgentControl(nil, kind, payload)) // fails only if the session has ended
 		}
 	}
+
 	stopWarning := func() bool { return false }
 	if isRejoin && !r.reconnects {
 		stopWarning = time.AfterFunc(silenceWait, r.agent.warnOfSilence).Stop
 	}
 	defer stopWarning()
+
 	for first := true; ; first = false {
 		m, err := conn.readMessage()
 		if err != nil {
 			return err
 		}
+
 		if first {
 			stopWarning()
 		}
@@ -396,6 +416,7 @@ func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
 		if r.engineIO != "" {
 			r.namespaces.observeServer(m)
 		}
+
 		if r.usesMarker && m.op == ws.OpBinary {
 			m.data = append(m.data, wire.BinaryMarker)
 		}

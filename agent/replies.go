@@ -15,7 +15,7 @@ const (
 )
 
 // replyWatch estimates whether a server still owes its client a reply, which WebSocket itself cannot tell. Each message of the
-// server counts as the reply to the newest unanswered one, so that a message which needs none expires in a busy session too.
+// server counts as the reply to the client's newest unanswered message. So a message that needs no reply expires in a busy session too.
 // It is safe for concurrent use.
 type replyWatch struct {
 	mu         sync.Mutex  // guards all fields

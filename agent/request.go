@@ -64,6 +64,7 @@ type exchange struct {
 func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request, caller sdk.Caller) {
 	use := useOf(room)
 	use.begin()
+
 	server, err := a.serverURL(room)
 	if err == nil {
 		err = a.checkRequest(room, server, req)
@@ -73,6 +74,7 @@ func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request
 		use.end(rejectedRoomTTL)
 		return
 	}
+
 	x := &exchange{
 		agent: a, room: room, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(), roomTTL: rejectedRoomTTL,
 	}
@@ -104,10 +106,12 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			x.server.health.disconnected(shortGrace)
 		}
 	}()
+
 	if isUpload(req) {
 		x.upload = &upload{body: req.Body, began: time.Now()}
 		defer x.upload.end()
 	}
+
 	proxy := httputil.ReverseProxy{
 		Rewrite: x.rewrite, Transport: x, FlushInterval: flushInterval, BufferPool: &x.agent.buffers, ErrorLog: quietLog,
 		ModifyResponse: func(response *http.Response) error {
@@ -115,7 +119,7 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			if response.StatusCode == http.StatusUpgradeRequired {
 				response.Header["Upgrade"] = x.upgrades
 			}
-			w.Header()["Content-Type"] = nil // prevents a guess
+			w.Header()["Content-Type"] = nil // prevents content sniffing
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
@@ -127,6 +131,7 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			respondWithFailure(w, err)
 		},
 	}
+
 	if !isReadOnly(req) { // a room that leaves would wait for the response
 		ctx, cancel := context.WithCancelCause(req.Context())
 		defer cancel(nil)
@@ -155,6 +160,7 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 		r.Out.Body = r.In.Body // without the proxy's wrapper, the transport sends head and body in one write
 	}
 	r.Out.Trailer = r.In.Trailer // a copy would miss the values, which follow the body
+
 	header := r.Out.Header
 	for name, values := range r.In.Header {
 		switch {
@@ -168,8 +174,8 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	describeCaller(header, x.room, x.caller.User, x.caller.Info, sdk.RequestFlags(r.In))
 }
 
-// RoundTrip waits for a server that is down or warms up. It repeats only a request that has not reached the server, and GET and HEAD
-// without a streamed body. What a room's process has read never goes to the next one.
+// RoundTrip sends the request, and waits for a server that is down or warms up. It repeats only a request that has not reached the
+// server, or a GET or HEAD without a streamed body. A request that a room's process has read never goes to the next process.
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	start := time.Now()
@@ -181,10 +187,12 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if isNew {
 			start = time.Now()
 		}
+
 		recovery := x.server.health.recovered.Next()
 		if x.server.health.hangs() && x.leavesSoon(ctx, recovery) {
 			return nil, sdk.ErrUnhandled
 		}
+
 		attempt := x.attempt
 		if x.server.warmUp.lasts() {
 			attempt = x.attemptWhileWarming
@@ -200,9 +208,11 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 			x.roomTTL = x.roomTTLAfter(req, response.StatusCode)
 			return response, nil
 		}
+
 		if final := x.handleFailure(req, err, start); final != nil {
 			return nil, final
 		}
+
 		awaitRetry(ctx, delay, recovery)
 		if chans.IsClosed(x.leaving) || chans.IsClosed(x.agent.stopping) {
 			return nil, sdk.ErrUnhandled
@@ -225,6 +235,7 @@ func (x *exchange) handleFailure(req *http.Request, err error, start time.Time) 
 	if errors.Is(err, errWarmingUp) {
 		return nil
 	}
+
 	if x.server.hang.gaveUp.Load() && !isUnreached(err) { // the agent ends a room's process that hangs
 		err = errServerHung
 	}
@@ -232,6 +243,7 @@ func (x *exchange) handleFailure(req *http.Request, err error, start time.Time) 
 	if !isUnreached(err) && x.server.health.isRunning(ctx) {
 		return err
 	}
+
 	x.server.health.dialed(err)
 	if !isUnreached(err) && (!isReadOnly(req) || x.upload != nil) {
 		return err
@@ -252,6 +264,7 @@ func (x *exchange) findServer(req *http.Request) (isNew bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	x.server = server
 	if isNew {
 		x.paths.server.Host = server.host
@@ -287,6 +300,7 @@ func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 		x.upload.setWatch(s.hang)
 		return x.upload.roundTrip(s.transport, req)
 	}
+
 	roundTrip := s.roundTrip
 	if x.agent.cfg.Process != nil {
 		roundTrip = x.roundTripWithReceipt
@@ -313,7 +327,8 @@ func (s *upstream) roundTrip(req *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// leavesSoon waits for the room to move. A request that has reached a hung server could not be repeated.
+// leavesSoon waits a short time for the room to move or the agent to stop, and reports whether either has begun. Waiting is better than
+// sending, because a request that has reached a hung server could not be repeated.
 func (x *exchange) leavesSoon(ctx context.Context, recovery <-chan struct{}) bool {
 	select {
 	case <-x.leaving:

@@ -12,7 +12,7 @@ import (
 // Each session and request keeps its room for one of these times after its end. Clients that return earlier reach the same server.
 const (
 	emptyRoomTTL = 10 * time.Minute
-	// doubtfulRoomTTL follows an anonymous client that the server has neither clearly accepted nor rejected.
+	// doubtfulRoomTTL applies after an anonymous client that the server has neither clearly accepted nor rejected.
 	doubtfulRoomTTL = 30 * time.Second
 	// rejectedRoomTTL only lets the rejection reach the client's node, which drops the frames of a released room.
 	rejectedRoomTTL = time.Second
@@ -33,7 +33,7 @@ type roomUse struct {
 	keepUntil time.Time  // the room is not released earlier; zero until its first use has ended
 }
 
-// newRoomUse releases the room after doubtfulRoomTTL, unless a client comes.
+// newRoomUse returns a roomUse that releases the room after doubtfulRoomTTL, unless a client comes.
 func newRoomUse(room *sdk.Room) *roomUse {
 	return &roomUse{timer: time.AfterFunc(doubtfulRoomTTL, func() {
 		_ = room.Do(func() { releaseIfIdle(room) }) // fails only if the room is already gone
@@ -42,7 +42,8 @@ func newRoomUse(room *sdk.Room) *roomUse {
 
 func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
 
-// releaseIfIdle first stops the room's process, so that it has saved before another agent can start the next one.
+// releaseIfIdle releases a room that nobody needs. It first stops the room's process, so that the process has saved before another agent
+// can start the next one.
 func releaseIfIdle(room *sdk.Room) {
 	use := useOf(room)
 	if !use.isIdle() {
@@ -70,7 +71,7 @@ func (u *roomUse) begin() {
 	u.users++
 }
 
-// end follows each begin, and keeps the room for at least ttl.
+// end ends a use that begin has started, and keeps the room for at least ttl.
 func (u *roomUse) end(ttl time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -83,8 +84,8 @@ func (u *roomUse) end(ttl time.Duration) {
 	}
 }
 
-// endRefused is like end for a client that has got no process. Only the room's first client keeps it, because retries would otherwise
-// tie the room to an agent that cannot run it.
+// endRefused is like end for a client that was refused a process. Only the room's first client extends the room's stay, because retries
+// would otherwise tie the room to an agent that cannot run it.
 func (u *roomUse) endRefused() {
 	u.mu.Lock()
 	isFirst := u.keepUntil.IsZero()

@@ -28,7 +28,7 @@ const (
 var (
 	errUndelivered        = &sdk.CloseError{Code: wire.CodeUndelivered, Reason: "The agent stopped before delivering all messages; reconnect"}
 	errUndeliveredRestart = &sdk.CloseError{Code: wire.CodeRestart, Reason: errUndelivered.Reason}
-	// errUnanswered has the code after which all clients return, because the server may owe no reply at all.
+	// errUnanswered has a code after which all clients reconnect, because the server may owe no reply at all.
 	errUnanswered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room left its server, which may not have finished replying; reconnect"}
 )
 
@@ -38,6 +38,7 @@ func (a *Agent) flushAll() {
 	a.backend.StopMessages()
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
+
 	var flushes sync.WaitGroup
 	var closedAny atomic.Bool
 	for key := range a.activeRelays.Range {
@@ -54,6 +55,7 @@ func (a *Agent) flushAll() {
 			}
 		})
 	}
+
 	flushes.Wait()
 	if closedAny.Load() {
 		time.Sleep(closeForwardDelay)
@@ -82,6 +84,7 @@ func (r *relay) flush(ctx context.Context, undelivered *sdk.CloseError) (closed 
 	} else if conn != nil && !r.awaitReplies(ctx, conn) {
 		r.stop(errUnanswered)
 	}
+
 	cause, closed := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
 	if closed {
 		_ = r.session.Close(cause.Code, cause.Reason) // fails only if the session is closed or the tunnel is down
@@ -100,9 +103,10 @@ func (r *relay) awaitReplies(ctx context.Context, conn *serverConn) bool {
 	case r.reconnects || r.engineIO != "": // its node closes such a client once the room has left
 		return true
 	}
+
 	isBusy := func() bool { return conn.replies.isOwed() || conn.replies.isReplying() }
-	// What has counted as a reply may have been a broadcast or a report of progress. A stop can afford to keep listening, unlike
-	// each of a drain's many moves.
+	// A message that has counted as a reply may have been a broadcast or a report of progress. A stop can afford to keep listening for
+	// the real reply, unlike each of a drain's many moves.
 	listens := !isSDK && chans.IsClosed(r.agent.flushing)
 	for r.conn.Load() == conn && (isBusy() || listens && conn.replies.askedWithin(flushTimeout)) {
 		if !chans.Sleep(ctx, replyCheckInterval) {

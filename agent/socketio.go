@@ -94,6 +94,7 @@ func (n *namespaces) observeClient(m message) {
 	if match := ackWithID.FindSubmatch(m.data); match != nil && m.op == ws.OpText {
 		delete(n.pendingAcks, string(match[1]))
 	}
+
 	switch prefix, namespace := parsePacket(m); {
 	case prefix == packetDisconnect:
 		delete(n.connectPackets, string(namespace))
@@ -114,6 +115,7 @@ func (n *namespaces) observeServer(m message) {
 	if match := eventWithAckID.FindSubmatch(m.data); match != nil && m.op == ws.OpText {
 		n.expectAck(match[1])
 	}
+
 	prefix, namespace := parsePacket(m)
 	if prefix == packetDisconnect || prefix == packetConnectError {
 		delete(n.connectPackets, string(namespace))

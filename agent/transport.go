@@ -17,7 +17,8 @@ import (
 
 const (
 	maxIdleConns = 256
-	// idleConnTimeout is below the servers' own, such as Gunicorn's 2 s. A request fails if the server closes its connection just then.
+	// idleConnTimeout is shorter than the idle timeouts of servers, such as Gunicorn's 2 s. Otherwise a request could fail because the
+	// server closes its connection at that moment.
 	idleConnTimeout = 1500 * time.Millisecond
 	// bodyBatchSize is the largest write of a request's body.
 	bodyBatchSize = wire.RequestWindow / 4

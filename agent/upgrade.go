@@ -49,12 +49,14 @@ func (r *relay) forwardUpgrade(req *http.Request) {
 			r.upgrade.offered = append(r.upgrade.offered, name)
 		}
 	}
+
 	if deflate.Accept(strings.Join(req.Header.Values(deflate.Header), ",")) != "" {
 		r.upgrade.extensions = deflate.Offer
 	}
 	if r.upgrade.flags&wire.RequestAgentPath != 0 {
 		return
 	}
+
 	r.upgrade.paths = r.agent.mapPaths(r.url, req)
 	r.url = r.upgrade.paths.toServer(sdk.RequestTarget(req))
 	r.host = req.Host
@@ -88,14 +90,16 @@ func (r *relay) acceptUpgrade(conn *websocket.Conn) error {
 		}
 		return nil
 	}
+
 	var header http.Header
 	if u.paths != nil {
 		header = conn.Header
 	}
-	// The other offers stay, because some clients send a token among them.
+	// The chosen subprotocol moves to the front. The other offers stay, because some clients send a token among them.
 	if i := slices.Index(u.offered, conn.Protocol); i > 0 {
 		u.offered = slices.Concat(u.offered[i:i+1], u.offered[:i], u.offered[i+1:])
 	}
+
 	u.chosen = &conn.Protocol
 	u.deflates = conn.Header.Get(deflate.Header) != ""
 	return r.respond(http.StatusSwitchingProtocols, header, conn.Protocol, nil)
@@ -136,6 +140,7 @@ func (r *relay) respond(status int, header http.Header, protocol string, body []
 	if head.Check() != nil {
 		return errHeadersTooLong
 	}
+
 	if status == http.StatusSwitchingProtocols {
 		head.Flags = wire.ResponseMarked
 		if r.upgrade.deflates {
@@ -143,6 +148,7 @@ func (r *relay) respond(status int, header http.Header, protocol string, body []
 		}
 		r.sendHello() // no earlier, because another agent can take over a session only until its first message
 	}
+
 	r.upgrade.isPending = false
 	_ = r.session.Send(append(head.Append(nil), body...)) // fails only if the session has ended
 	return nil

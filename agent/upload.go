@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxSocketBuffers exceeds what a connection takes by default while the server reads nothing.
+// maxSocketBuffers is more than a connection's buffers accept by default while the server reads nothing.
 const maxSocketBuffers = 8 << 20
 
 // upload passes a streamed request body to the transport, and tells the hangWatch whether it waits for client or server.
@@ -35,12 +35,14 @@ func (u *upload) roundTrip(transport *http.Transport, req *http.Request) (*http.
 		req.ContentLength = -1 // unlike HTTP/2, HTTP/1.1 has trailers only after chunks
 		req.TransferEncoding = []string{"chunked"}
 	}
+
 	u.readAt.Store(int64(time.Since(u.watch.start)))
 	u.watch.uploads.Store(u, nil)
 	response, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
+
 	u.watch.noteAnswer()
 	body := u.watch.watch(response.Body, nil)
 	body.forget() // the response may be silent because the client is, so isOverdue decides
@@ -53,7 +55,7 @@ func (u *upload) bind(info httptrace.GotConnInfo) {
 	u.unbind = context.AfterFunc(httpConnOf(info.Conn).ctx, func() { u.body.Close() })
 }
 
-// setWatch precedes roundTrip. The watch changes if a room's process has restarted since a failed dial.
+// setWatch sets the hang watch for the next roundTrip. The watch changes if a room's process has restarted since a failed dial.
 func (u *upload) setWatch(watch *hangWatch) {
 	if u.watch == watch {
 		return
@@ -77,10 +79,11 @@ func (u *upload) Read(p []byte) (int, error) {
 	u.awaitsClient.Store(true)
 	defer u.awaitsClient.Store(false)
 	n, err := u.body.Read(p)
+
 	now := int64(time.Since(u.watch.start))
 	u.readAt.Store(now)
 	u.passed += int64(n)
-	if u.passed > maxSocketBuffers { // the server reads
+	if u.passed > maxSocketBuffers { // so the server must be reading
 		u.watch.dataAt.Store(now)
 	}
 	return n, err

@@ -24,7 +24,8 @@ type upstream struct {
 	isOutOfMemory atomic.Bool // set when a room's process has ended for that reason
 }
 
-// newUpstream takes a URL as text and parsed. onHealth gets each change of the health, and onHang each result of the hang watch.
+// newUpstream returns the upstream for a URL, which it takes both as text and parsed. onHealth gets each change of the health, and onHang
+// each result of the hang watch.
 func newUpstream(text string, u *url.URL, onHealth, onHang func(sdk.Health)) *upstream {
 	addr := websocket.Addr(&url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host})
 	s := &upstream{url: text, host: u.Host, health: newServerHealth(addr, onHealth), transport: newTransport()}

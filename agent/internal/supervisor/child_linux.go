@@ -14,7 +14,7 @@ import (
 // child is a supervisor process, as its parent sees it.
 type child struct {
 	cmd *exec.Cmd
-	// lifeline is the supervisor's standard input. It kills the tree when that closes, which also follows the parent's death.
+	// lifeline is the supervisor's standard input. The supervisor kills the tree when it closes, as it does at the parent's death.
 	lifeline io.WriteCloser
 	reports  *os.File     // see reportsFD
 	decoder  *gob.Decoder // of reports
@@ -29,6 +29,7 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	cmd.Path = path
 	cmd.Args = []string{processName}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals reach only the parent
+
 	reports, reporter, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -42,10 +43,13 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	if err != nil {
 		return nil, errors.Join(err, reports.Close())
 	}
-	// As arguments, the command would make the supervisor a target of whoever kills the program by its name.
+
+	// The command goes through the pipe. In the supervisor's arguments, it would make the supervisor a target of whoever kills the
+	// program by its name.
 	if err := gob.NewEncoder(lifeline).Encode(p); err != nil {
 		return nil, errors.Join(err, lifeline.Close(), supervisors.wait(cmd), reports.Close())
 	}
+
 	c := &child{cmd: cmd, lifeline: lifeline, reports: reports, decoder: gob.NewDecoder(reports)}
 	_ = c.decoder.Decode(&c.started) // after a failure, the output and wait have the cause
 	return c, nil
@@ -59,11 +63,12 @@ func (c *child) terminate() { _ = c.cmd.Process.Signal(syscall.SIGTERM) } // fai
 
 func (c *child) kill() { _ = c.lifeline.Close() }
 
-// wait also kills what remains of the supervisor's session, in case the supervisor was itself killed. It collects the supervisor only
-// afterwards, because that frees its ID for the session of a stranger.
+// wait returns the program's Exit. It also kills what remains of the supervisor's session, in case the supervisor was itself killed. It
+// reaps the supervisor only afterwards, because that frees its ID for an unrelated session.
 func (c *child) wait() (exit Exit) {
 	defer c.reports.Close()
 	isReported := c.decoder.Decode(&exit) == nil
+
 	var err error = unix.EINTR
 	for errors.Is(err, unix.EINTR) {
 		err = unix.Waitid(unix.P_PID, c.cmd.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
@@ -71,6 +76,7 @@ func (c *child) wait() (exit Exit) {
 	if err == nil {
 		killSession(c.cmd.Process.Pid)
 	}
+
 	_ = supervisors.wait(c.cmd) // the state has the result, and a broken output is no failure
 	if !isReported {
 		return exitOfState(c.cmd.ProcessState)
@@ -78,12 +84,13 @@ func (c *child) wait() (exit Exit) {
 	return exit
 }
 
-// killSession spares the session's leader.
+// killSession kills all processes of a session except its leader.
 func killSession(id int) {
 	isInSession := func(pid int) bool {
 		session, err := unix.Getsid(pid)
 		return err == nil && session == id
 	}
+
 	for _, pid := range allProcesses() {
 		if pid == id || !isInSession(pid) {
 			continue

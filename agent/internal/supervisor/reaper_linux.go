@@ -34,12 +34,13 @@ type startReport struct {
 	IsSubreaper, HasOOMScore bool
 }
 
-// takeOver exits at the end if this process was started as a supervisor, and otherwise returns at once.
+// takeOver runs the supervisor and then exits, if this process was started as one. Otherwise it returns at once.
 func takeOver() {
 	isSetID := os.Getuid() != os.Geteuid() || os.Getgid() != os.Getegid() // such a program must not run its caller's command
 	if len(os.Args) != 1 || os.Args[0] != processName || isSetID {
 		return
 	}
+
 	runtime.LockOSThread() // Pdeathsig depends on the life of the thread that starts the program
 	status := 0
 	if err := supervise(); err != nil {
@@ -56,6 +57,7 @@ func supervise() (err error) {
 	r := reaper{exits: make(chan os.Signal, 1), stops: make(chan os.Signal, 1), terminated: map[int]bool{}}
 	signal.Notify(r.exits, unix.SIGCHLD)
 	signal.Notify(r.stops, unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
+
 	var p Program
 	if err := gob.NewDecoder(os.Stdin).Decode(&p); err != nil {
 		return fmt.Errorf("read the command: %w", err)
@@ -69,9 +71,10 @@ func supervise() (err error) {
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	restoreOOMScore, scoreErr := raiseOOMScore()
 	started := startReport{IsSubreaper: r.adopts, HasOOMScore: scoreErr == nil}
-	if p.Path == "" { // a trial
+	if p.Path == "" { // trySupervisor runs no program
 		return reports.Encode(started)
 	}
+
 	input, err := openInput(p.StdinOpen)
 	if err != nil {
 		return fmt.Errorf("open the standard input of %s: %w", p.Path, err)
@@ -81,9 +84,11 @@ func supervise() (err error) {
 	if err != nil {
 		return fmt.Errorf("run %s: %w", p.Path, err)
 	}
+
 	restoreOOMScore()
 	started.PID = r.program
 	_ = reports.Encode(started)
+
 	abandoned := make(chan struct{})
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -93,6 +98,7 @@ func supervise() (err error) {
 	if wasAbandoned && p.TempDir != "" {
 		_ = os.RemoveAll(p.TempDir)
 	}
+
 	r.killAll()
 	_ = reports.Encode(r.exit)
 	return nil
@@ -116,9 +122,9 @@ func startProgram(p Program, input int) (pid int, err error) {
 	})
 }
 
-// reaper waits for the program and for adopted descendants. It signals only its own children and the program's group. One goroutine
-// does both, so no ID can pass to another process between the search and the signal. Where it cannot adopt, its session stands in for
-// its children.
+// reaper waits for the program and for adopted descendants. It signals only its own children and the program's group. One goroutine both
+// reaps and signals, so no ID can pass to another process between the search and the signal. If the reaper cannot adopt orphans, it
+// treats the members of its session as its children.
 type reaper struct {
 	adopts       bool
 	exits, stops chan os.Signal
@@ -128,8 +134,8 @@ type reaper struct {
 	terminated   map[int]bool // the children outside the group that have got SIGTERM
 }
 
-// watch returns when the remaining descendants must be killed, and reports whether abandoned is the cause. After a stop signal they
-// may outlast the program, because that may be a script that does not wait for its server.
+// watch returns when the remaining descendants must be killed, and reports whether abandoned is the cause. After a stop signal, the
+// descendants may outlast the program, because the program may be a script that does not wait for its server.
 func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	for isStopping := false; ; {
 		anyRemain := r.reap() || isStopping && r.hasStrays()
@@ -139,6 +145,7 @@ func (r *reaper) watch(abandoned <-chan struct{}) bool {
 		if isStopping {
 			r.terminateAdopted()
 		}
+
 		var poll <-chan time.Time
 		if r.hasExited && !r.adopts {
 			poll = time.After(strayInterval)
@@ -196,12 +203,13 @@ func (r *reaper) terminateAdopted() {
 
 // killAll kills one generation after another, because the children of a killed process become this process's own.
 func (r *reaper) killAll() {
-	if !r.hasExited || !r.adopts { // once the program has been collected, only a member keeps the group's ID from a stranger
+	if !r.hasExited || !r.adopts { // once the program is reaped, the group's ID may be reused unless a member remains
 		_ = unix.Kill(-r.program, unix.SIGKILL)
 	}
 	if !r.adopts {
 		killSession(os.Getpid())
 	}
+
 	for {
 		anyRemain := r.reap()
 		if !anyRemain {
@@ -217,7 +225,7 @@ func (r *reaper) killAll() {
 	}
 }
 
-// children asks the kernel which processes it may wait for, without collecting any.
+// children returns the IDs of this process's children. It asks the kernel which processes it may wait for, without reaping any.
 func children() (pids []int) {
 	for _, pid := range allProcesses() {
 		if unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), unix.WEXITED|unix.WNOHANG|unix.WNOWAIT|unix.WALL, nil) == nil {
