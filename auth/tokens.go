@@ -67,6 +67,7 @@ func (c *Config) checkAndSetDefaults() error {
 	if c.Renewing == nil {
 		c.Renewing = c.Public
 	}
+
 	switch {
 	case c.Issuer == "":
 		return errors.New("auth: Config.Issuer is required")
@@ -125,6 +126,7 @@ func NewTokens(cfg Config) (*Tokens, error) {
 	if err := cfg.checkAndSetDefaults(); err != nil {
 		return nil, err
 	}
+
 	header := appendPair([]byte(`{"alg":"EdDSA",`), "kid", cfg.KeyID)
 	header = append(header, `,"typ":"JWT"}`...)
 	return &Tokens{
@@ -157,6 +159,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	if len(id.Room) > maxRoom {
 		return "", fmt.Errorf("mint token: room name has %d bytes, limit is %d", len(id.Room), maxRoom)
 	}
+
 	now := t.cfg.Clock()
 	b := make([]byte, 0, 2048)
 	b = append(b, t.header...)
@@ -165,6 +168,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	signature := ed25519.Sign(t.cfg.Private, b)
 	b = append(b, '.')
 	b = base64.RawURLEncoding.AppendEncode(b, signature)
+
 	if len(b) > MaxToken {
 		return "", fmt.Errorf("mint token: token has %d bytes, limit is %d", len(b), MaxToken)
 	}
@@ -190,6 +194,7 @@ func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) 
 	p = append(appendPair(p, "type", id.Type), ',')
 	p = append(appendPair(p, "id", id.ID), ',')
 	p = append(appendPair(p, "name", id.Name), ',')
+
 	for _, extra := range [...]struct {
 		key, value string
 		max        int
@@ -198,12 +203,14 @@ func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) 
 			p = append(appendPair(p, extra.key, extra.value), ',')
 		}
 	}
+
 	if id.Room != "" {
 		p = append(appendPair(p, "room", id.Room), ',')
 	}
 	if id.Renewable && id.Room == "" { // a renewed token would open all rooms
 		p = append(p, `"renewable":true,`...)
 	}
+
 	p = append(appendPair(p, "aud", app), ',')
 	p = append(appendPair(p, "iss", t.cfg.Issuer), ',')
 	// Cap iat, because one Hathora SDK parses it as a 32-bit integer.
@@ -232,9 +239,13 @@ func (c *claims) validate() (v Verified, ok bool) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return v, false
 	}
+
 	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Room: c.Room, Expires: c.ExpiresAt.Time}
+	// Without a key ID, the app's own server has issued the token.
 	if c.kid == "" {
-		v.ID, v.Type, v.Server = c.Subject, "", string(c.Server) == "true"
+		v.ID = c.Subject
+		v.Type = ""
+		v.Server = string(c.Server) == "true"
 		if string(c.Data) != "null" {
 			v.Data = c.Data
 		}
@@ -248,15 +259,18 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if len(token) == 0 || len(token) > MaxToken {
 		return Verified{}, t.refuse(RefusedSize)
 	}
+
 	sum := sha256.Sum256(token)
 	if e, ok := t.cache.get(sum); ok {
 		return t.recheckCached(sum, &e)
 	}
 	t.stats.Misses.Add(1)
+
 	// Reject line breaks. The base64 decoder skips them, which would give one signature many valid encodings.
 	if bytes.ContainsAny(token, "\r\n") {
 		return Verified{}, t.refuse(RefusedMalformed)
 	}
+
 	var c claims
 	parsed, err := t.parser.ParseWithClaims(string(token), &c, t.verificationKey)
 	if err != nil {
@@ -265,6 +279,7 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if _, critical := parsed.Header["crit"]; critical {
 		return Verified{}, t.refuse(RefusedMalformed)
 	}
+
 	v, ok := c.validate()
 	if !ok {
 		return Verified{}, t.refuse(RefusedClaims)
@@ -272,6 +287,7 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if c.ExpiresAt.Sub(t.cfg.Clock()) > t.cfg.MaxTTL+Leeway {
 		return Verified{}, t.refuse(RefusedTime)
 	}
+
 	if len(v.Data) <= maxCachedData {
 		t.cache.put(sum, cachedToken{verified: v, kid: c.kid, key: [ed25519.PublicKeySize]byte(c.key)})
 	}
@@ -300,17 +316,20 @@ func (t *Tokens) verificationKey(token *jwt.Token) (any, error) {
 	if len(c.Audience) == 1 {
 		c.Audience[0] = strings.ToLower(c.Audience[0]) // some tools print a SHA-256 sum in upper case
 	}
+
 	if c.Issuer != t.cfg.Issuer {
 		key, err := t.appKey(token, c)
 		c.key = key
 		return key, err
 	}
+
 	kid, ok := token.Header["kid"].(string)
 	if !ok || kid == "" || len(kid) > maxKeyID {
 		return nil, RefusedKey
 	}
 	c.kid = kid
-	if c.key, ok = t.cfg.Public(kid); !ok || len(c.key) != ed25519.PublicKeySize {
+	c.key, ok = t.cfg.Public(kid)
+	if !ok || len(c.key) != ed25519.PublicKeySize {
 		return nil, RefusedKey
 	}
 	return c.key, nil

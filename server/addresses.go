@@ -50,6 +50,7 @@ func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
 			addrs = slices.Concat(invite.Addrs, addrs)
 			continue
 		}
+
 		host, port, err := splitHost(join)
 		if err != nil {
 			return nil, nil, err
@@ -92,6 +93,7 @@ func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 	if at, err := netip.ParseAddrPort(advertised); err == nil && len(list) == 0 {
 		list = []string{at.Addr().String()}
 	}
+
 	for _, text := range list {
 		addr, err := netip.ParseAddr(text)
 		addr = addr.Unmap()
@@ -99,6 +101,7 @@ func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 		if addr.Is4() {
 			slot = &v4
 		}
+
 		switch {
 		case err != nil || addr.IsUnspecified() || addr.Zone() != "":
 			return v4, v6, fmt.Errorf("invalid --public-addr %.64q: use an IP address that clients can reach", text)
@@ -117,6 +120,7 @@ func (s *Config) advertisedAddrs(ctx context.Context, boundGossip, boundNode str
 		local, err := machineAddrs()
 		return dialableAddr(boundGossip, local), dialableAddr(boundNode, local), err
 	}
+
 	host, port, _ := splitHost(s.AdvertiseAddr) // validated by Check
 	// Resolve the host now, because gossip can advertise only IP addresses.
 	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -124,6 +128,7 @@ func (s *Config) advertisedAddrs(ctx context.Context, boundGossip, boundNode str
 		return "", "", fmt.Errorf("resolve --advertise-addr: %w", err)
 	}
 	host = preferredAddr(addrs).String()
+
 	gossipPort, nodePort := portOf(boundGossip), portOf(boundNode)
 	if n, _ := strconv.Atoi(port); n > 0 {
 		gossipPort, nodePort = port, strconv.Itoa(n+1)
@@ -178,6 +183,7 @@ func preferredAddr(addrs []netip.Addr) netip.Addr {
 		}
 		return n
 	}
+
 	return slices.MinFunc(addrs, func(a, b netip.Addr) int { return rank(a.Unmap()) - rank(b.Unmap()) }).Unmap()
 }
 
@@ -191,12 +197,14 @@ func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 		}
 		return u.String()
 	}
+
 	host, _, _ := net.SplitHostPort(nodeAddr)
 	if s.DNSZone != "" {
 		host = s.Region + "." + s.zone()
 	} else if len(s.PublicAddr) > 0 {
 		host = s.PublicAddr[0]
 	}
+
 	if secure {
 		return "https://" + net.JoinHostPort(host, port)
 	}

@@ -25,12 +25,14 @@ func (n *node) initAdmin() (err error) {
 			return err
 		}
 	}
+
 	parts := adminapi.Node{
 		Started: n.started, MaxVoters: s.MaxVoters, Cluster: n.cluster, Apps: s.appPolicy(n.cluster.Table()), History: n.history, Locations: s.locations,
 		DevApp: wire.AppIDOf(DevSecret), Status: n.status, CheckCluster: n.checkClusterReady, Leave: n.leaveCluster,
 		OwnNames: n.hosts.Own, Certificate: n.certificateState,
 	}
 	n.hooks.ConfigureAdmin(&parts)
+
 	n.api, err = adminapi.New(parts, admin.Config{
 		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof,
 		Version: n.proc.Version, Log: n.log, Checks: n.readinessChecks, Collect: n.collectMetrics, ClientURL: n.playgroundURL,
@@ -67,12 +69,14 @@ func (n *node) status() admin.Status {
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()), FailedOrders: n.failedOrders(),
 	}
+
 	if clock := n.cluster.Clock(); clock.Differs {
 		out.ClockAheadMillis = clock.Offset.Milliseconds()
 	}
 	if p := n.joined.Load(); p != nil {
 		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), p.router.Sessions()
 	}
+
 	for _, c := range n.certs.Certificates() {
 		out.Certificates = append(out.Certificates, admin.Certificate(c))
 	}
@@ -98,7 +102,9 @@ func (n *node) extraStatus() json.RawMessage {
 	extra := admin.NodeStatus{Draining: n.mark.IsSet(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
 	extra.FailedOrders = n.failedOrders()
 	if p := n.joined.Load(); p != nil {
-		extra.Sessions, extra.Tunnels, extra.Links = p.router.Sessions(), p.router.Tunnels(), adminapi.Links(n.cluster, p.router)
+		extra.Sessions = p.router.Sessions()
+		extra.Tunnels = p.router.Tunnels()
+		extra.Links = adminapi.Links(n.cluster, p.router)
 	}
 	text, _ := json.Marshal(extra) // encoding a NodeStatus cannot fail
 	return text
@@ -119,15 +125,18 @@ func (n *node) playgroundURL(r *http.Request) string {
 	if n.cfg.PublicURL != "" {
 		return strings.TrimSuffix(n.cfg.PublicURL, "/")
 	}
+
 	listener, _ := netip.ParseAddrPort(n.sockets.addr("client")) // a bound address is always valid
 	scheme, host, port := "http://", (&url.URL{Host: r.Host}).Hostname(), portOf(n.sockets.addr("client"))
 	if host == "::1" {
 		host = "localhost" // a content security policy cannot name an IPv6 address
 	}
+
 	onLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
 	if n.cfg.TLS == "on" || n.cfg.TLS == "both" && !onLoopback {
 		scheme = "https://"
 	}
+
 	switch ip := listener.Addr(); {
 	case !onLoopback:
 	case scheme == "https://" && len(n.cfg.ACMEDomain) > 0:
@@ -138,7 +147,7 @@ func (n *node) playgroundURL(r *http.Request) string {
 	return scheme + net.JoinHostPort(host, port)
 }
 
-// warnOfIgnoredProfile compares --profile with the cluster's. An empty Config.Profile means that the flag is not set.
+// warnOfIgnoredProfile warns if --profile differs from the cluster's profile. An empty Config.Profile means that the flag is not set.
 func (n *node) warnOfIgnoredProfile() {
 	if flag, chosen := n.cfg.Profile, adminapi.ProfileNames[cluster.ProfileOf(n.cluster).Chosen()]; flag != "" && flag != chosen {
 		n.log.Warn("--profile " + flag + " has no effect, because the cluster has the profile " + chosen +

@@ -25,7 +25,7 @@ func (s *Config) adminSocket() (path string, ok bool) {
 func (s *Config) checkAdminSocket() error {
 	switch path, ok := s.adminSocket(); {
 	case !ok:
-	case runtime.GOOS == "windows": // a file's mode restricts no user there
+	case runtime.GOOS == "windows": // on Windows, the socket's file mode would not keep other users out
 		return errors.New("invalid --admin-addr: Unix sockets are unsupported on Windows; use localhost:7180 with --admin-token-file")
 	case !filepath.IsAbs(path) || strings.HasSuffix(path, "/") || len(path) > maxSocketPath:
 		return fmt.Errorf("invalid --admin-addr %.128q: use an absolute path of at most %d bytes, such as unix:/run/trunkline/admin.sock", s.AdminAddr, maxSocketPath)
@@ -38,10 +38,13 @@ func listenOnSocket(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
+
 	if info, err := os.Lstat(path); err == nil {
 		if info.Mode().Type() != fs.ModeSocket {
 			return nil, fmt.Errorf("%s exists and is not a socket", path)
 		}
+
+		// Only a refused connection shows that the socket is stale.
 		conn, err := net.Dial("unix", path)
 		if err == nil {
 			_ = conn.Close()
@@ -54,6 +57,7 @@ func listenOnSocket(path string) (net.Listener, error) {
 			return nil, err
 		}
 	}
+
 	ln, err := net.Listen("unix", path)
 	if err != nil {
 		return nil, err

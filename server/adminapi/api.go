@@ -1,9 +1,9 @@
 // Package adminapi implements the endpoints of the admin API and of the console. Package admin serves them, checks the
 // credentials and has their JSON types.
 //
-// routes.go lists every endpoint with its access. The cluster, the apps, their hosts, the users and the rooms each have a
-// handler type. The file of a resource also holds the calls with which it asks the other nodes. The package starts no goroutine that
-// outlives a request.
+// routes.go lists every endpoint and who may call it. The cluster, the apps, their hosts, the users and the rooms each have a handler
+// type. The file of a resource also holds the RPCs with which its handler queries the other nodes. The package starts no goroutine
+// that outlives a request.
 package adminapi
 
 import (
@@ -128,22 +128,29 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 	a.cluster = clusterHandler{node: a.id, cluster: c, maxVoters: node.MaxVoters, leaveCluster: node.Leave}
 	a.hosts = hostHandler{cluster: c, own: node.OwnNames, certificate: node.Certificate, dev: node.Dev, devApp: node.DevApp, log: a.log}
 	a.Live = live.NewHub(a.overview.observe)
+
 	if cfg.ConsoleFiles, err = readConsoleFiles(); err != nil {
 		return nil, err
 	}
 	cfg.Endpoints, cfg.AppRoutes = a.endpoints()
-	cfg.Snapshot, cfg.Forward, cfg.NextLive = a.cluster.writeSnapshot, a.cluster.forward, a.nextLive
-	cfg.AppBySecret, cfg.HasShare, cfg.CookieKeys = node.appBySecret, node.hasShare, c.Secrets().CookieKeys
+	cfg.Snapshot = a.cluster.writeSnapshot
+	cfg.Forward = a.cluster.forward
+	cfg.NextLive = a.nextLive
+	cfg.AppBySecret = node.appBySecret
+	cfg.HasShare = node.hasShare
+	cfg.CookieKeys = c.Secrets().CookieKeys
 	cfg.IsListed = func(app string) bool { return IsListed(c.Table(), app) }
+
 	a.Port, err = admin.New(cfg)
 	return a, err
 }
 
-// Join serves the calls between nodes that the handlers make, together with the given ones, and then opens the remaining routes.
+// Join completes the handlers, starts to serve their RPCs and the given calls, and then opens the remaining routes.
 func (a *API) Join(s Services, calls ...rpc.Handler) {
 	id, c, policy, log := a.id, a.node.Cluster, a.node.Apps, a.log
 	describe := describer{node: id, cluster: c, router: s.Router, history: a.node.History}
 	a.cluster.dns = s.DNS
+
 	a.apps = appHandler{
 		node: id, cluster: c, policy: policy, providers: s.Providers, tokens: s.Tokens, webhooks: s.Webhooks, scaling: s.Scaling, usage: s.Usage,
 		dev: a.node.Dev, devApp: a.node.DevApp, log: log, checkCluster: a.node.CheckCluster, clientURL: a.clientURL, signShare: a.Port.SignShare,
@@ -159,6 +166,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 	if a.node.Dev != nil {
 		a.overview.localNodes = a.node.Dev.Nodes
 	}
+
 	c.Nodes().Serve(append(calls,
 		methodCountSessions.Answer(a.rooms.countLocalSessions),
 		methodRoomNotes.Answer(a.rooms.localNotes),
@@ -174,6 +182,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodWebhookCounts.Answer(a.apps.countDeliveries),
 		methodLive.Answer(a.overview.reportLive),
 	)...)
+
 	a.joined.Store(true)
 }
 
@@ -191,6 +200,7 @@ func (a *API) nextLive(ctx context.Context, app string, after time.Time) (admin.
 	if _, err := parseHexID("app ID", app); app != "" && err != nil {
 		return admin.Live{}, err
 	}
+
 	next, err := a.Live.Next(ctx, app, after)
 	if dev := a.node.Dev; dev != nil {
 		next.Network = new(dev.Network.Get())

@@ -113,6 +113,7 @@ func (h *appHandler) checkSettings(id wire.AppID, s admin.Settings) error {
 	if (s.MaxBody != 0 || s.Compression) && h.cluster.Table().Level() < placement.HTTPSettingsLevel {
 		return fmt.Errorf("--max-body and --compression need feature level %d; %s", placement.HTTPSettingsLevel, placement.LevelAdvice)
 	}
+
 	switch s.WithoutQuorum {
 	case "", admin.WithoutQuorumPause:
 	case admin.WithoutQuorumServe:
@@ -122,6 +123,7 @@ func (h *appHandler) checkSettings(id wire.AppID, s admin.Settings) error {
 	default:
 		return fmt.Errorf("invalid withoutQuorum %.64q: must be %q or %q", s.WithoutQuorum, admin.WithoutQuorumPause, admin.WithoutQuorumServe)
 	}
+
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage, s.MaxBody), h.policy.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 
@@ -154,12 +156,14 @@ func (h *appHandler) createApp(ctx context.Context, req admin.CreateAppRequest) 
 	if err := cmp.Or(h.policy.CheckSecret(id, wire.Secret(text), req.AllowWeakSecret), h.checkSettings(id, req.Settings)); err != nil {
 		return nil, apiError(err)
 	}
+
 	secret, settings := placement.SecretOf(text), tableSettings(req.Settings)
 	// The ID may belong to an app that a backend created implicitly in open mode. To protect that app's backends, require
 	// the secret from which the ID is derived.
 	if _, ok := h.cluster.Table().App(id); ok && id != secret.Hash {
 		return nil, apiError(placement.ErrAppExists)
 	}
+
 	if err := deleteUnusedWebhooks(ctx, h.cluster); err != nil {
 		return nil, appChangeError(err)
 	}
@@ -187,6 +191,7 @@ func (h *appHandler) remove(r *http.Request, id wire.AppID) (any, error) {
 	if err := h.cluster.DeleteApp(r.Context(), id); err != nil {
 		return nil, appChangeError(err)
 	}
+
 	var err error
 	if h.usage != nil {
 		err = h.usage.DeleteApp(id)
@@ -220,7 +225,8 @@ func (h *appHandler) removeSecret(r *http.Request, id wire.AppID) (any, error) {
 	return nil, appChangeError(h.cluster.RemoveSecret(r.Context(), id, fingerprint))
 }
 
-// getScaling fails on a node without a lease, because an autoscaler should rather keep its backends than act on a stale table.
+// getScaling serves an app's signal for autoscalers. It fails on a node without a lease, because an autoscaler should keep its backends
+// rather than act on a stale table.
 func (h *appHandler) getScaling(r *http.Request, app wire.AppID) (any, error) {
 	if err := h.checkCluster(); err != nil {
 		return nil, admin.Unavailable.Errorf("read scaling signal: %v", err)

@@ -36,20 +36,24 @@ func (h *clusterHandler) status(r *http.Request) (any, error) {
 		Level: h.cluster.Table().Level(), Voters: []string{}, Nodes: []admin.NodeStatus{},
 		Profile: ProfileNames[cluster.ProfileOf(h.cluster).Chosen()],
 	}
+
 	out.Leader, _ = h.cluster.Leader()
 	for _, p := range h.cluster.Peers() {
 		if p.Voter {
 			out.Voters = append(out.Voters, p.Node)
 		}
 	}
+
 	out.PreferredLeaderRegion = cluster.LeaderRegionOf(h.cluster).Preferred()
 	out.Regions, out.BestLeaderRegion = describeRegions(h.cluster)
+
 	nodes := h.cluster.Status(r.Context())
 	out.ProfileMisfit = describeMisfit(nodes)
 	for _, st := range nodes {
 		out.Nodes = append(out.Nodes, describeNode(st))
 	}
 	out.Nodes = append(out.Nodes, describeDeadServers(h.cluster.Members())...)
+
 	out.Summarize()
 	return out, nil
 }

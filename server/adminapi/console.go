@@ -27,7 +27,8 @@ func readConsoleFiles() (map[string][]byte, error) {
 	})
 }
 
-// appBySecret accepts an unlisted app only if it is in the table. With --apps open, any text would otherwise be a valid secret.
+// appBySecret returns the app that has a secret with the given fingerprint. It accepts an unlisted app only if the app is in the table.
+// With --apps open, any text would otherwise be a valid secret.
 func (n Node) appBySecret(fingerprint wire.AppID) (wire.AppID, bool) {
 	table := n.Cluster.Table()
 	if id, ok := table.AppBySecret(fingerprint); ok {
@@ -43,6 +44,7 @@ func (h *appHandler) getViewer(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	caller := admin.CallerOf(r)
 	viewer := admin.Viewer{
 		Role: admin.RoleApp, LoggedIn: caller.LoggedIn, ReadOnly: caller.ReadOnly, NodeID: h.node, Apps: []admin.ViewerApp{},
@@ -52,6 +54,7 @@ func (h *appHandler) getViewer(r *http.Request) (any, error) {
 		viewer.Role = admin.RoleOperator
 		viewer.DevActions = h.dev.hasBots()
 	}
+
 	for _, id := range ids {
 		app, _ := h.policy.Table.App(id)
 		name := app.Settings.Name
@@ -89,6 +92,7 @@ func (h *appHandler) share(r *http.Request, app wire.AppID, req admin.ShareReque
 	if _, ok := h.cluster.Table().App(app); !ok {
 		return nil, apiError(placement.ErrNoApp)
 	}
+
 	if err := h.makeRoomForShare(r.Context()); err != nil {
 		return nil, err
 	}
@@ -97,6 +101,7 @@ func (h *appHandler) share(r *http.Request, app wire.AppID, req admin.ShareReque
 	if err := h.cluster.PutRecord(r.Context(), path.Join(shareRecords, app.String(), id), nil); err != nil {
 		return nil, apiError(err)
 	}
+
 	h.log.Info("an operator created a share link", "app", app.String(), "expires", expires)
 	return admin.Created{Result: h.signShare(app.String(), id, expires)}, nil
 }

@@ -25,7 +25,8 @@ func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.Roo
 	return crash, suspect
 }
 
-// explainProbation corrects the text of a wait. To a client's node, a room that waits for its try looks like one that is slow to arrive.
+// explainProbation corrects the text of a wait if the room has a suspect call. To a client's node, a room that waits to retry such a
+// call looks like a room that is slow to move or load.
 func explainProbation(wait *admin.RoomWait, suspect *admin.RoomSuspect) {
 	if wait == nil || suspect == nil {
 		return

@@ -28,7 +28,7 @@ func encodeWith(encoding func(any) json.Marshaler, next admin.Endpoint) admin.En
 	}
 }
 
-// findState reads {state} as an ID in either case, because the next endpoint would take "00AB" for a name.
+// findState parses {state} as a room ID in upper or lower case. Otherwise the next endpoint would take "00AB" for a name.
 func findState(next admin.Endpoint) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		id, err := wire.ParseRoomID(r.PathValue("state"))
@@ -52,8 +52,10 @@ func createWithMaxStates(next func(*http.Request, admin.CreateAppRequest) (any, 
 		if err := admin.Decode(r, &body); err != nil {
 			return nil, err
 		}
+
 		request := body.CreateAppRequest
-		if request.Settings = body.Settings.Settings; request.Settings.MaxRooms == 0 {
+		request.Settings = body.Settings.Settings
+		if request.Settings.MaxRooms == 0 {
 			request.Settings.MaxRooms = body.Settings.MaxStates
 		}
 		return next(r, request)

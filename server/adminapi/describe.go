@@ -27,10 +27,12 @@ func (h *describer) describeBackend(b placement.Backend) admin.Backend {
 	if health != "" {
 		load = 1000
 	}
+
 	kind := "legacy"
 	if b.Native {
 		kind = "native"
 	}
+
 	lease, held := h.cluster.Table().Lease(b.Node)
 	app, _ := h.cluster.Table().App(b.App)
 	return admin.Backend{
@@ -49,16 +51,19 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 	}
 	out.Home = h.describeHome(app, id, row)
 	out.Alarm = h.describeAlarm(app, id)
+
 	assignments := h.history.Room(app, id).Assignments
 	out.Failing = history.RepeatedFailure(assignments, time.Now())
 	if row.Free && len(assignments) > 0 {
 		out.Cause = assignments[len(assignments)-1].Cause
 	}
+
 	out.Crash, out.Suspect = describeCrashes(h.router.CrashCase(app, id))
 	out.AwaitsStore = h.cluster.Table().AwaitsStore(app, id)
 	if needs := h.cluster.Table().Needs(app, id); needs.Required {
 		out.RequiredVersion = needs.Version
 	}
+
 	switch {
 	case row.Backend == 0:
 		out.Status = "resting"
@@ -69,6 +74,7 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 	case row.Tentative:
 		out.Status = "tentative"
 	}
+
 	if b, ok := h.cluster.Table().Backend(row.Backend); ok {
 		out.BackendName = b.BackendName
 		if !b.Gone {
@@ -87,7 +93,7 @@ func (h *describer) describeAlarm(app wire.AppID, id wire.RoomID) *admin.RoomAla
 	return describeReminder(reminder)
 }
 
-// describeWait returns nil unless this node knows that the room stands still.
+// describeWait says why a room stands still. It returns nil unless this node knows of such a wait.
 func (h *describer) describeWait(app wire.AppID, id wire.RoomID) *admin.RoomWait {
 	reason, detail := h.router.Wait(app, id)
 	if reason == wire.NotWaiting {

@@ -90,6 +90,7 @@ func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequ
 	spec, specErr := spec.ForHost(host)
 	route := placement.Route{Host: host, App: app, Rules: spec.StoredRules(), DefaultRoom: spec.DefaultRoom, ServerLogin: spec.ServerLogin}
 	parsed, rulesErr := spec.Parse(app)
+
 	switch err := cmp.Or(hostErr, specErr, rulesErr, h.own.Check(host), h.checkFrameAncestors(route)); {
 	case err != nil:
 		return route, admin.BadRequest.Errorf("%v", err)
@@ -202,12 +203,15 @@ func (h *hostHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 	if err != nil {
 		return nil, admin.BadRequest.Errorf("%v", err)
 	}
-	if err = placement.ErrStale; h.cluster.Table().Level() >= placement.RoutesLevel {
+
+	err = placement.ErrStale // below this feature level, the table has no routes
+	if h.cluster.Table().Level() >= placement.RoutesLevel {
 		err = h.cluster.DeleteRoute(r.Context(), app, host)
 	}
 	if errors.Is(err, placement.ErrStale) {
 		return nil, admin.NotFound.Errorf("app %.12s has no route for %s; see 'trunkline apps route list'", app, host)
 	}
+
 	if err == nil {
 		h.log.Info("an operator deleted a route", "app", app.String(), "host", host)
 	}

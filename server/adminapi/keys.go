@@ -17,6 +17,7 @@ func (h *clusterHandler) listKeys(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, apiError(err)
 	}
+
 	out := admin.KeyList{Cluster: h.cluster.Table().Cluster().Name, Keys: []admin.Key{}, Members: []admin.KeyMember{}}
 	members := make(map[string]*admin.KeyMember)
 	member := func(name string) *admin.KeyMember {
@@ -25,6 +26,7 @@ func (h *clusterHandler) listKeys(r *http.Request) (any, error) {
 		}
 		return members[name]
 	}
+
 	for _, k := range states {
 		id := string(k.ID)
 		out.Keys = append(out.Keys, admin.Key{ID: id, Primary: slices.Contains(k.Primary, h.node), Missing: emptyIfNil(k.Missing)})
@@ -38,6 +40,7 @@ func (h *clusterHandler) listKeys(r *http.Request) (any, error) {
 			member(name).Error = "no response"
 		}
 	}
+
 	for _, m := range members {
 		out.Members = append(out.Members, *m)
 	}

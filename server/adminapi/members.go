@@ -39,6 +39,7 @@ func (h *clusterHandler) listMembers(*http.Request) (any, error) {
 		}
 		out = append(out, a)
 	}
+
 	slices.SortStableFunc(out, func(a, b admin.Member) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return admin.MemberList{Members: emptyIfNil(out)}, nil
 }
@@ -77,6 +78,7 @@ func (h *clusterHandler) drainNode(r *http.Request, req admin.NodeDrainRequest) 
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout+drain.Method.ExtraTime)
 	defer cancel()
 	response, err := peers.Call(ctx, h.cluster.Nodes(), lease, drain.Method, req)

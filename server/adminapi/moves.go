@@ -22,17 +22,20 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if err := cmp.Or(admin.Decode(r, &req), h.checkLevel("moves need", placement.TransferLevel)); err != nil {
 		return nil, err
 	}
-	if req.Cause = cmp.Or(req.Cause, "move"); !slices.Contains([]string{"move", "drain", "rebalance"}, req.Cause) {
+	req.Cause = cmp.Or(req.Cause, "move")
+	if !slices.Contains([]string{"move", "drain", "rebalance"}, req.Cause) {
 		return nil, admin.BadRequest.Errorf("invalid cause %.64q: must be move, drain or rebalance", req.Cause)
 	}
 	if err := h.cluster.Barrier(r.Context()); err != nil { // without a leader, the room would pause in vain
 		return nil, admin.Unavailable.Errorf("move room %q: %v; check 'trunkline status'", f.Room, err)
 	}
+
 	table, id, start := h.cluster.Table(), roomID(f.App, f.Room), time.Now()
 	name := h.router.RoomName(f.App, id)
 	if f.Room != id.String() {
 		name = f.Room
 	}
+
 	row, _ := table.Lookup(f.App, id)
 	from, found := table.Backend(row.Backend)
 	switch {
@@ -43,13 +46,16 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	case req.From != 0 && req.From != uint64(from.ID):
 		return nil, admin.Refused.Errorf("move room %q: the room is on backend %d, not %d; see 'trunkline where'", f.Room, from.ID, req.From)
 	}
+
 	to, err := h.findTarget(from, id, row, req.To, req.Trial)
 	if err != nil {
 		return nil, admin.Refused.Errorf("move room %q: %v", f.Room, err)
 	}
+
 	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState, Trial: req.Trial}
 	q.App, q.ID = f.App, id
 	err = h.moves.Move(r.Context(), from.ID, q)
+	// If the operator has named no target, try other backends for as long as the chosen one cannot take the room.
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
 		if to, _ = h.moves.ChooseTarget(from, id, row, tried...); to.ID == 0 {
 			break
@@ -60,6 +66,7 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if err != nil {
 		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), moves.Timeout)
 	defer cancel()
 	err = h.moves.AwaitArrival(ctx, q)
@@ -69,13 +76,14 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 		return nil, admin.Unavailable.Errorf("move room %q: the room has left backend %q, but %v; see the log of backend %q and 'trunkline rooms why'",
 			f.Room, from.BackendName, err, to.BackendName)
 	}
+
 	return admin.Move{
 		App: f.App.String(), Room: id.String(), From: uint64(from.ID), FromName: from.BackendName, To: uint64(to.ID), ToName: to.BackendName,
 		Millis: millis(took), RoomName: name,
 	}, nil
 }
 
-// checkLevel takes the start of a sentence, such as "moves need".
+// checkLevel fails if the cluster's feature level is below level. subject is the start of the error message, such as "moves need".
 func (h *roomHandler) checkLevel(subject string, level uint16) error {
 	if h.cluster.Table().Level() < level {
 		return admin.NotYet.Errorf("%s feature level %d; %s", subject, level, placement.LevelAdvice)
@@ -88,6 +96,7 @@ func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row pla
 	if name == "" {
 		return h.moves.ChooseTarget(from, id, row)
 	}
+
 	switch to, err = findBackend(h.cluster.Table().Backends(from.App), name); {
 	case err != nil:
 	case to.ID == from.ID:
@@ -114,6 +123,7 @@ func findBackend(list []placement.Backend, text string) (placement.Backend, erro
 			named = append(named, b)
 		}
 	}
+
 	switch len(named) {
 	case 0:
 		return placement.Backend{}, admin.NotFound.Errorf("backend %.64q not found; see 'trunkline backends'", text)
@@ -141,6 +151,7 @@ func (h *roomHandler) drainBackend(r *http.Request) (any, error) {
 	if err := cmp.Or(admin.Decode(r, &req), h.checkLevel("moves need", placement.TransferLevel)); err != nil {
 		return nil, err
 	}
+
 	backend, err := h.selectBackend(r, req.Backend)
 	if err != nil {
 		return nil, err
@@ -148,6 +159,7 @@ func (h *roomHandler) drainBackend(r *http.Request) (any, error) {
 	if _, err := h.moves.ChooseTarget(backend, 0, placement.Row{}); err != nil && !req.Cancel {
 		return nil, admin.Refused.Errorf("drain backend %q: %v", req.Backend, err)
 	}
+
 	if !req.DryRun {
 		backend.Draining = !req.Cancel
 		err = h.cluster.SetDraining(r.Context(), backend.ID, backend.Draining)

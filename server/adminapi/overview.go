@@ -48,7 +48,7 @@ type liveReport struct {
 	Sessions        int                        `json:"sessions"`
 	Links           []admin.Link               `json:"links"`
 	Rooms           []edge.OccupiedRoom        `json:"rooms"` // the fullest rooms
-	Waits           []roomWait                 `json:"waits"` // those of Rooms that stand still
+	Waits           []roomWait                 `json:"waits"` // for the entries of Rooms that stand still
 	Notes           []roomNote                 `json:"notes"` // on the rooms of the request
 	BackendSessions map[wire.BackendID]int     `json:"backendSessions"`
 	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
@@ -73,15 +73,18 @@ func (h *overview) reportLive(ctx context.Context, req liveRequest) liveReport {
 	if req.TotalsOnly {
 		return report
 	}
+
 	report.ProcessProblems = h.processes.Problems(req.App)
 	for i, problem := range report.ProcessProblems {
 		app, _ := wire.ParseAppID(problem.App) // the registry has written it
 		report.ProcessProblems[i].RoomName = h.router.RoomName(app, roomID(app, problem.Room))
 	}
+
 	report.Notes = h.localNotes(ctx, req.Rooms)
 	for i := range report.Notes {
-		report.Notes[i].Waiting = nil // Waits has those that matter
+		report.Notes[i].Waiting = nil // report.Waits already has the waits that matter
 	}
+
 	rooms := h.router.OccupiedRooms(req.App)
 	report.Sessions = 0
 	for _, room := range rooms {
@@ -93,11 +96,14 @@ func (h *overview) reportLive(ctx context.Context, req liveRequest) liveReport {
 			report.Waits = append(report.Waits, roomWait{room.App, room.ID, wait})
 		}
 	}
-	report.BackendSessions, report.TunnelRTTMillis = map[wire.BackendID]int{}, map[wire.BackendID]float64{}
+
+	report.BackendSessions = map[wire.BackendID]int{}
+	report.TunnelRTTMillis = map[wire.BackendID]float64{}
 	report.GraceMillis = map[wire.BackendID]float64{}
 	for _, id := range req.Backends {
 		attachment := h.router.Attachment(id)
-		report.BackendSessions[id], report.TunnelRTTMillis[id] = attachment.Sessions, millis(attachment.RTT)
+		report.BackendSessions[id] = attachment.Sessions
+		report.TunnelRTTMillis[id] = millis(attachment.RTT)
 		report.GraceMillis[id] = millis(attachment.Grace)
 	}
 	return report
@@ -117,13 +123,17 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 	} else {
 		id, _ := wire.ParseAppID(app) // validated by nextLive
 		entry, _ := table.App(id)
-		req.App, backends, state.TotalRooms = &id, table.Backends(id), entry.Rooms
+		req.App = &id
+		backends = table.Backends(id)
+		state.TotalRooms = entry.Rooms
 	}
+
 	state.TotalBackends = len(backends)
 	backends = backends[:min(len(backends), admin.MaxLiveBackends)]
 	for _, b := range backends {
 		req.Backends = append(req.Backends, b.ID)
 	}
+
 	var firstRooms []edge.OccupiedRoom
 	if watched {
 		firstRooms = h.firstRooms(req.App)
@@ -131,6 +141,7 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 	for _, room := range firstRooms {
 		req.Rooms = append(req.Rooms, roomRef{room.App.String(), room.ID.String()})
 	}
+
 	members := h.cluster.Members()
 	var reports map[string]liveReport
 	if watched || len(members) <= h.localNodes {
@@ -142,9 +153,12 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 			reports[report.Node], state.Counters[report.Node] = report, report.Counters
 		}
 	}
-	state.Nodes, state.Links = h.liveNodes(members, reports), liveLinks(reports)
+
+	state.Nodes = h.liveNodes(members, reports)
+	state.Links = liveLinks(reports)
 	if watched {
-		state.Backends, state.Rooms = h.liveBackends(backends, reports), h.liveRooms(firstRooms, reports)
+		state.Backends = h.liveBackends(backends, reports)
+		state.Rooms = h.liveRooms(firstRooms, reports)
 		state.ProcessProblems = liveProcessProblems(reports)
 	}
 	return state
@@ -158,7 +172,7 @@ func liveProcessProblems(reports map[string]liveReport) []admin.ProcessProblem {
 	return processes.MergeProblems(all)
 }
 
-// liveNodes relies on gossip to detect silent nodes if reports is nil.
+// liveNodes describes the members for the console. If reports is nil, it relies on gossip to detect silent nodes.
 func (h *overview) liveNodes(members []cluster.Member, reports map[string]liveReport) []admin.LiveNode {
 	leader, _ := h.cluster.Leader()
 	nodes := make(map[string]admin.LiveNode) // a restarted node briefly has two leases, and the newer lease comes last
@@ -175,11 +189,13 @@ func (h *overview) liveNodes(members []cluster.Member, reports map[string]liveRe
 		case !responded && (reports != nil || m.Status != "live"):
 			node.Status = admin.NodeSilent
 		}
+
 		if reports != nil {
 			node.Position = h.positionOf(m)
 		}
 		nodes[m.Node] = node
 	}
+
 	return emptyIfNil(slices.SortedFunc(maps.Values(nodes), func(a, b admin.LiveNode) int { return cmp.Compare(a.NodeID, b.NodeID) }))
 }
 
@@ -192,7 +208,7 @@ func (h *overview) positionOf(m cluster.Member) *admin.Position {
 	return live.GuessPosition(m.Region, m.Node)
 }
 
-// liveLinks reports a link as down if either end does.
+// liveLinks merges the nodes' reports of their links. A link counts as down if either end reports it as down.
 func liveLinks(reports map[string]liveReport) []admin.LiveLink {
 	down := make(map[admin.LiveLink]bool)
 	for node, report := range reports {
@@ -201,6 +217,7 @@ func liveLinks(reports map[string]liveReport) []admin.LiveLink {
 			down[pair] = down[pair] || !link.Connected
 		}
 	}
+
 	links := []admin.LiveLink{}
 	for link, isDown := range down {
 		link.Connected = !isDown
@@ -244,36 +261,42 @@ func (h *overview) liveRooms(firstRooms []edge.OccupiedRoom, reports map[string]
 		app wire.AppID
 		id  wire.RoomID
 	}
+
 	table, merged := h.cluster.Table(), make(map[roomKey]edge.OccupiedRoom)
 	for _, room := range firstRooms {
 		merged[roomKey{room.App, room.ID}] = room
 	}
+
 	notes := roomNotes{}
 	waits := map[roomKey]*admin.RoomWait{}
 	for _, report := range reports {
 		notes.add(report.Notes)
 		for _, room := range report.Waits {
 			key := roomKey{room.App, room.ID}
-			if waits[key] == nil || room.Wait.NodeID < waits[key].NodeID { // the same node each time, so that the text stays
+			if waits[key] == nil || room.Wait.NodeID < waits[key].NodeID { // choose the same node each time, so that the text is stable
 				waits[key] = room.Wait
 			}
 		}
 		for _, room := range report.Rooms {
 			key := roomKey{room.App, room.ID}
-			room.Name, room.Sessions = cmp.Or(room.Name, merged[key].Name), room.Sessions+merged[key].Sessions
+			room.Name = cmp.Or(room.Name, merged[key].Name)
+			room.Sessions += merged[key].Sessions
 			merged[key] = room
 		}
 	}
+
 	out := []admin.Room{}
 	for _, room := range fullestRooms(slices.Collect(maps.Values(merged))) {
 		if row, ok := table.Lookup(room.App, room.ID); ok {
 			described := h.describeRoom(room.App, room.ID, row)
-			described.Name, described.Sessions = cmp.Or(room.Name, described.Name), room.Sessions
+			described.Name = cmp.Or(room.Name, described.Name)
+			described.Sessions = room.Sessions
 			described.Waiting = waits[roomKey{room.App, room.ID}]
 			notes.addTo(&described)
 			out = append(out, described)
 		}
 	}
+
 	slices.SortFunc(out, func(a, b admin.Room) int { return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.Room, b.Room)) })
 	return out
 }

@@ -110,10 +110,12 @@ func (h *roomHandler) requestedRoom(r *http.Request) string {
 	if text == "" || text == "-" {
 		text = cmp.Or(parameter, text)
 	}
+
 	id, err := wire.ParseRoomID(text)
 	if err != nil || len(id.String()) < minGeneratedRoomID || text != strings.ToUpper(text) {
 		return text
 	}
+
 	apps, _ := selectedApps(r, h.cluster.Table()) // the endpoint reports an invalid app
 	exists := func(room string) bool {
 		return slices.ContainsFunc(apps, func(app wire.AppID) bool {
@@ -138,12 +140,14 @@ func (h *roomHandler) parseSessionFilter(r *http.Request) (f sessionFilter, err 
 			return f, admin.BadRequest.Errorf("invalid app ID: all digits are zero; see 'trunkline apps list'")
 		}
 	}
+
 	if _, err := wire.RoomOf(f.App, f.Room); f.Room != "" && err != nil {
 		return f, admin.BadRequest.Errorf("parse room %.64q: %v", f.Room, err)
 	}
 	if len(f.User) > wire.MaxUser {
 		return f, admin.BadRequest.Errorf("invalid 'user' parameter %.64q: must be at most %d bytes", f.User, wire.MaxUser)
 	}
+
 	f.Limit, err = parseLimit(query)
 	return f, err
 }
@@ -156,6 +160,7 @@ func (h *roomHandler) withRoom(endpoint func(*http.Request, sessionFilter) (any,
 		if err := cmp.Or(filterErr, appErr); err != nil {
 			return nil, err
 		}
+
 		apps = slices.DeleteFunc(apps, func(app wire.AppID) bool {
 			_, found := h.cluster.Table().Lookup(app, roomID(app, f.Room))
 			return !found
@@ -166,6 +171,7 @@ func (h *roomHandler) withRoom(endpoint func(*http.Request, sessionFilter) (any,
 		case len(apps) > 1:
 			return nil, admin.BadRequest.Errorf("%d apps have a room %q; select an app with --app or the 'app' parameter", len(apps), f.Room)
 		}
+
 		f.App = apps[0]
 		return endpoint(r, f)
 	}
@@ -178,6 +184,7 @@ func (h *roomHandler) findRoomWithHistory(r *http.Request) (sessionFilter, error
 	if err := cmp.Or(filterErr, appErr); err != nil {
 		return f, err
 	}
+
 	if len(apps) > 1 { // with one app, the history of another node is enough
 		apps = slices.DeleteFunc(apps, func(app wire.AppID) bool {
 			id := roomID(app, f.Room)
@@ -185,6 +192,7 @@ func (h *roomHandler) findRoomWithHistory(r *http.Request) (sessionFilter, error
 			return !inTable && len(h.history.Room(app, id).Assignments) == 0
 		})
 	}
+
 	switch {
 	case len(apps) == 0:
 		return f, roomWithoutHistory(f.Room)

@@ -55,8 +55,8 @@ func (h *clusterHandler) forward(ctx context.Context, node, path string) (status
 	return int(binary.BigEndian.Uint16(response)), response[2:], nil
 }
 
-// ForwardHandler serves the requests that other nodes forward, also before the join. It takes a function, because the cluster
-// needs the handler before the admin port exists.
+// ForwardHandler serves the requests that other nodes forward, even before the join. port is a function because the cluster needs
+// the handler before the admin port exists.
 func ForwardHandler(port func() *admin.Server) rpc.Handler {
 	return methodForward.Answer(func(ctx context.Context, path []byte) []byte {
 		status, body := port().ServeForwarded(ctx, string(path))

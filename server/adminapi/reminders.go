@@ -51,6 +51,7 @@ func (h *roomHandler) cancelReminder(r *http.Request) (any, error) {
 	if err := cmp.Or(err, h.checkLevel("canceling a reminder needs", placement.MemosLevel)); err != nil {
 		return nil, err
 	}
+
 	id := roomID(f.App, f.Room)
 	row, _ := h.lookupRoom(f.App, id)
 	room := h.describeRoom(f.App, id, row)
@@ -61,6 +62,7 @@ func (h *roomHandler) cancelReminder(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, apiError(err)
 	}
+
 	h.log.Info("an operator canceled a room's reminder", "app", room.App, "room", room.Room)
 	return room, nil
 }

@@ -45,12 +45,14 @@ func (h *roomHandler) listBackends(r *http.Request) (any, error) {
 		}
 		list = table.Backends(app)
 	}
+
 	out := make([]admin.Backend, len(list))
 	var counted []*admin.Backend
 	for i, b := range list {
 		out[i] = h.describeBackend(b)
 		counted = append(counted, &out[i])
 	}
+
 	for batch := range slices.Chunk(counted, maxCountedBackends) {
 		h.countSessions(r.Context(), nil, batch)
 	}
@@ -69,9 +71,11 @@ func parseRoomPage(query url.Values) (p roomPage, err error) {
 	if p.limit, err = parseLimit(query); err != nil {
 		return p, err
 	}
-	if p.resume = query.Get("after") != ""; !p.resume {
+	p.resume = query.Get("after") != ""
+	if !p.resume {
 		return p, nil
 	}
+
 	app, room, _ := strings.Cut(query.Get("after"), "/")
 	if p.app, err = wire.ParseAppID(app); err == nil {
 		p.room, err = wire.ParseRoomID(room)
@@ -88,6 +92,7 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 	if err := cmp.Or(appErr, pageErr); err != nil {
 		return nil, err
 	}
+
 	list := h.cluster.Table().Rooms
 	switch status := r.URL.Query().Get("status"); status {
 	case "":
@@ -96,6 +101,7 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 	default:
 		return nil, admin.BadRequest.Errorf("invalid 'status' parameter %q; use 'resting', or omit it", status)
 	}
+
 	out := admin.RoomList{Rooms: []admin.Room{}}
 	for _, app := range ids {
 		var from wire.RoomID
@@ -113,6 +119,7 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 			break
 		}
 	}
+
 	var counted []*admin.Room
 	for i := range out.Rooms {
 		counted = append(counted, &out.Rooms[i])
@@ -130,6 +137,7 @@ func (h *roomHandler) findRoom(r *http.Request) (any, error) {
 	if _, err := wire.RoomOf(wire.AppID{}, name); err != nil {
 		return nil, admin.BadRequest.Errorf("look up room: %v", err)
 	}
+
 	table := h.cluster.Table()
 	out := make([]admin.RoomLocation, 0, len(ids)) // never reallocated, so pointers to its elements stay valid
 	var rooms []*admin.Room
@@ -149,6 +157,7 @@ func (h *roomHandler) findRoom(r *http.Request) (any, error) {
 		out = append(out, found)
 		rooms = append(rooms, &out[len(out)-1].Room)
 	}
+
 	h.completeRooms(r.Context(), rooms, backends)
 	return admin.RoomLocationList{Where: out}, nil
 }
@@ -180,6 +189,7 @@ func (h *roomHandler) countLocalSessions(_ context.Context, q sessionsRequest) s
 		}
 		out.Rooms[text] = counts
 	}
+
 	for _, id := range q.Backends {
 		out.Backends = append(out.Backends, h.router.Attachment(id).Sessions)
 	}
@@ -195,9 +205,11 @@ func (h *roomHandler) countSessions(ctx context.Context, rooms []*admin.Room, ba
 	for _, b := range backends {
 		q.Backends = append(q.Backends, wire.BackendID(b.ID))
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	counts, _ := peers.CallAll(ctx, h.cluster.Nodes(), methodCountSessions, q)
+
 	for _, c := range counts {
 		next := make(map[string]int)
 		for _, s := range rooms {

@@ -12,7 +12,7 @@ type access int
 
 const (
 	operator access = iota
-	// ownApp also accepts an app's secret, and for a GET its share link. The handler must restrict itself to {app} or to ?app=.
+	// ownApp also accepts an app's secret, and for a GET the app's share link. The handler must restrict itself to {app} or ?app=.
 	ownApp
 )
 
@@ -120,7 +120,7 @@ func (a *API) clusterRoutes() []route {
 	}
 }
 
-// endpoints returns the routes as [admin.Config] takes them.
+// endpoints converts the routes to the form that [admin.Config] takes.
 func (a *API) endpoints() (endpoints map[string]admin.Endpoint, openToApps []string) {
 	endpoints = map[string]admin.Endpoint{}
 	for _, row := range a.routes() {

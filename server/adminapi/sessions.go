@@ -74,6 +74,7 @@ func (h *roomHandler) listLocalDisconnects(_ context.Context, f sessionFilter) p
 		if !f.matches(d.SessionInfo) {
 			continue
 		}
+
 		session := events.DescribeSession(h.node, d.SessionInfo)
 		if d.Rejected {
 			session.SessionID, session.JoinedAt = "", time.Time{}
@@ -101,12 +102,14 @@ func (h *roomHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
 	return result, nil
 }
 
-// disconnectAll has a route of its own, because a node of version 0.5.0 would ignore a parameter of closeRoom, and stop the process.
+// disconnectAll closes a room's sessions, and leaves its process running. It has its own route because a node of version 0.5.0 would
+// ignore a parameter of closeRoom, and stop the process.
 func (h *roomHandler) disconnectAll(r *http.Request, f sessionFilter) (any, error) {
 	return h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}), nil
 }
 
-// stopProcess follows the close of a room's sessions on all nodes. Otherwise a client could see the process end, and start the next.
+// stopProcess asks the owner node to stop a room's process. Call it only after all nodes have closed the room's sessions. Otherwise a
+// client could see the process end, and start the next one.
 func (h *roomHandler) stopProcess(ctx context.Context, q closeRequest) {
 	row, ok := h.cluster.Table().Lookup(q.App, q.Room)
 	if !ok || row.Free {
@@ -114,7 +117,8 @@ func (h *roomHandler) stopProcess(ctx context.Context, q closeRequest) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	_, _ = peers.Call(ctx, h.cluster.Nodes(), row.Node, methodStopProcess, q) // an old node lacks it, and closeSessions names a silent one
+	// The error is ignored: an old node lacks the method, and closeSessions already reports a node that does not respond.
+	_, _ = peers.Call(ctx, h.cluster.Nodes(), row.Node, methodStopProcess, q)
 }
 
 func (h *roomHandler) stopLocalProcess(_ context.Context, q closeRequest) struct{} {
@@ -128,6 +132,7 @@ func (h *roomHandler) disconnect(r *http.Request, f sessionFilter) (any, error) 
 	if err != nil {
 		return nil, admin.BadRequest.Errorf("invalid session ID %.64q; use an ID from 'trunkline sessions ROOM'", text)
 	}
+
 	result := h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), SessionID: id})
 	switch {
 	case result.Closed > 0:

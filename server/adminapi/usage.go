@@ -12,7 +12,7 @@ import (
 // ErrUsageOff is the response of a node without a usage recorder.
 var ErrUsageOff = errors.New("this node runs with --usage off, so it has no usage and no events; restart it with --usage on")
 
-// withRange wraps an endpoint that reads the usage file, and parses the parameters that all of them have.
+// withRange wraps an endpoint that reads the usage file, and parses the parameters that all such endpoints share.
 func (h *roomHandler) withRange(endpoint func(r *http.Request, f sessionFilter, from, to time.Time) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		if h.usage == nil {

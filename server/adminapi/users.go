@@ -61,7 +61,7 @@ func (h *userHandler) parseUser(r *http.Request, app wire.AppID) (appUser, error
 	return appUser{app, user}, nil
 }
 
-// getOrFind serves the data of the user in ?user=, or the users that ?name= may mean.
+// getOrFind serves the data of the user in ?user=, or lists the users that match ?name=.
 func (h *userHandler) getOrFind(r *http.Request, app wire.AppID) (any, error) {
 	if !r.URL.Query().Has("name") {
 		return h.get(r, app)
@@ -79,6 +79,7 @@ func (h *userHandler) find(ctx context.Context, app wire.AppID, text string) (ad
 	names := map[string]string{}
 	add := func(user, name string) { names[user] = cmp.Or(name, names[user]) }
 	f := sessionFilter{App: app, User: text, Limit: admin.MaxPage}
+
 	if h.usage != nil {
 		list, err := h.usage.Events(ctx, app, admin.EventQuery{User: text, From: time.Unix(0, 0), Limit: admin.MaxPage})
 		if err != nil {
@@ -88,21 +89,25 @@ func (h *userHandler) find(ctx context.Context, app wire.AppID, text string) (ad
 			add(e.User, e.Name)
 		}
 	}
+
 	disconnects, _ := askAll(ctx, h.cluster.Nodes(), methodDisconnects, f)
 	for _, list := range disconnects {
 		for _, d := range list.Items {
 			add(d.User, d.Name)
 		}
 	}
+
 	sessions, _ := askAll(ctx, h.cluster.Nodes(), methodListSessions, f)
 	for _, list := range sessions {
 		for _, s := range list.Items {
 			add(s.User, s.Name)
 		}
 	}
+
 	if identity, _, ok := h.logins.LastLogin(app.String(), text); ok || banOf(h.cluster.Table(), appUser{app, text}) != nil {
 		add(text, identity.Name)
 	}
+
 	found := admin.UserList{Users: []admin.User{}}
 	for _, id := range slices.Sorted(maps.Keys(names)) {
 		found.Users = append(found.Users, admin.User{ID: id, Name: names[id]})
@@ -115,10 +120,12 @@ func (h *userHandler) get(r *http.Request, app wire.AppID) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	data := admin.UserData{App: u.App.String(), Ban: banOf(h.cluster.Table(), u)}
 	if identity, at, ok := h.logins.LastLogin(data.App, u.User); ok {
 		data.Login = &admin.Login{Type: identity.Type, Name: identity.Name, Time: at.UTC()}
 	}
+
 	lists, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodDisconnects, sessionFilter{App: u.App, User: u.User, Limit: admin.MaxPage})
 	for i := range lists { // the filter also matches display names
 		lists[i].Items = slices.DeleteFunc(lists[i].Items, func(d admin.Disconnect) bool { return d.User != u.User })
@@ -136,6 +143,7 @@ func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 	if !h.deletions.Allow(u.App, time.Now()) {
 		return nil, admin.TooMany.Errorf("delete user: the app exceeds %d deletions per second; retry in a second", deletionsPerSecond)
 	}
+
 	// The login store and the usage data replicate their deletions, also to nodes that are down.
 	// An anonymous user has no record, but needs the tombstone, which prevents the renewal of the login.
 	if err := h.logins.Delete(u.App.String(), u.User); err != nil {
@@ -146,6 +154,7 @@ func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 			return nil, err
 		}
 	}
+
 	responses, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodForgetUser, forgetRequest{u, h.usage == nil})
 	result := admin.DeletedUser{App: u.App.String(), Ban: banOf(h.cluster.Table(), u), Unresponsive: unresponsive}
 	for _, response := range responses {
@@ -154,6 +163,7 @@ func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 		}
 		result.OpenSessions += response.OpenSessions
 	}
+
 	h.log.Info("deleted the data of a user", "app", result.App)
 	return result, nil
 }

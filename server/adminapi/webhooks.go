@@ -47,8 +47,8 @@ func Webhooks(c *cluster.Node) map[string]webhook.Hook {
 	return hooks
 }
 
-// deleteUnusedWebhooks deletes the records of apps that are not listed. It runs after an app is deleted. That step can be
-// interrupted, so it also runs before an app is created, which must not inherit a webhook.
+// deleteUnusedWebhooks deletes the webhook records of apps that are not listed. It runs after an app is deleted. That cleanup can be
+// interrupted, so it also runs before an app is created, because a new app must not inherit a webhook.
 func deleteUnusedWebhooks(ctx context.Context, c *cluster.Node) error {
 	for _, record := range c.Records(webhookRecords) {
 		if IsListed(c.Table(), path.Base(record)) {
@@ -65,6 +65,7 @@ func (h *appHandler) setWebhook(r *http.Request, id wire.AppID, req admin.Webhoo
 	if err := h.cluster.Barrier(r.Context()); err != nil { // a stale table would replace the current secret
 		return nil, apiError(err)
 	}
+
 	app, generated := id.String(), ""
 	previous, missing := readWebhook(h.cluster, app)
 	if req.Secret == "" && missing != nil {
@@ -72,6 +73,7 @@ func (h *appHandler) setWebhook(r *http.Request, id wire.AppID, req admin.Webhoo
 	}
 	kinds := slices.Compact(slices.Sorted(slices.Values(splitList(strings.Join(req.Kinds, ",")))))
 	hook := webhook.Hook{URL: usertext.Trim(req.URL), Secret: cmp.Or(req.Secret, generated, previous.Secret), Kinds: kinds}
+
 	switch err := hook.Check(); {
 	case err != nil:
 		return nil, admin.BadRequest.Errorf("%v", err)
@@ -82,10 +84,12 @@ func (h *appHandler) setWebhook(r *http.Request, id wire.AppID, req admin.Webhoo
 	case missing != nil && len(Webhooks(h.cluster)) >= webhook.MaxHooks:
 		return nil, admin.Refused.Errorf("the cluster has reached its limit of %d webhooks; remove one with 'trunkline apps webhook remove'", webhook.MaxHooks)
 	}
+
 	data, _ := json.Marshal(hook) // encoding strings cannot fail
 	if err := h.cluster.PutRecord(r.Context(), webhookRecord(app), data); err != nil {
 		return nil, apiError(err)
 	}
+
 	out := h.describeWebhook(r.Context(), app, hook)
 	out.Secret = generated
 	return out, nil
@@ -99,7 +103,7 @@ func (h *appHandler) getWebhook(r *http.Request, id wire.AppID) (any, error) {
 	return h.describeWebhook(r.Context(), id.String(), hook), nil
 }
 
-// describeWebhook also makes every responding node apply the webhook.
+// describeWebhook collects each node's delivery counts. As a side effect, every responding node applies the current webhook.
 func (h *appHandler) describeWebhook(ctx context.Context, app string, hook webhook.Hook) admin.Webhook {
 	out := admin.Webhook{App: app, Origin: hook.Origin(), Kinds: emptyIfNil(hook.Kinds)}
 	out.Nodes, out.Unresponsive = askAll(ctx, h.cluster.Nodes(), methodWebhookCounts, webhookQuery{app, h.cluster.Table().Index()})

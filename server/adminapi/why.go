@@ -46,6 +46,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var lists []partialList[admin.Session]
 	var withoutSessions []string
 	var listing sync.WaitGroup
@@ -63,19 +64,23 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	if ok {
 		out.Room = h.describeRoom(f.App, id, row)
 	}
+
 	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
 	byNode := map[string]roomReport{}
 	var records []processes.Record
 	for _, report := range reports {
-		histories, byNode[report.Node] = append(histories, report.History), report
+		histories = append(histories, report.History)
+		byNode[report.Node] = report
 		records = append(records, report.Processes)
 	}
-	if out.RoomHistory = history.Merge(histories); len(out.Assignments) == 0 && out.Room.Alarm == nil {
+	out.RoomHistory = history.Merge(histories)
+	if len(out.Assignments) == 0 && out.Room.Alarm == nil {
 		return nil, roomWithoutHistory(f.Room)
 	}
-	if out.Assignments == nil { // a room can rest for longer than its history lasts
+	if out.Assignments == nil { // an unloaded room can outlast its history
 		out.Assignments = []admin.Assignment{}
 	}
+
 	out.Room.Failing = history.RepeatedFailure(out.Assignments, time.Now())
 	for _, report := range reports {
 		roomNote{Name: report.Name, Failing: report.Failing}.addTo(&out.Room)
@@ -84,6 +89,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	if admin.CallerOf(r).ReadOnly { // a share link shows no game data
 		processes.RemoveOutput(&out)
 	}
+
 	switch at := byNode[out.Room.NodeID].Alarm; {
 	case at == nil:
 	case *at == 0:
@@ -96,12 +102,14 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 			alarm.Failure = cmp.Or(alarm.Failure, report.WakeFailure)
 		}
 	}
+
 	out.Waiting = byNode[out.Room.NodeID].Waiting // the owner node is nearest to the cause
 	for _, report := range reports {
 		out.Waiting = cmp.Or(out.Waiting, report.Waiting)
 	}
 	out.Activity = byNode[out.Room.NodeID].Activity
 	explainProbation(out.Waiting, out.Room.Suspect)
+
 	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
 	for _, s := range sessions {
 		out.Sessions = append(out.Sessions, pathOf(s, out.Room, byNode))
@@ -119,22 +127,27 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 	if overdue := h.listLocalOverdue(ctx, f).Items; len(overdue) > 0 {
 		report.WakeFailure = overdue[0].Reason
 	}
+
 	report.Waiting = h.describeWait(f.App, id)
 	report.Name = h.router.RoomName(f.App, id)
 	report.Failing = h.describeFault(f.App, id)
+
 	row, ok := h.cluster.Table().Lookup(f.App, id)
 	if !ok || row.Free {
 		return report
 	}
+
 	report.TunnelRTT = h.router.Attachment(row.Backend).RTT
 	report.Sessions = h.router.SessionsIn(f.App, id)
 	report.CannotSave = h.moves.CannotSave(row.Backend)
 	if err := h.moves.ReturnFailure(room.Key{App: f.App, ID: id}); err != nil {
 		report.ReturnFailure = err.Error()
 	}
+
 	report.Alarm = h.router.ReportedAlarm(f.App, id)
 	activity := h.router.Owner().Activity(ctx, room.Key{App: f.App, ID: id})
 	report.Activity = describeActivity(activity, time.Now())
+
 	report.Relay, _ = h.cluster.Links.Relay(row.Node)
 	for _, m := range h.cluster.Members() {
 		if m.Lease == row.Node {
@@ -151,11 +164,15 @@ func pathOf(s admin.Session, room admin.Room, reports map[string]roomReport) adm
 	if room.NodeID == "" {
 		return path
 	}
-	path.OwnerNode, path.BackendName, path.TunnelRTTMillis = room.NodeID, room.BackendName, millis(reports[room.NodeID].TunnelRTT)
+
+	path.OwnerNode = room.NodeID
+	path.BackendName = room.BackendName
+	path.TunnelRTTMillis = millis(reports[room.NodeID].TunnelRTT)
 	if s.NodeID == room.NodeID {
 		path.TotalRTTMillis = sumIfMeasured(s.RTTMillis, path.TunnelRTTMillis)
 		return path
 	}
+
 	own := reports[s.NodeID]
 	path.Relay, path.LinkRTTMillis = own.Relay, millis(own.OwnerRTT)
 	if own.Relay != "" {

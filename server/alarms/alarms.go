@@ -1,7 +1,8 @@
 // Package alarms loads the rooms whose reminder is due. A room's backend then fires the alarm itself.
 //
-// Only the leader works, and only from the table, so a new leader takes over nothing. It wakes a room whose reminder is due in each
-// new epoch, on each new tunnel, and otherwise once a minute. It never changes a reminder. A needless wake costs one request.
+// Only the leader wakes rooms, and it works only from the table, so a new leader needs no state from the old one. A room whose reminder
+// is due is woken in each new epoch, on each new tunnel, and otherwise once a minute. The package never changes a reminder. A needless
+// wake costs one request.
 //
 // A wake for an alarm goes before any wake for a retry, of which an app may have thousands after a bad deploy.
 //
@@ -72,18 +73,21 @@ func (w *Waker) lead(ctx context.Context, tick <-chan time.Time) {
 	defer w.wakes.Wait()
 	defer w.forgetAll()
 	defer cancel()
+
 	table := w.cfg.Table
 	index := table.Index()
 	w.rescan(ctx)
 	for ctx.Err() == nil && w.cfg.IsLeader() {
 		next, latest := table.Changed(), table.Index()
 		changes, complete := table.Changes(index, nil)
-		if index = latest; !complete {
+		index = latest
+		if !complete {
 			w.rescan(ctx)
 		} else if len(changes) > 0 {
 			index = max(index, changes[len(changes)-1].Index)
 			w.apply(ctx, changes)
 		}
+
 		select {
 		case <-next:
 		case <-tick:
@@ -96,6 +100,7 @@ func (w *Waker) lead(ctx context.Context, tick <-chan time.Time) {
 func (w *Waker) rescan(ctx context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for _, q := range w.apps {
 		q.refreshAll()
 	}
@@ -104,6 +109,7 @@ func (w *Waker) rescan(ctx context.Context) {
 			w.queueOf(ctx, r.App).refresh(r.Room)
 		}
 	}
+
 	for _, q := range w.apps {
 		q.advance()
 	}
@@ -112,6 +118,7 @@ func (w *Waker) rescan(ctx context.Context) {
 func (w *Waker) apply(ctx context.Context, changes []placement.Change) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	touched := map[*queue]bool{} // true if the app's backends have changed
 	for _, c := range changes {
 		q := w.apps[c.App]
@@ -120,6 +127,7 @@ func (w *Waker) apply(ctx context.Context, changes []placement.Change) {
 		} else if q == nil {
 			continue
 		}
+
 		ofBackend := c.Kind == placement.BackendChanged || c.Kind == placement.BackendLeft
 		touched[q] = touched[q] || ofBackend
 		switch c.Kind {
@@ -129,6 +137,7 @@ func (w *Waker) apply(ctx context.Context, changes []placement.Change) {
 			q.refreshAll()
 		}
 	}
+
 	for q, ofBackend := range touched {
 		if ofBackend {
 			q.backendsChanged()
@@ -173,7 +182,7 @@ type Overdue struct {
 	Reason string
 }
 
-// Overdue lists the rooms of one app, or of all for the zero ID. Only the leader knows any.
+// Overdue lists the overdue rooms of one app, or of all apps for the zero ID. On any node but the leader, the list is empty.
 func (w *Waker) Overdue(app wire.AppID) (list []Overdue) {
 	now := time.Now()
 	w.mu.Lock()

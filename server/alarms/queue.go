@@ -18,14 +18,15 @@ const (
 	headStart = time.Second
 	// maxWakes is the number of an app's concurrent wakes. It leaves half of the router's concurrent placements to players.
 	maxWakes = 32
-	// maxWakesForRetry is the number of running wakes from which none starts for a retry, so that an alarm always finds a place.
+	// maxWakesForRetry keeps capacity free for alarms: no wake for a retry starts while this many wakes are running.
 	maxWakesForRetry = maxWakes / 2
 	// slowWake is how long a wake counts against maxWakes, so that rooms that hang in loading do not hold up the others.
 	slowWake    = time.Second
 	wakeTimeout = time.Minute
 	// maxSleep bounds the delay that a step of the clock causes.
 	maxSleep = 10 * time.Second
-	// quietAttempts is the number of wakes that may fail without a warning. One that crosses a release or a crash does.
+	// quietAttempts is the number of wakes that may fail without a warning. A wake normally fails if it races with a release or a
+	// crash.
 	quietAttempts = 2
 )
 
@@ -37,7 +38,7 @@ type queue struct {
 
 	rooms      map[wire.RoomID]*room
 	alarms     schedule // the wakes that go first
-	retries    schedule // those for failed posts and alarms, and those of rooms that fail to load
+	retries    schedule // the wakes for failed posts and alarms, and the wakes of rooms that fail to load
 	rounds     rounds
 	timer      *time.Timer // calls advance when the next wake or round is due
 	hasBackend bool        // a backend takes new rooms
@@ -53,7 +54,7 @@ func newQueue(ctx context.Context, w *Waker, app wire.AppID) *queue {
 	return q
 }
 
-// update takes Waker.mu for a change that does not come from the table.
+// update applies a change that does not come from the table, and then advances the queue. It takes Waker.mu.
 func (q *queue) update(change func()) {
 	q.waker.mu.Lock()
 	defer q.waker.mu.Unlock()
@@ -65,9 +66,11 @@ func (q *queue) update(change func()) {
 
 // refresh compares a room with the table, and schedules its next wake if it needs one.
 func (q *queue) refresh(id wire.RoomID) {
-	// A release changes the row and the reminder at once. In this order, a missing row never meets the reminder from before.
+	// A release changes the row and the reminder together. Reading the row first ensures that a missing row is never combined with
+	// the reminder from before the release.
 	row, _ := q.waker.cfg.Table.Lookup(q.app, id)
 	reminder, exists := q.waker.cfg.Table.Reminder(q.app, id)
+
 	r := q.rooms[id]
 	switch {
 	case r == nil && !exists, r != nil && r.isWaking:
@@ -76,25 +79,31 @@ func (q *queue) refresh(id wire.RoomID) {
 		r = newRoom(id)
 		q.rooms[id] = r
 	}
+
 	q.schedule(r, never, never)
 	if r.isParked {
 		r.isParked = false
 		q.parked--
 	}
+
 	if !exists {
 		q.setFailure(r, 0)
 		delete(q.rooms, id)
 		return
 	}
+
 	now := time.Now()
 	if r.hasRested(reminder, now) {
-		r.times, r.attempts, r.notBefore = reminder.RestTimes, 0, 0
+		r.times = reminder.RestTimes
+		r.attempts = 0
+		r.notBefore = 0
 		q.setFailure(r, 0)
 	}
 	r.held = reminder.Held()
 	if !isPlaced(row) || row.Epoch != r.epoch || row.Gen != r.gen {
 		r.epoch = 0
 	}
+
 	alarmAt, retryAt := r.plan(row, now)
 	q.schedule(r, alarmAt, retryAt)
 }
@@ -130,8 +139,8 @@ func (q *queue) backendsChanged() {
 	}
 }
 
-// beginRound makes all retries due, because a deploy may have mended what they wait for. A room that is loaded now may still fail on
-// the old code, so it is woken once more if it then rests with a retry.
+// beginRound makes all retries due, because a deploy may have fixed the cause of their failures. A room that is loaded now may still
+// fail on the old code, so it is woken once more if it is later unloaded with a pending retry.
 func (q *queue) beginRound(now time.Time) {
 	q.rounds.begin(now)
 	for id, r := range q.rooms {
@@ -183,7 +192,7 @@ func (q *queue) advance() {
 	q.timer.Reset(q.sleepTime(now))
 }
 
-// nextToWake returns nil if no wake may start now.
+// nextToWake returns the next room that is due, or nil if no wake may start now. Alarms come before retries.
 func (q *queue) nextToWake(now time.Time) *room {
 	if r := q.alarms.firstDue(now.UnixMilli()); r != nil && q.running < maxWakes {
 		return r
@@ -194,7 +203,7 @@ func (q *queue) nextToWake(now time.Time) *room {
 	return nil
 }
 
-// sleepTime ignores the wakes that are due, because they wait for the end of another.
+// sleepTime returns the time until the next wake or round. It ignores wakes that are already due, which wait for another wake to end.
 func (q *queue) sleepTime(now time.Time) time.Duration {
 	ms := now.UnixMilli()
 	next := q.retries.next(ms, q.alarms.next(ms, ms+maxSleep.Milliseconds()))
@@ -223,7 +232,8 @@ func (q *queue) start(r *room, now time.Time) {
 	q.waker.wakes.Go(func() { q.wake(r, row, wasEarly) })
 }
 
-// setAside reports whether no backend may take a room now. Its wake would only wait, and hold up the rooms behind it.
+// setAside parks or postpones a room that no backend can take now, and reports whether it has done so. A wake of such a room would only
+// wait, and hold up the rooms behind it.
 func (q *queue) setAside(r *room, row placement.Row, now time.Time) bool {
 	cfg := &q.waker.cfg
 	switch kept := cfg.KeptVersion(q.app, r.id); {
@@ -243,25 +253,28 @@ func (q *queue) setAside(r *room, row placement.Row, now time.Time) bool {
 	return true
 }
 
-// park makes a room wait for a backend, which asks an autoscaler for one. A retry that only a round has made due returns to its own
-// time instead, or an app could never scale to zero.
+// park makes a room wait for a backend, which signals demand to an autoscaler. A retry that is due only because of a round returns to
+// its original time instead. Otherwise an app could never scale to zero.
 func (q *queue) park(r *room, reason string, now time.Time) {
 	if !r.isDue(now) {
 		r.isEarly = false
 		q.refresh(r.id)
 		return
 	}
-	r.isParked, r.reason = true, reason
+	r.isParked = true
+	r.reason = reason
 	q.parked++
 }
 
-// wake runs without Waker.mu.
+// wake loads a room and records the result. It runs without Waker.mu.
 func (q *queue) wake(r *room, before placement.Row, wasEarly bool) {
 	ctx, cancel := context.WithTimeout(q.ctx, wakeTimeout)
 	defer cancel()
+
 	free := sync.OnceFunc(func() { q.running-- })
 	slow := time.AfterFunc(slowWake, func() { q.update(free) })
 	defer slow.Stop()
+
 	epoch, why := q.waker.cfg.Wake(ctx, q.app, r.id)
 	q.update(func() {
 		free()
@@ -281,6 +294,7 @@ func (q *queue) succeed(r *room, epoch wire.Epoch, row placement.Row) {
 	if !r.held && r.epoch == 0 && r.isAlarmDue(r.wokenAt) {
 		q.waker.stats.Lateness.Observe(max(r.wokenAt.Sub(time.UnixMilli(r.times.Alarm)), 0))
 	}
+
 	if row.Epoch != epoch { // the wake has placed the room
 		row, _ = q.waker.cfg.Table.Lookup(q.app, r.id)
 	}
@@ -293,11 +307,13 @@ func (q *queue) fail(r *room, why *entrance.Refusal) {
 	q.setFailure(r, why.Code)
 	isRefused := why.ByBackend && why.Code != wire.CodeUnhandled && why.Code != wire.CodeUndelivered
 	r.failsToLoad = r.isAlarmDue(r.wokenAt) && (isRefused || r.attempts > quietAttempts)
+
 	q.waker.stats.Failed.Add(1)
 	r.reason = why.Reason
 	if r.reason == "" || why.ByBackend && why.Code != wire.CodeNoRequests { // a game's own text stays out of the log
 		r.reason = why.Code.Reason()
 	}
+
 	if r.attempts <= quietAttempts || !r.isOverdue(r.wokenAt) {
 		return
 	}

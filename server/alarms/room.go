@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// The pause between a room's wakes doubles. Successful ones count too, because an alarm may crash each backend that loads its room.
+	// The pause between a room's wakes doubles. Successful wakes count too, because an alarm may crash each backend that loads the room.
 	minPause = 100 * time.Millisecond
 	maxPause = 5 * time.Minute
 	// A loaded room is woken again after recheckAfter, because an app that serves without a quorum may unload it without a trace in the
@@ -22,9 +22,9 @@ const (
 type room struct {
 	id    wire.RoomID
 	held  bool                // the reminder is due at once
-	times placement.RestTimes // those of the last reminder that was not held
+	times placement.RestTimes // from the last reminder that was not held
 
-	// A scheduled room has one of these entries or both. The first that is served wakes it.
+	// A scheduled room has one of these entries or both. Whichever entry is served first wakes the room.
 	forAlarm, forRetry entry
 
 	isWaking bool
@@ -33,7 +33,7 @@ type room struct {
 
 	attempts    int
 	wokenAt     time.Time // the end of the last wake
-	notBefore   int64     // the end of the pause after it
+	notBefore   int64     // the end of the pause after the last wake
 	failure     wire.Code // why that wake has failed, or 0
 	reason      string    // explains failure or isParked
 	failsToLoad bool      // the room has failed to load since its alarm was due, so its further wakes count as retries
@@ -52,7 +52,7 @@ func newRoom(id wire.RoomID) *room {
 
 func isPlaced(row placement.Row) bool { return row.Backend != 0 && !row.Free }
 
-// isAlarmDue includes the head start. A held reminder may stand for an alarm.
+// isAlarmDue reports whether the alarm is due within headStart. A held reminder counts as due, because it may stand for an alarm.
 func (r *room) isAlarmDue(now time.Time) bool {
 	return r.held || r.times.Alarm != 0 && r.times.Alarm <= now.Add(headStart).UnixMilli()
 }
@@ -62,7 +62,7 @@ func (r *room) isDue(now time.Time) bool {
 	return r.isAlarmDue(now) || r.times.Retry != 0 && r.times.Retry <= now.UnixMilli()
 }
 
-// isOverdue is false for a room that only waits for a retry.
+// isOverdue reports whether the alarm is due and the room is parked or has failed. A room that only awaits a retry is not overdue.
 func (r *room) isOverdue(now time.Time) bool {
 	return (r.isParked || r.failure != 0) && r.isAlarmDue(now)
 }
@@ -123,7 +123,7 @@ func (r *room) dueTimes(row placement.Row, now time.Time) (alarmAt, retryAt int6
 	return alarmAt, retryAt
 }
 
-// postpone leaves never as it is.
+// postpone returns the later of at and notBefore. If at is never, so is the result.
 func postpone(at, notBefore int64) int64 {
 	if at == never {
 		return never
@@ -135,7 +135,8 @@ func (r *room) endWake(now time.Time) {
 	if r.epoch != 0 { // the room has stayed loaded until its recheck
 		r.attempts = 0
 	}
-	r.isWaking, r.wokenAt = false, now
+	r.isWaking = false
+	r.wokenAt = now
 	r.notBefore = now.Add(backoff.Doubled(minPause, r.attempts, maxPause)).UnixMilli()
 	r.attempts++
 }

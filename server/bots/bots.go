@@ -66,6 +66,7 @@ func New(players, nodes int) *Group {
 // Run spreads the backends and players over the nodes, and runs them until ctx is canceled or a backend fails permanently.
 func (g *Group) Run(ctx context.Context, nodes []Node) error {
 	running, ctx := errgroup.WithContext(ctx)
+
 	// Attach all backends before any player joins. Otherwise the first backend would receive every room.
 	var attaching sync.WaitGroup
 	for i, b := range g.backends {
@@ -77,6 +78,7 @@ func (g *Group) Run(ctx context.Context, nodes []Node) error {
 		})
 	}
 	attaching.Wait()
+
 	for i := range g.players {
 		running.Go(func() error { return runPlayer(ctx, i, startingAt(nodes, i)) })
 	}
@@ -108,6 +110,7 @@ func (b backend) run(ctx context.Context, nodes []Node, onAttached func()) error
 	for _, node := range nodes {
 		cfg.Addrs = append(cfg.Addrs, node.TunnelAddr)
 	}
+
 	for ctx.Err() == nil {
 		downtime, err := b.serveUntilStopped(ctx, cfg)
 		if err != nil {
@@ -128,10 +131,12 @@ func (b backend) serveUntilStopped(ctx context.Context, cfg sdk.BackendConfig) (
 	if err != nil {
 		return 0, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- server.Run(ctx) }()
+
 	select {
 	case downtime = <-b.stopFor:
 		cancel()
@@ -154,11 +159,13 @@ func runPlayer(ctx context.Context, index int, nodes []Node) error {
 		}
 		urls = append(urls, scheme+node.ClientAddr)
 	}
+
 	cfg := sdk.ClientConfig{
 		Addrs: urls, InOrder: true, TLS: &tls.Config{InsecureSkipVerify: true}, Log: slog.New(slog.DiscardHandler),
 		App: App.String(), Room: fmt.Sprintf("arena-%d", index/playersPerRoom+1),
 		TokenSource: func(context.Context, bool) (string, error) { return sdk.IssueToken(Secret, user) },
 	}
+
 	for ctx.Err() == nil {
 		client, err := sdk.NewClient(cfg)
 		if err != nil {

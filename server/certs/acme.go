@@ -96,6 +96,7 @@ func (a *ACME) Run(ctx context.Context) error {
 	}
 	defer r.cache.Stop()
 	a.state.Store(r)
+
 	var orders sync.WaitGroup
 	defer orders.Wait()
 	for _, domain := range a.cfg.Domains {
@@ -104,16 +105,19 @@ func (a *ACME) Run(ctx context.Context) error {
 			orders.Go(func() { a.obtainCertificate(ctx, config, domain) })
 		}
 	}
+
 	hosts := hostOrders{a, r, map[string]hostOrder{}}
 	defer hosts.stop()
 	hosts.update(ctx)
 	close(a.loaded)
+
 	for checked := (time.Time{}); chans.Sleep(ctx, time.Second); {
 		hosts.update(ctx)
 		every := a.renewCheckInterval()
 		if time.Since(checked) < every {
 			continue
 		}
+
 		checked = time.Now()
 		r.cache.SetOptions(a.cacheOptions(every)) // calling this before the first sleep would race with the cache's goroutine
 		if err := r.cache.RenewManagedCertificates(ctx); err != nil {
@@ -142,6 +146,7 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 		OCSP:                certmagic.OCSPConfig{DisableStapling: true}, // stored OCSP responses would fill the table
 	}
 	r.config, r.zoneConfig = certmagic.New(r.cache, settings), certmagic.New(r.cache, settings)
+
 	template := certmagic.ACMEIssuer{CA: a.cfg.Server, Email: a.cfg.Email, Agreed: true, Logger: logger, DisableHTTPChallenge: a.cfg.HTTPAddr == ""}
 	// Give certmagic the addresses that the node has already bound. When certmagic finds them in use, it leaves the
 	// challenges to the node's listeners.
@@ -153,6 +158,7 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 		r.cache.Stop()
 		return nil, err
 	}
+
 	r.issuer = setIssuer(r.config, template)
 	template.DNS01Solver = dnsSolver{a.cfg.Table, a.cfg.Zone}
 	setIssuer(r.zoneConfig, template)
@@ -188,7 +194,7 @@ func (a *ACME) cacheOptions(every time.Duration) certmagic.CacheOptions {
 	}
 }
 
-// onEvent counts certificate orders, logs the successful ones and remembers the others, which certmagic has logged.
+// onEvent counts certificate orders. It logs the successful orders, and remembers the failed ones, which certmagic has already logged.
 func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) error {
 	switch event {
 	case "cert_obtained":
@@ -214,6 +220,7 @@ func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, 
 			// The stored key and certificate may not match if a node crashed between writing them. Renewing replaces both.
 			err = errors.Join(err, config.RenewCertAsync(ctx, domain, false))
 		}
+
 		if ctx.Err() != nil {
 			return
 		}
@@ -289,11 +296,13 @@ func (a *ACME) certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
 	if r == nil {
 		return nil
 	}
+
 	if !a.managesName(hello.ServerName) {
 		first := *hello
 		first.ServerName = a.cfg.Domains[0]
 		hello = &first
 	}
+
 	pair, err := r.config.GetCertificate(hello)
 	if err != nil {
 		return nil

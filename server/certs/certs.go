@@ -86,16 +86,19 @@ func (r *Reloader) stat() (out [2]fs.FileInfo, err error) {
 func (r *Reloader) Reload() (bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	seen, err := r.stat()
 	if err != nil || slices.EqualFunc(seen[:], r.fileInfos[:], isSameVersion) {
 		return false, err
 	}
 	r.fileInfos = seen
+
 	pair, err := readKeyPair(r.certFile, r.keyFile)
 	if err != nil {
 		r.failed.Add(1)
 		return false, fmt.Errorf("reload certificate %s: %w", r.certFile, err)
 	}
+
 	r.pair.Store(&pair)
 	r.reloads.Add(1)
 	return true, nil
@@ -110,6 +113,7 @@ func (r *Reloader) Run(ctx context.Context, ticks <-chan time.Time) error {
 			return ctx.Err()
 		case <-ticks:
 		}
+
 		changed, err := r.Reload()
 		switch {
 		case changed:
@@ -150,7 +154,7 @@ func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, err
 	return f[0].pair.Load(), nil
 }
 
-// covers reports whether a certificate is valid for a host. If host is a wildcard, the certificate must have the same one.
+// covers reports whether a certificate is valid for a host. If host is a wildcard, the certificate must have the same wildcard.
 func (f Files) covers(host string) bool {
 	return slices.ContainsFunc(f, func(r *Reloader) bool { return r.pair.Load().Leaf.VerifyHostname(host) == nil })
 }
@@ -191,7 +195,8 @@ type Info struct {
 func (f Files) Collect(emit metrics.Emit) {
 	var sum metrics.CertificateFiles
 	for _, r := range f {
-		sum.Reloads, sum.Failed = sum.Reloads+r.reloads.Load(), sum.Failed+r.failed.Load()
+		sum.Reloads += r.reloads.Load()
+		sum.Failed += r.failed.Load()
 	}
 	metrics.Collect(emit, &sum)
 }
@@ -209,6 +214,7 @@ func ServerConfig(files Source, acme *ACME) *tls.Config {
 		config.GetCertificate = files.GetCertificate
 		return config
 	}
+
 	config.GetConfigForClient = acme.challengeConfig
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if files == nil || acme.managesName(hello.ServerName) {
