@@ -26,7 +26,7 @@ import (
 //	the backend accepts    nothing is left to do             confirmPending
 //	the create fails       Placer.Abandon                    removePending
 //
-// The level may rise during a create. So the row itself says whether it needs a confirmation, and each try to remove it reads the
+// The level may rise during a create. So the row itself says whether it needs a confirmation, and each try to remove the row reads the
 // level again.
 
 // createBackoff is the pause between rounds while a backend is in the table but has no tunnel.
@@ -36,8 +36,8 @@ const createBackoff = 100 * time.Millisecond
 type roomCreator struct {
 	env     *env.Env
 	rooms   *room.Registry
-	owner   *owner.Owner   // leads to the backends on this node
-	bridge  *bridge.Bridge // leads to the others
+	owner   *owner.Owner   // reaches the backends on this node
+	bridge  *bridge.Bridge // reaches the backends on other nodes
 	lobbies *lobbyStore
 }
 
@@ -53,6 +53,7 @@ func (c *roomCreator) Create(ctx context.Context, q *api.CreateRequest) (wire.Ro
 	if q.BackendVersion != "" && c.env.Table.Level() < placement.VersionsLevel {
 		return 0, api.ErrVersionsDisabled
 	}
+
 	start := time.Now()
 	changed := make(backendSignal, 1)
 	var timeout <-chan time.Time
@@ -70,12 +71,15 @@ func (c *roomCreator) Create(ctx context.Context, q *api.CreateRequest) (wire.Ro
 		case !errors.Is(err, placement.ErrNoBackend):
 			return 0, err
 		}
+
+		// After the first failed round, start the timeout and subscribe to changes of the app's backends.
 		if timeout == nil {
 			timeout = time.After(c.env.Config.BackendWait)
 			c.rooms.Waiters.Subscribe(q.App, changed)
 			defer c.rooms.Waiters.Unsubscribe(q.App, changed)
 			continue // a backend may have attached before the subscription
 		}
+
 		select {
 		case <-changed:
 		case <-backoff:
@@ -101,10 +105,12 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 	if c.env.Draining.Load() {
 		return 0, api.ErrBusy
 	}
+
 	region := placement.FoldRegion(q.Region)
 	request := placement.CreateRequest{App: q.App, Region: cmp.Or(region, c.env.Config.Region), Version: q.BackendVersion}
 	request.Home = cmp.Or(placement.FoldRegion(q.Home), c.lobbyHome(q.App, region))
 	failures.beginRound()
+
 	for {
 		request.RefusedBy = failures.refusedBy
 		placed, err := c.env.Placer.Create(ctx, request)
@@ -116,12 +122,14 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 		case err != nil:
 			return 0, fmt.Errorf("place new room: %w", err)
 		}
+
 		err = c.completeCreate(ctx, newRoom{placed, q.App}, q)
 		if err == nil {
 			return placed.Room, nil
 		} else if ctx.Err() != nil {
 			return 0, ctx.Err()
 		}
+
 		c.env.Stats.CreatesRetried.Add(1)
 		if err := failures.add(placed.Backend, err); err != nil {
 			return 0, err
@@ -130,8 +138,8 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 	}
 }
 
-// lobbyHome returns the region of a lobby if it counts as a named home. Hathora's clients must send a region, so it does not if the
-// cluster lacks that region, or if the app's rooms follow their players.
+// lobbyHome returns a lobby's region if it counts as the room's named home, and otherwise "". Hathora's clients must always send a
+// region, so the region does not count if the cluster has no node there, or if the app's rooms follow their players.
 func (c *roomCreator) lobbyHome(id wire.AppID, region string) string {
 	if region == "" {
 		return ""
@@ -144,7 +152,7 @@ func (c *roomCreator) lobbyHome(id wire.AppID, region string) string {
 	return region
 }
 
-// completeCreate sends a new room to its backend. On failure it takes the room back, and removes its row.
+// completeCreate sends a new room to its backend. On failure it makes the backend drop the room, and removes the room's row.
 func (c *roomCreator) completeCreate(ctx context.Context, n newRoom, q *api.CreateRequest) error {
 	isPending := c.rooms.Row(room.Key{App: n.app, ID: n.Room}).Pending
 	backend := c.connect(n.Backend)
@@ -155,12 +163,14 @@ func (c *roomCreator) completeCreate(ctx context.Context, n newRoom, q *api.Crea
 	if err == nil && isPending {
 		err = c.confirmPending(ctx, n, q.BackendVersion)
 	}
+
 	if err == nil {
 		if q.Lobby != nil {
 			c.lobbies.add(n.app, n.Room, *q.Lobby)
 		}
 		return nil
 	}
+
 	if t := c.owner.Tunnel(n.Backend); t != nil { // the owner node does this for a remote backend
 		t.Conn.CancelCreate(n.Room, n.Epoch)
 	}
@@ -212,6 +222,7 @@ func (c *roomCreator) rollBack(n newRoom) {
 			if err == nil {
 				return
 			}
+
 			c.env.LogFailedProposal("release", n.app, n.Room, err)
 			temporary := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, placement.ErrUnknown)
 			if !temporary || !chans.Sleep(ctx, createBackoff) {
@@ -219,6 +230,7 @@ func (c *roomCreator) rollBack(n newRoom) {
 			}
 		}
 	})
+
 	select {
 	case <-done:
 	case <-time.After(c.env.Config.AcceptWait):
@@ -236,7 +248,7 @@ func (c *roomCreator) removeRow(ctx context.Context, n newRoom) error {
 
 // The rest of this file serves only a cluster below placement.FinalCreateLevel.
 
-// confirmPending makes a pending row firm, and first records that it requires its version if the create has named one.
+// confirmPending makes a pending row firm. If the create has named a version, it first records that the room requires that version.
 func (c *roomCreator) confirmPending(ctx context.Context, n newRoom, version string) error {
 	if version != "" {
 		if err := c.env.Placer.RequireVersion(ctx, n.app, n.Room, n.Epoch); err != nil {

@@ -13,8 +13,8 @@ var refusalDroppedOut = &entrance.Refusal{Code: wire.CodeRestart, Reason: "The n
 // Gate turns clients and backends away from a node that has dropped out of its cluster.
 type Gate = env.Gate
 
-// TakesClientsOf reports whether the node takes and keeps the clients of a room. If the app serves without a quorum, the clients stay with
-// a backend on this node, which may be unable to reach another.
+// TakesClientsOf reports whether the node accepts and keeps the clients of a room. If the app serves without a quorum and the room's
+// backend is on this node, the clients stay here, because that backend may be unable to reach another node.
 func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	t := r.owner.Tunnel(row.Backend)
@@ -27,8 +27,8 @@ func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 	return r.env.Gate.TakesClient(row.Node)
 }
 
-// Strands reports whether a room's clients get no answers here until this node is back in its cluster, because its lease has expired.
-// If peerIsRenewed is set, a backend that has lost its tunnel here has probably registered there, which this node cannot learn.
+// Strands reports whether a room's clients get no answers on this node until it is back in its cluster, because its lease has expired.
+// If peerIsRenewed is set, a backend that has lost its tunnel here has probably registered at a peer, which this node cannot learn.
 func (r *Router) Strands(app wire.AppID, id wire.RoomID, peerIsRenewed bool) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	hasLeft := row.Placed() && row.Node == r.env.Node && r.owner.Tunnel(row.Backend) == nil
@@ -36,7 +36,7 @@ func (r *Router) Strands(app wire.AppID, id wire.RoomID, peerIsRenewed bool) boo
 }
 
 // AskBackendsToLeave sends GoAway to the backends that keep their tunnel until another node has accepted them. If onlyProbing is
-// set, it skips those that could pause by registering at a node without a leader.
+// set, it skips the backends that do not probe a node first, because registering at a node without a leader could pause them.
 func (r *Router) AskBackendsToLeave(onlyProbing bool) {
 	for _, t := range r.owner.Tunnels() {
 		if t.CanRedirect() && (!onlyProbing || tunnel.Probes(t.Conn)) {

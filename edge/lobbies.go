@@ -18,7 +18,7 @@ type lobbyStore struct {
 	mu          sync.Mutex
 	byApp       map[wire.AppID][]api.Lobby // has no empty list
 	appWeight   map[wire.AppID]int         // the lobbyWeight of each list
-	totalWeight int                        // their sum
+	totalWeight int                        // the sum of appWeight
 }
 
 // lobbyWeight returns how much the given lobbies count against Config.MaxLobbies. Each lobby counts as 1, plus 1 per 256 bytes of
@@ -55,6 +55,7 @@ func (l *lobbyStore) makeSpaceLocked() {
 	for app := range l.byApp {
 		l.pruneLocked(app)
 	}
+
 	for l.totalWeight > l.maxWeight*3/4 {
 		var largest wire.AppID
 		for app, size := range l.appWeight {

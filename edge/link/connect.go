@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// errAbandoned is a failure that counts as no failed dial: an extra lane has stopped dialing, because it has ended or its main lane has
-// lost its connection, or a connection has ended without a record.
+// errAbandoned is a failure that is not counted as a failed dial. Either an extra lane has stopped dialing, because it has ended or its
+// main lane has lost its connection, or a connection has ended without delivering a record.
 var errAbandoned = errors.New("dial abandoned")
 
 // dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. The backoff
@@ -31,6 +31,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 		} else if !c.gotRecord.Load() {
 			err = errAbandoned
 		}
+
 		switch {
 		case err == nil && c != nil:
 			pause = s.links.cfg.Redial
@@ -43,6 +44,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 		case !errors.Is(err, errAbandoned):
 			s.links.stats.DialFailed.Add(1)
 		}
+
 		select {
 		case <-time.After(pause/2 + rand.N(pause/2+1)):
 		case <-s.done:
@@ -67,20 +69,23 @@ func (s *stream) connect(ctx context.Context) error {
 	if s.lane == mainLane {
 		return s.dial(ctx, s.links.deps.Dial)
 	}
+
 	main := s.awaitMainLane(ctx)
 	if main == nil {
 		return errAbandoned
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		select {
-		case <-main.dropped: // its path may be dead
+		case <-main.dropped: // the main lane's network path may be dead
 		case <-s.done:
 		case <-ctx.Done():
 		}
 		cancel()
 	}()
+
 	err := s.dialBeside(ctx, main)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrLost) {
 		return errAbandoned
@@ -107,13 +112,14 @@ func (s *stream) awaitMainLane(ctx context.Context) *connection {
 	}
 }
 
-// dialBeside waits for an extra lane's turn, and connects it on the path of the main lane's connection.
+// dialBeside waits until an extra lane may dial, and connects it on the same network path as the main lane's connection.
 func (s *stream) dialBeside(ctx context.Context, main *connection) error {
 	entered := s.counts.laneDials.enter(ctx, s.links.dialLimit())
 	if !entered {
 		return ctx.Err()
 	}
 	defer s.counts.laneDials.leave()
+
 	deps := &s.links.deps
 	if deps.DialBeside == nil {
 		return s.dial(ctx, deps.Dial)
@@ -128,6 +134,7 @@ func (s *stream) dial(ctx context.Context, open func(context.Context, wire.Lease
 	if err := s.detach(ctx); err != nil { // read may still be using the previous connection
 		return err
 	}
+
 	nc, err := open(ctx, s.peer)
 	if err != nil {
 		return err
@@ -144,16 +151,19 @@ func (s *stream) handshake(nc net.Conn) error {
 	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	ever := s.conn.everConnected()
 	s.mu.Unlock()
 	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.deps.Self, to: s.peer, received: s.in.received.Load()}
 	h.knowsLanes = s.link.knowsLanes
 	h.extra = s.lane != mainLane
+
 	began := time.Now()
 	if _, err := nc.Write(h.encode()); err != nil {
 		return err
 	}
+
 	status, peerReceived, err := readAnswer(nc)
 	switch {
 	case err != nil:
@@ -165,6 +175,7 @@ func (s *stream) handshake(nc net.Conn) error {
 	case status != statusOK:
 		return fmt.Errorf("%w: unknown handshake status %d", errProtocol, status)
 	}
+
 	if err := nc.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -189,6 +200,7 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
+
 	h, err := readHello(nc)
 	switch {
 	case err != nil:
@@ -201,11 +213,13 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 		_, err := nc.Write(encodeAnswer(statusWrongLease, 0))
 		return errors.Join(ErrWrongLease, err)
 	}
+
 	s, fresh := l.findOrCreateStream(&h)
 	if s == nil {
 		_, err := nc.Write(encodeAnswer(statusUnknown, 0))
 		return errors.Join(ErrLost, err)
 	}
+
 	if err := s.accept(ctx, nc, &h); err != nil {
 		return err
 	}
@@ -228,10 +242,12 @@ func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 		key.lane = h.id.lane()
 	}
 	old := l.accepted[key]
+
 	if old != nil && old.id == h.id {
 		l.mu.Unlock()
 		return old, false
 	}
+
 	switch {
 	case h.fresh && !h.extra:
 		s = l.newStream(h.id, int(h.link), h.from)
@@ -244,6 +260,7 @@ func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 	}
 	l.accepted[key] = s
 	l.mu.Unlock()
+
 	if old != nil {
 		old.fail(io.EOF)
 	}
@@ -264,9 +281,11 @@ func (s *stream) accept(ctx context.Context, nc net.Conn, h *hello) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if err := s.detach(ctx); err != nil {
 		return err
 	}
+
 	if _, err := nc.Write(encodeAnswer(statusOK, s.in.received.Load())); err != nil {
 		return err
 	}

@@ -25,11 +25,11 @@
 //
 // # Lanes
 //
-// On a long line, a link has further streams beside its main one. Each stream is a lane. The sender gives each active strand,
-// which is usually one room, the least used lane. A strand that changes its lane first sends an "after" item, at which the new
-// lane's reader waits until the old one's has caught up. A busy strand with several players takes turns on several lanes.
-// Whatever concerns a whole flow travels on the main lane, and is kept in order with all strands in the same way. The lanes of a
-// link end together, except those that both ends have retired.
+// On a long line, which is one with a long round trip, a link has further streams beside its main one. Each stream is a lane. The
+// sender gives each active strand, which is usually one room, the least used lane. A strand that changes its lane first sends an
+// "after" item, at which the new lane's reader waits until the old lane's reader has caught up. A busy strand with several players
+// takes turns on several lanes. Items that concern a whole flow travel on the main lane, and are kept in order with all strands in
+// the same way. The lanes of a link end together, except for lanes that both ends have retired.
 //
 // # Connection format
 //

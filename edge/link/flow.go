@@ -50,7 +50,7 @@ type Flow struct {
 	backend wire.BackendID // constant, like link and id
 
 	// The lock of the link's lanes guards these fields.
-	strands map[uint32]*strand // by number; only those that have sent while the link was spreading
+	strands map[uint32]*strand // by number; only the strands that have sent while the link was spreading
 	floor   uint64             // the offset on the main lane that the flow's next frames must follow
 
 	receiver Receiver    // nil during Deps.Accept and once the flow is removed; guarded by link.mu
@@ -130,7 +130,7 @@ const (
 type link struct {
 	s            *stream     // the main lane
 	knowsLanes   bool        // both ends know extra lanes and quiet links; constant once the link is registered
-	sharesRegion bool        // the peer is in this node's region; constant likewise, and known only to the dialer
+	sharesRegion bool        // the peer is in this node's region; also constant then, and known only to the dialer
 	lanes        lanes       // chooses the stream for what this end sends
 	memory       ringMemory  // counts the rings of all its streams
 	hasFlows     atomic.Bool // mirrors len(flows) > 0
@@ -141,7 +141,7 @@ type link struct {
 
 	mu         sync.Mutex       // guards the next three fields, and Flow.receiver
 	flows      map[uint32]*Flow // the open flows, by ID
-	lastFlowID uint32           // of the last flow that this end has opened, or 0
+	lastFlowID uint32           // the ID of the last flow that this end has opened, or 0
 	ended      bool             // endFlows has run, so openFlow fails
 
 	handling  turn    // held by the reader that calls the receivers
@@ -171,12 +171,14 @@ func (l *link) openFlow(backend wire.BackendID, gen wire.Gen, receiver Receiver)
 		l.mu.Unlock()
 		return nil
 	}
+
 	l.lastFlowID++
 	f := l.newFlow(l.lastFlowID, backend)
 	f.receiver = receiver
 	l.flows[f.id] = f
 	l.hasFlows.Store(true)
 	l.mu.Unlock()
+
 	body := binary.BigEndian.AppendUint64(make([]byte, 0, openSize), uint64(backend))
 	_ = f.sendItem(itemOpen, binary.BigEndian.AppendUint32(body, uint32(gen))) // the reader reports a failed stream
 	return f
@@ -213,6 +215,7 @@ func (l *link) sendNotice(backend wire.BackendID, body []byte) error {
 	defer l.s.itemQueued()
 	l.lanes.mu.Lock()
 	defer l.lanes.mu.Unlock()
+
 	var flows []*Flow
 	if l.lanes.spreading {
 		flows = slices.DeleteFunc(l.allFlows(), func(f *Flow) bool { return f.backend != backend })
@@ -220,6 +223,7 @@ func (l *link) sendNotice(backend wire.BackendID, body []byte) error {
 	for _, f := range flows {
 		l.lanes.gather(f)
 	}
+
 	err := l.s.queueItem(itemNotice, 0, body)
 	for _, f := range flows {
 		f.floor = l.s.end().offset
@@ -257,6 +261,7 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 	if l.s.outgoing {
 		return fmt.Errorf("%w: peer opened flow %d, but only the dialing node may open flows", errProtocol, id)
 	}
+
 	f := l.newFlow(id, backend)
 	l.mu.Lock()
 	duplicate := l.flows[id] != nil
@@ -266,6 +271,7 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 		l.hasFlows.Store(true)
 	}
 	l.mu.Unlock()
+
 	switch {
 	case duplicate:
 		return fmt.Errorf("%w: peer opened flow %d twice", errProtocol, id)
@@ -273,6 +279,7 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 		f.sendClosed(closedRefused)
 		return nil
 	}
+
 	receiver := l.s.links.deps.Accept(l.s.peer, backend, gen, f)
 	if receiver == nil {
 		f.closed.Store(true)
@@ -282,11 +289,13 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 		}
 		return nil
 	}
+
 	l.mu.Lock()
 	if l.flows[id] == f {
 		f.receiver = receiver
 	}
 	l.mu.Unlock()
+
 	pending := f.Pending() // this registers the flow for a wakeup if the link is congested
 	if pending < pauseThreshold {
 		receiver.Writable() // the flow may have paused during Accept and missed its wakeup
@@ -300,10 +309,12 @@ func (l *link) handleClosed(id uint32, reason byte) {
 	if !removed {
 		return // both ends closed the flow concurrently
 	}
+
 	f.closed.Store(true)
 	if receiver == nil {
 		return
 	}
+
 	switch reason {
 	case closedRefused:
 		receiver.Ended(ErrRefused)
@@ -319,6 +330,7 @@ func (l *link) endFlows(err error) {
 	l.handling.take()
 	defer l.handling.release()
 	l.flushReceiversLocked()
+
 	l.mu.Lock()
 	l.ended = true
 	var receivers []Receiver
@@ -331,6 +343,7 @@ func (l *link) endFlows(err error) {
 	}
 	clear(l.flows)
 	l.mu.Unlock()
+
 	if !errors.Is(err, io.EOF) {
 		err = fmt.Errorf("link to node lease %d ended: %w", uint64(l.s.peer), err)
 	}

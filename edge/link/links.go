@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	ackBytes         = 256 << 10        // unacknowledged input for which the reader does not wait for Config.AckDelay
+	ackBytes         = 256 << 10        // this much unacknowledged input is acknowledged at once, without Config.AckDelay
 	handshakeTimeout = 10 * time.Second // for one dial and its handshake
 )
 
@@ -33,11 +33,11 @@ type Config struct {
 	AckDelay time.Duration
 	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout, at least twice as long.
 	Heartbeat, Silence time.Duration
-	// Quiet replaces Heartbeat while a link has no flows. Pings are up to twice as far apart, which a relay must bear.
+	// Quiet replaces Heartbeat while a link has no flows. Pings may be up to twice that far apart, which a relay must tolerate.
 	Quiet time.Duration
 	// LongLine is the round trip from which a link spreads its rooms over several lanes.
 	LongLine time.Duration
-	// Review is the interval at which such a link checks which lanes it needs.
+	// Review is the interval at which a link on a long line checks which lanes it needs.
 	Review time.Duration
 	// Redial and MaxRedial are the initial and maximum reconnect backoff.
 	Redial, MaxRedial time.Duration
@@ -61,7 +61,7 @@ type Deps struct {
 	// Dial connects to the link port of another node and verifies the node's identity. A layered connection, such as a
 	// *tls.Conn, should wrap a pipe.Conn.
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
-	// DialBeside, if set, replaces Dial for extra lanes. It takes the path of main, the connection of the link's main lane.
+	// DialBeside, if set, replaces Dial for extra lanes. It uses the same network path as main, the connection of the link's main lane.
 	DialBeside func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Accept returns the Receiver for a peer's new flow, or nil to reject the flow. It runs on the link's reader and must
 	// not block.
@@ -87,7 +87,7 @@ type Links struct {
 	deps Deps
 
 	stats metrics.Links // safe for concurrent use
-	peers atomic.Int64  // as SetPeers has told
+	peers atomic.Int64  // the number of other nodes, from SetPeers
 
 	// startReader starts the goroutine that reads a stream. It is a field so that tests can read streams directly.
 	startReader func(s *stream) bool
@@ -151,12 +151,14 @@ func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	key := streamKey{to, link, mainLane}
 	knowsLanes := l.deps.KnowsLanes != nil && l.deps.KnowsLanes(to)
 	sharesRegion := l.deps.SharesRegion != nil && l.deps.SharesRegion(to)
+
 	l.mu.Lock()
 	s := l.opened[key]
 	if s != nil {
 		l.mu.Unlock()
 		return s
 	}
+
 	var id streamID
 	_, _ = rand.Read(id[:]) // never fails
 	s = l.newStream(id, link, to)
@@ -165,6 +167,7 @@ func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	s.link.sharesRegion = sharesRegion
 	l.opened[key] = s
 	l.mu.Unlock()
+
 	l.startOutgoing(s)
 	return s
 }

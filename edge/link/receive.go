@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// This file turns the records of a stream's connections into its bytes. items.go passes those to the flows.
+// This file turns the records of a stream's connections into its bytes. items.go passes those bytes to the flows.
 
 // read appends the peer's data to buf, within its capacity. If buf is nil, read takes a pooled buffer once there is data. While the
 // stream is disconnected, read waits for a new connection.
@@ -17,6 +17,7 @@ func (s *stream) read(buf []byte) ([]byte, error) {
 		if err != nil {
 			return buf, err
 		}
+
 		data, err := s.awaitData(c)
 		if err == nil {
 			var n int
@@ -25,6 +26,7 @@ func (s *stream) read(buf []byte) ([]byte, error) {
 			s.in.add(n) // must precede endRead, so that detach sees the final count
 		}
 		s.endRead(c)
+
 		switch {
 		case err == nil:
 			return buf, nil
@@ -48,12 +50,14 @@ func (s *stream) beginRead() (*connection, error) {
 			s.conn.reading = c
 		}
 		s.mu.Unlock()
+
 		switch {
 		case err != nil:
 			return nil, err
 		case c != nil:
 			return c, nil
 		}
+
 		s.link.flushReceivers()
 		select {
 		case <-changed:
@@ -83,9 +87,11 @@ func (s *stream) awaitData(c *connection) ([]byte, error) {
 			s.links.stats.Refused.Add(1)
 			return nil, err
 		}
+
 		c.r.Discard(recordHeaderSize)
 		c.gotRecord.Store(true)
 		s.counts.bytesIn.Add(recordHeaderSize)
+
 		switch kind {
 		case kindData:
 			c.dataRemaining = n
@@ -108,6 +114,7 @@ func (s *stream) awaitData(c *connection) ([]byte, error) {
 			return nil, errPeerClosed
 		}
 	}
+
 	b, err := s.fill(c, 1)
 	if err != nil {
 		return nil, err
@@ -121,10 +128,12 @@ func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	if b := c.r.Buffered(); len(b) >= n {
 		return b, nil
 	}
+
 	s.link.flushReceivers()
 	if s.in.unacked() >= uint64(min(ackBytes, s.links.cfg.Ring/4)) {
 		s.flush(false)
 	}
+
 	c.deadline.extend(c.nc, min(time.Second, s.links.cfg.Heartbeat), s.silence)
 	b, err := c.r.Fill(n)
 	if err == nil && s.outgoing {

@@ -76,6 +76,7 @@ func (h *hello) encode() []byte {
 	if h.extra {
 		flags |= flagExtra
 	}
+
 	b = append(b, version, flags, h.link, 0)
 	b = append(b, h.id[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(h.from))
@@ -88,6 +89,7 @@ func readHello(r io.Reader) (h hello, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return h, err
 	}
+
 	switch {
 	case string(b[:4]) != "TRKL":
 		return h, fmt.Errorf("read hello: %w: invalid magic %q", errProtocol, b[:4])
@@ -98,6 +100,7 @@ func readHello(r io.Reader) (h hello, err error) {
 	case b[7] != 0:
 		return h, fmt.Errorf("read hello: %w: reserved byte is %#x, want 0", errProtocol, b[7])
 	}
+
 	h.fresh = b[5]&flagFresh != 0
 	h.knowsLanes = b[5]&flagKnowsLanes != 0
 	h.extra = b[5]&flagExtra != 0

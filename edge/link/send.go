@@ -23,6 +23,7 @@ func (f *Flow) Send(batch []byte) error {
 	f.link.reserved.Add(n) // makes the bytes visible to Pending before they are queued
 	touched, err := f.queue(batch, make([]*stream, 0, 8))
 	f.link.reserved.Add(-n)
+
 	for _, lane := range touched {
 		lane.flush(false)
 	}
@@ -45,6 +46,7 @@ func (f *Flow) queue(batch []byte, touched []*stream) (_ []*stream, err error) {
 		if frames == 0 {
 			return touched, fmt.Errorf("link: batch of %d bytes contains a truncated or oversized frame", len(batch))
 		}
+
 		ls.dropped = 0
 		touched, err = ls.queueFrames(f, batch[:n], unreliable, touched)
 		if err != nil {
@@ -68,6 +70,7 @@ func measureLeadingFrames(batch []byte) (n, frames int, unreliable bool) {
 		if size > uint64(min(len(rest), maxBatchSize)) {
 			return 0, 0, false
 		}
+
 		if n+int(size) > maxBatchSize {
 			break
 		}
@@ -95,7 +98,7 @@ func (s *stream) queueAfter(p position) {
 	var body [afterSize]byte
 	binary.BigEndian.PutUint64(body[:], uint64(p.lane))
 	binary.BigEndian.PutUint64(body[8:], p.offset)
-	_ = s.queueItem(itemAfter, 0, body[:]) // the next item fails too
+	_ = s.queueItem(itemAfter, 0, body[:]) // if this fails, so does the next item
 }
 
 func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
@@ -110,6 +113,7 @@ func (f *Flow) Pending() int {
 	if n := f.link.backlog(); n < pauseThreshold {
 		return n
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := f.link.backlog()
@@ -120,8 +124,8 @@ func (f *Flow) Pending() int {
 	return n
 }
 
-// backlog returns what Flow.Pending reports. With several lanes, the unsent bytes of one must not pause the rooms of the others. The
-// rooms' credit limits those, and the link only watches its memory.
+// backlog returns what Flow.Pending reports. With several lanes, one lane's unsent bytes must not pause the rooms on the other lanes.
+// Each room's credit already limits its unsent bytes, so the link then only watches its memory.
 func (l *link) backlog() int {
 	if l.lanes.several.Load() {
 		return max(l.memory.excess(), 0)
@@ -164,15 +168,16 @@ func (s *stream) queue(head, p []byte) error {
 		s.fail(ErrOverflow)
 		return ErrOverflow
 	}
+
 	if !s.out.hasQueued() && !s.conn.everConnected() {
-		s.conn.downSince = time.Now() // nobody has waited for a link that was opened ahead
+		s.conn.downSince = time.Now() // the time before the first bytes does not count as downtime
 	}
 	s.out.queue(head, p)
 	s.mu.Unlock()
 	return nil
 }
 
-// end returns the position behind the queued bytes.
+// end returns the position after the last queued byte.
 func (s *stream) end() position {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,6 +204,7 @@ func (s *stream) writeLoop(ctx context.Context) {
 	beat := time.NewTicker(interval)
 	defer beat.Stop()
 	main := s.link.s
+
 	for !s.outgoing || !s.retired.Load() {
 		select {
 		case <-s.wake:
@@ -222,6 +228,7 @@ func (s *stream) writeLoop(ctx context.Context) {
 			s.shutdown()
 			return
 		}
+
 		s.link.wakeFlows()
 		if next := s.heartbeatInterval(); next != interval {
 			interval = next
@@ -242,6 +249,7 @@ func (s *stream) flush(ping bool) {
 		return
 	}
 	s.writing = true
+
 	wrote := 0
 	for ; wrote < maxWritesPerFlush; wrote++ {
 		c, b := s.nextRecordsLocked(ping)
@@ -255,6 +263,7 @@ func (s *stream) flush(ping bool) {
 		memory.ReturnBuffer(b)
 		s.mu.Lock()
 	}
+
 	s.writing = false
 	mayWakeFlows := s.lane == mainLane && len(s.link.paused) > 0 && s.link.backlog() < pauseThreshold
 	more := wrote == maxWritesPerFlush || s.shuttingDown && wrote > 0 || mayWakeFlows
@@ -271,11 +280,13 @@ func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
 	if c == nil || s.err != nil || c.endSent || c.base.Pending() >= maxBacklog {
 		return nil, nil
 	}
+
 	ackDue := s.in.unacked() > 0
 	n := int(min(s.out.unsent(), maxWrite))
 	if n == 0 && !ackDue && !ping && !s.shuttingDown {
 		return nil, nil
 	}
+
 	b := memory.TakeBuffer(n + 64)
 	if ackDue {
 		received := s.in.markSent()

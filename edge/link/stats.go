@@ -54,12 +54,13 @@ func (l *Links) Peers() []Peer {
 		out = append(out, p)
 	}
 	l.mu.Unlock()
+
 	for _, s := range l.streams() {
 		if i := slices.IndexFunc(out, func(p Peer) bool { return p.Lease == s.peer }); i >= 0 {
 			s.addStatsTo(&out[i])
 		}
 	}
-	return slices.DeleteFunc(out, func(p Peer) bool { return p == Peer{Lease: p.Lease} }) // a link is still being opened ahead
+	return slices.DeleteFunc(out, func(p Peer) bool { return p == Peer{Lease: p.Lease} }) // omits peers whose links are still being opened ahead
 }
 
 // Unreachable returns the peers that this node has failed to reach for at least d. It ignores accepted links, because only
@@ -87,10 +88,12 @@ func (l *Links) Collect(emit metrics.Emit) {
 		c.addTo(&sum)
 	}
 	l.mu.Unlock()
+
 	for _, p := range l.Peers() {
 		sum.Flows += p.Flows
 		sum.Unacked += p.Unacked
 	}
+
 	metrics.Collect(emit, &l.stats)
 	metrics.Collect(emit, &sum)
 }

@@ -28,8 +28,8 @@ var (
 
 var errPeerClosed = errors.New("peer closed the stream")
 
-// stream is one end of a reliable byte stream that outlives its connections. Writing never blocks. One goroutine must keep
-// calling read, which also processes acknowledgements. Its parts keep the state, and the stream does their I/O.
+// stream is one end of a reliable byte stream that outlives its connections. Writing never blocks. One goroutine must keep calling
+// read, which also processes acknowledgements. The fields in, out and conn keep the state, and the stream does the I/O for them.
 type stream struct {
 	// These are constant once the stream is registered.
 	links     *Links        // has the configuration
@@ -50,7 +50,7 @@ type stream struct {
 	lag     lag          // decides on unreliable frames; guarded by the lock of the link's lanes
 
 	mu           sync.Mutex // guards the fields below
-	out          sender     // closed exactly if err is set
+	out          sender     // closed if and only if err is set
 	conn         connState  // the stream stays open without a connection
 	writing      bool       // a goroutine is in flush
 	idle         bool       // no writes since the last heartbeat tick
@@ -99,6 +99,7 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 	}
 	base.OnDrained(s.wakeWriter)
 	base.KeepAlive(s.links.cfg.quietSilence(), 1) // heartbeats find a dead peer, and probes would double a quiet link's packets
+
 	s.mu.Lock()
 	if s.err != nil {
 		defer s.mu.Unlock()
@@ -111,6 +112,7 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 	s.conn.install(&connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dropped: make(chan struct{})})
 	s.in.markSent() // the handshake carried this count
 	s.mu.Unlock()
+
 	s.conn.changed.Broadcast()
 	s.wakeWriter()
 	s.link.lanes.connected(s, roundTrip)
@@ -152,6 +154,7 @@ func (s *stream) fail(err error) {
 		s.link.s.fail(err)
 	}
 	s.links.unregister(s)
+
 	s.mu.Lock()
 	if s.err != nil {
 		s.mu.Unlock()
@@ -161,6 +164,7 @@ func (s *stream) fail(err error) {
 	s.out.close()
 	c := s.conn.current
 	s.mu.Unlock()
+
 	close(s.done)
 	s.in.stop()
 	if c != nil {
@@ -211,9 +215,11 @@ func (s *stream) shutdown() {
 	s.mu.Lock()
 	s.shuttingDown = true
 	s.mu.Unlock()
+
 	timeout := time.NewTimer(s.links.cfg.Silence)
 	defer timeout.Stop()
 	defer s.fail(net.ErrClosed)
+
 	for {
 		s.flush(false)
 		if s.finishedSending() {
@@ -258,7 +264,8 @@ func (s *stream) isStranded(since time.Time) bool {
 	return main.conn.current != nil && time.Since(main.conn.upSince) >= limit
 }
 
-// wasRefused reports whether an extra lane has ended without a connection. The peer refuses it if it counts more nodes than this one.
+// wasRefused reports whether an extra lane has ended without ever connecting. The peer refuses a lane if it counts more nodes than this
+// node does, and so computes a smaller share.
 func (s *stream) wasRefused() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -267,8 +274,8 @@ func (s *stream) wasRefused() bool {
 
 func (s *stream) key() streamKey { return streamKey{s.peer, s.number, s.lane} }
 
-// isSpare reports whether the stream says nothing about its peer: it was opened ahead and has yet to connect, it is retired, or it is an
-// extra lane that has been without a connection only briefly.
+// isSpare reports whether the stream's state says nothing about whether its peer is reachable. That holds if the stream was opened ahead
+// and has yet to connect, if it is retired, or if it is an extra lane that has been without a connection only briefly.
 func (s *stream) isSpare() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,10 +287,12 @@ func (s *stream) addStatsTo(p *Peer) {
 	if s.isSpare() {
 		return
 	}
+
 	p.Links++
 	if s.lane == mainLane {
 		p.Flows += s.link.flowCount()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.Unacked += s.out.ring.len()

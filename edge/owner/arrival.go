@@ -41,6 +41,7 @@ var (
 func (mv *mover) ProbeTarget(ctx context.Context, id wire.BackendID) error {
 	ctx, cancel := context.WithTimeout(ctx, targetProbeTimeout)
 	defer cancel()
+
 	t := mv.backends.Tunnel(id)
 	if t == nil {
 		return ErrTargetSilent
@@ -54,7 +55,8 @@ func (mv *mover) ProbeTarget(ctx context.Context, id wire.BackendID) error {
 	return nil
 }
 
-// ProbeStore fails unless a backend of this node can reach its store now. One without rooms has not looked for a long time.
+// ProbeStore fails unless a backend of this node can reach its store now. A backend without rooms may not have used its store for a long
+// time.
 func (mv *mover) ProbeStore(ctx context.Context, id wire.BackendID) error {
 	t := mv.backends.Tunnel(id)
 	if t == nil {
@@ -77,8 +79,10 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 	if !tunnel.SupportsMoves(t.Conn) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, arrivalTimeout, ErrArrivalTimeout)
 	defer cancel()
+
 	var failure error
 	asked := false
 	for failure == nil && outcome.Err() == nil {
@@ -89,10 +93,12 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 			failure = errArrivalMoved
 			break
 		}
+
 		if !tableLags && !asked {
 			asked = true
 			mv.requestLoad(t, q.Key, row.Epoch)
 		}
+
 		select {
 		case <-changed:
 		case <-outcome.Done():
@@ -102,6 +108,7 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 			failure = context.Cause(ctx)
 		}
 	}
+
 	if err := cmp.Or(context.Cause(outcome), failure); !errors.Is(err, errArrived) {
 		return err
 	}
@@ -110,15 +117,17 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 
 // requestLoad makes the backend load a room that may have no sessions. Any Handled frame does that, even one without a client.
 func (mv *mover) requestLoad(t *Tunnel, key room.Key, epoch wire.Epoch) {
-	mv.rooms.Update(key, func(r *room.Room) { // the room's lock puts the list before the first Open
+	mv.rooms.Update(key, func(r *room.Room) { // the room's lock orders the list before the first Open
 		if h := hostedRoomOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.isAssigned(key.ID, epoch) {
 			return
 		}
+
 		cleared := t.byTrace.clearToLoad(key.ID, epoch, nil)
 		if !cleared.allowsFrame() { // a suspected or quarantined room moves without being loaded
 			mv.decideArrival(t, key.ID, epoch, errArrived)
 			return
 		}
+
 		list := mv.handovers.take(key, t.Backend)
 		if len(list) == 0 {
 			list = []tunnel.Handled{{}}
@@ -150,14 +159,14 @@ func (mv *mover) noteRefused(t *Tunnel, id wire.RoomID, epoch wire.Epoch, code w
 	return why
 }
 
-// decideArrival does nothing unless the room has just moved here.
+// decideArrival records the outcome of a room's arrival at t's backend. It does nothing unless the room has just moved there.
 func (mv *mover) decideArrival(t *Tunnel, id wire.RoomID, epoch wire.Epoch, outcome error) {
 	if a, ok := mv.arrivals.expected.Get(arrivalKey{t.key(id), t.Backend}); ok && t.isAssigned(id, epoch) {
 		a.decide(outcome)
 	}
 }
 
-// arrivals has the rooms that move to this node's backends. It is safe for concurrent use.
+// arrivals tracks the rooms that are moving to this node's backends. It is safe for concurrent use.
 type arrivals struct {
 	expected env.Expiring[arrivalKey, arrival] // from the latest handover of a room, for arrivalTTL
 }
@@ -172,7 +181,7 @@ type arrival struct {
 	outcome  context.Context         // ends with the response, whose cause is errArrived or the target's refusal
 	decide   context.CancelCauseFunc // ends outcome; only the first call counts
 	unproven bool                    // the row was confirmed only for the transfer
-	returnTo wire.BackendID          // the source of a trial, or 0
+	returnTo wire.BackendID          // in a trial, the backend that the room has left; otherwise 0
 }
 
 func newArrivals() *arrivals {
@@ -181,7 +190,8 @@ func newArrivals() *arrivals {
 	return s
 }
 
-// expect must precede the transfer, because the target may load the room before AwaitArrival is called.
+// expect registers a room that is about to arrive. It must precede the transfer, because the target may load the room before AwaitArrival
+// is called.
 func (s *arrivals) expect(key arrivalKey, unproven bool, returnTo wire.BackendID) {
 	outcome, decide := context.WithCancelCause(context.Background())
 	s.expected.Take(key)

@@ -66,23 +66,26 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	if !replaced {
 		return false
 	}
+
 	b.shuttingDown.Store(false)
 	if !b.isCurrent(t.Gen) { // check after the swap, because an earlier Reconcile call could not see t
 		return false
 	}
+
 	b.updateRooms()
 	b.owner.env.BackendChanged(b.App, b.id)
 	t.driver.Attached()
 	return true
 }
 
-// replaceTunnel closes older tunnels until t has their place. It returns false if a newer one has it, or if ctx ends.
+// replaceTunnel closes older tunnels until t is the backend's tunnel. It returns false if the backend has a newer tunnel, or ctx ends.
 func (b *backend) replaceTunnel(ctx context.Context, t *Tunnel) bool {
 	for {
 		swapped := b.tunnel.CompareAndSwap(nil, t)
 		if swapped {
 			return true
 		}
+
 		old := b.tunnel.Load()
 		if old == nil {
 			continue
@@ -90,6 +93,7 @@ func (b *backend) replaceTunnel(ctx context.Context, t *Tunnel) bool {
 		if old.Gen > t.Gen {
 			return false
 		}
+
 		ended := old.closeForTakeover(ctx)
 		if !ended {
 			return false
@@ -102,22 +106,25 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
 	e.CallWithRecover(t.Flush)
 	lostRooms := t.driver.Ended(reason)
+
 	b.silentSince.Store(nil)
 	if reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
 		b.silentSince.Store(new(time.Now()))
 	}
 	b.endedTunnels.Add(1)
 	b.tunnel.CompareAndSwap(t, nil)
+
 	b.updateRooms()
 	close(t.ended)
 	e.BackendChanged(b.App, b.id)
+
 	e.Stats.TunnelsEnded.Add(reason, 1)
 	b.logger().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", b.shuttingDown.Load())
 	b.owner.graceKeeper.tunnelEnded(ctx, t, lostRooms)
 }
 
-// graceFor returns the grace period of a tunnel. A backend can only shorten it. The table does not record that, so a grace
-// period that starts without a tunnel has the full length.
+// graceFor returns the grace period of a tunnel, which the backend can ask to shorten but not to extend. The table does not record that
+// request, so a grace period that starts without a tunnel has the full length.
 func (b *backend) graceFor(asked time.Duration) time.Duration {
 	if asked == 0 {
 		return b.Grace

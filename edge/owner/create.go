@@ -8,7 +8,7 @@ import (
 
 // A Creator passes new rooms to one backend.
 type Creator interface {
-	// Create sends a new room to the backend. It calls done at most once, which must not block.
+	// Create sends a new room to the backend. It calls done at most once, and done must not block.
 	Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply))
 	// Disown cancels a pending create and makes a native backend drop the room.
 	Disown(id wire.RoomID, epoch wire.Epoch)
@@ -22,8 +22,8 @@ type CreateReply struct {
 	Reason string    // the backend's text for the creator; only with wire.CodeUnknownKind or an agent's refusal
 }
 
-// replyOf returns the result for a backend's RoomRefuse. Its other codes could be mistaken for those of the node, and its other
-// reasons are not meant for the creator.
+// replyOf returns the result for a backend's RoomRefuse. It passes on only wire.CodeUnknownKind and an agent's refusals. Other codes could
+// be mistaken for the node's own, and other reasons are not meant for the creator.
 func replyOf(code wire.Code, reason []byte) CreateReply {
 	if code == wire.CodeUnknownKind || code.IsAgentRefusal() {
 		return CreateReply{code, string(reason)}
@@ -36,7 +36,7 @@ const CodeTunnelEnded = wire.CodeInternal
 
 // PendingCreates tracks the Create calls that are waiting for a backend's reply. It is safe for concurrent use.
 type PendingCreates struct {
-	callbacks sync.Map // from wire.Held to func(CreateReply); an entry leaves before it is called
+	callbacks sync.Map // from wire.Held to func(CreateReply); an entry is removed before it is called
 }
 
 // Add registers done to be called when the backend accepts or rejects the room.
@@ -58,7 +58,7 @@ func (c *PendingCreates) Refuse(id wire.RoomID, epoch wire.Epoch, reply CreateRe
 	return ok
 }
 
-// Create implements Creator. If the backend confirms nothing, Create reports success once it has flushed the frame.
+// Create implements Creator. If the backend sends no acknowledgements, Create reports success once it has flushed the frame.
 func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply)) {
 	if t.maxMessage > 0 && len(data) > t.maxMessage {
 		done(CreateReply{Code: wire.CodeTooBig})
@@ -73,6 +73,7 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data 
 		done(CreateReply{Code: wire.CodeTryLater})
 		return
 	}
+
 	if !t.row(id).Pending {
 		a := assignment{t.key(id), epoch}
 		begun := t.owner.Creations.begin(&t.backendConn, a)
@@ -80,6 +81,7 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data 
 			done(CreateReply{Code: wire.CodeTryLater})
 			return
 		}
+
 		report := done
 		done = func(reply CreateReply) {
 			if reply.Code == 0 {
@@ -88,11 +90,13 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data 
 			report(reply)
 		}
 	}
+
 	t.driver.Creating(id)
 	t.creates.Add(id, epoch, done)
 	downlink := t.Conn.Downlink(id, epoch)
 	downlink.New(by, data)
 	t.Conn.Flush()
+
 	if t.backend.tunnel.Load() != t {
 		t.creates.Finish(id, epoch, CodeTunnelEnded)
 	} else if !t.backend.Acks {

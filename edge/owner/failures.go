@@ -20,7 +20,7 @@ type failureReports struct {
 
 	mu       sync.Mutex
 	inFlight map[wire.RoomID]chan struct{} // guarded by mu; each channel is closed when its proposal has ended
-	recent   map[failure]bool              // guarded by mu; those that were proposed within failureRepeatInterval
+	recent   map[failure]bool              // guarded by mu; the failures proposed within failureRepeatInterval
 }
 
 // failure names a handler that has failed in a room.
@@ -30,17 +30,19 @@ type failure struct {
 	handler wire.Handler
 }
 
-// propose commits a failure in the background, and reports whether it is news. A room has one proposal at a time, so that a backend
-// cannot cause one commit for each frame.
+// propose commits a failure in the background, and reports whether it has started a proposal. A room has one proposal at a time, so that
+// a backend cannot cause one commit for each frame.
 func (r *failureReports) propose(failed failure) (isNews bool) {
 	c := r.conn
 	if c.env.Table.Level() < placement.FailuresLevel || !c.isAssigned(failed.room, failed.epoch) {
 		return false
 	}
+
 	isNews = r.begin(failed)
 	if !isNews {
 		return false
 	}
+
 	c.env.Go(func(ctx context.Context) {
 		defer r.finish(failed.room)
 		if err := c.env.Placer.ReportFailure(ctx, c.process.App, failed.room, failed.epoch, failed.handler); err != nil {
@@ -50,7 +52,8 @@ func (r *failureReports) propose(failed failure) (isNews bool) {
 	return true
 }
 
-// begin reports whether a failure is news. If so, the caller must call finish.
+// begin reports whether a failure should be proposed: it was not proposed recently, and the room has no proposal in flight. If so, the
+// caller must call finish.
 func (r *failureReports) begin(failed failure) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

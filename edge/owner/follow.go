@@ -37,18 +37,20 @@ type follower struct {
 	checking ratelimit.Quota[wire.AppID] // has its own lock; 1 for each app with a running check
 }
 
-// sweep starts one check for each app that allows it, unless the app's last check is still moving a room. So a node starts at most
-// one such move per app and second.
+// sweep starts one check for each app whose rooms follow their players, unless the app's last check is still moving a room. So a node
+// starts at most one such move per app and second.
 func (f *follower) sweep() {
 	if f.deps.Follow == nil {
 		return
 	}
+
 	backends := map[wire.AppID][]*backend{}
 	for _, b := range f.backends.all() {
 		if app, _ := f.env.Table.App(b.App); app.Settings.FollowPlayers {
 			backends[b.App] = append(backends[b.App], b)
 		}
 	}
+
 	for app, list := range backends {
 		isFree := f.checking.Acquire(app, 1)
 		if !isFree {
@@ -69,6 +71,7 @@ func (f *follower) observeRooms(backends []*backend) map[*HostedRoom]string {
 		entry, _ := f.env.LiveBackend(b.id)
 		t := b.tunnel.Load()
 		canMove := t != nil && tunnel.SavesRooms(t.Conn)
+
 		for _, h := range b.allRooms() {
 			isNamed := f.env.Table.Home(b.App, h.room.ID).Source == placement.HomeNamed
 			h.room.Lock()
@@ -93,6 +96,7 @@ func (f *follower) moveOneRoom(ctx context.Context, due map[*HostedRoom]string) 
 		if err == nil {
 			return
 		}
+
 		noTarget := errors.Is(err, ErrNoTarget)
 		delay := f.env.Config.FollowAfter
 		if !noTarget {
@@ -101,12 +105,14 @@ func (f *follower) moveOneRoom(ctx context.Context, due map[*HostedRoom]string) 
 		h.room.Lock()
 		h.majority.retryAt = time.Now().Add(delay)
 		h.room.Unlock()
+
 		if noTarget {
 			continue
 		}
 		if ctx.Err() != nil {
 			return
 		}
+
 		app := h.room.App.String()
 		mayLog := f.env.MayLog("follow", app)
 		if mayLog {
@@ -124,7 +130,7 @@ func majorityRegion(counts map[string]int, total int) string {
 	return ""
 }
 
-// majority records the other region that has most of a room's users. The room's lock guards the fields.
+// majority records which other region has most of a room's users. The room's lock guards the fields.
 type majority struct {
 	region  string    // empty if no other region has a clear majority
 	due     time.Time // when the majority will have lasted for Config.FollowAfter

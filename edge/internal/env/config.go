@@ -26,7 +26,7 @@ type Config struct {
 	TunnelStall time.Duration
 	// WaitForDebugger keeps the tunnel of a silent native backend open, until another backend of the app attaches.
 	WaitForDebugger bool
-	// NameCrashesOnly makes the node name the handlers that run in crashes, but postpone and refuse nothing.
+	// NameCrashesOnly makes the node report which handlers were running in a crash, without postponing or refusing any call.
 	NameCrashesOnly bool
 	// FollowAfter is how long most of a room's users must be in another region before the room follows them.
 	FollowAfter time.Duration
@@ -91,12 +91,14 @@ func (c *Config) Validate() error {
 			return fmt.Errorf("invalid %s %v: must be positive", d.name, d.v)
 		}
 	}
+
 	if c.Grace < minGrace {
 		return fmt.Errorf("invalid --grace %v: must be at least %v, because a backend's lease is shorter than the grace period", c.Grace, minGrace)
 	}
 	if c.Hold >= clientIdleTimeout {
 		return fmt.Errorf("invalid --hold %v: must be shorter than the client idle timeout of %v", c.Hold, clientIdleTimeout)
 	}
+
 	for _, limit := range []struct {
 		name string
 		v    int

@@ -102,7 +102,7 @@ func (e *Env) BackendPermit(id wire.BackendID) lease.Permit {
 	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.BackendServesWithoutQuorum(id) }}
 }
 
-// Consumer returns the consumer of what an app uses apart from its clients, such as the memory of a tunnel.
+// Consumer returns the consumer that is charged for what an app uses apart from its clients, such as the memory of a tunnel.
 func (e *Env) Consumer(app wire.AppID) ratelimit.Consumer {
 	return ratelimit.AppConsumer(app, e.Table.IsListed(app))
 }
@@ -113,6 +113,7 @@ func (e *Env) Recover(cleanup func()) {
 	if p == nil {
 		return
 	}
+
 	e.Stats.Panics.Add(1)
 	e.Log.Error("recovered from a panic", panics.Attr(p))
 	if cleanup != nil {
@@ -149,7 +150,7 @@ type Gate interface {
 	HearsLeader() bool
 }
 
-// openGate takes everyone.
+// openGate is a Gate that accepts every client and tunnel.
 type openGate struct{}
 
 func (openGate) TakesClient(wire.LeaseID) bool { return true }

@@ -42,10 +42,12 @@ func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 	if now.Before(e.entries[k].expires) || len(e.entries) >= e.Limit {
 		return false
 	}
+
 	if e.entries == nil {
 		e.entries = make(map[K]entry[V])
 	}
 	e.removeLocked(k)
+
 	if e.appOf != nil {
 		id := e.appOf(k)
 		if !(ratelimit.Share{Capacity: e.Limit, Used: len(e.entries), OfApp: e.perApp.Used(id), Listed: e.env.Table.IsListed(id)}).HasRoom() {
@@ -53,6 +55,7 @@ func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 		}
 		e.perApp.Acquire(id, 0)
 	}
+
 	e.entries[k] = entry[V]{v, now.Add(ttl)}
 	return true
 }

@@ -18,7 +18,7 @@ type Placer interface {
 	// Barrier blocks until the cluster has a leader that can commit changes, or until ctx ends.
 	Barrier(ctx context.Context) error
 
-	// Create chooses an ID and a backend for a new room, and commits its row. That is pending below placement.FinalCreateLevel.
+	// Create chooses an ID and a backend for a new room, and commits its row. The row is pending below placement.FinalCreateLevel.
 	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
 	// Place chooses a backend for a room that is not in the table or has lost its backend.
 	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)

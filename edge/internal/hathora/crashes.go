@@ -15,7 +15,7 @@ import (
 // If a backend dies while loading rooms, the next backend loads those rooms one at a time. If it dies too, the node removes
 // the room that was loading.
 //
-// Each crash also loses the rooms that were created since the last one. So the node counts the crashes of the whole app too.
+// Each crash also loses the rooms that were created since the previous crash. So the node counts the crashes of the whole app too.
 // After the third, it treats the app as one with AppSettings.RoomsEndWithBackend: a backend gets only the rooms that it has.
 
 const (
@@ -39,7 +39,7 @@ type crashLog struct {
 
 type roomCrashes struct {
 	count   int  // backends that died while loading the room
-	removed bool // the node has removed the room for that
+	removed bool // the node has removed the room because of these crashes
 }
 
 func (c *crashLog) init(e *env.Env) {
@@ -114,6 +114,7 @@ func (d *driver) recordCrash() {
 				"if they keep rooms only in memory, run 'trunkline apps set APP --rooms-end-with-backend'", "app", app.String(), "for", crashTTL)
 		}
 	}
+
 	var fatal []*roomDriver
 	for _, r := range d.loadingRooms() {
 		r.room.Lock()
@@ -127,6 +128,7 @@ func (d *driver) recordCrash() {
 		}
 		r.room.Unlock()
 	}
+
 	// Remove the rooms in a second pass. Each removal lets another room start loading, and the first pass would wrongly
 	// blame that room for the crash.
 	for _, r := range fatal {

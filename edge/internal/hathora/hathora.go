@@ -72,6 +72,7 @@ func (p *Protocol) RefusesTakeover(ctx context.Context, process owner.Process, i
 	if !alive {
 		return false
 	}
+
 	previous := p.duplicates.Take(process)
 	delay := backoff.Next(previous, minDuplicateDelay, maxDuplicateDelay)
 	p.duplicates.Add(process, delay, duplicateTTL)
@@ -88,11 +89,12 @@ func (p *Protocol) backend(id wire.BackendID) *backend {
 	return p.backends[id]
 }
 
-// Sweep frees expired state, and that of backends that are gone.
+// Sweep frees expired state, and the state of backends that are gone.
 func (p *Protocol) Sweep() {
 	p.crashLog.sweep()
 	p.synced.Sweep()
 	p.duplicates.Sweep()
+
 	p.mu.Lock()
 	maps.DeleteFunc(p.backends, func(id wire.BackendID, _ *backend) bool {
 		_, live := p.env.LiveBackend(id)
@@ -100,6 +102,7 @@ func (p *Protocol) Sweep() {
 	})
 	backends := maps.Clone(p.backends)
 	p.mu.Unlock()
+
 	for _, b := range backends {
 		b.senders.Sweep()
 	}

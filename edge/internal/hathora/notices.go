@@ -100,15 +100,19 @@ func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
 		n.synced.Add(syncKey{from, to}, struct{}{}, 2*syncTimeout)
 		return
 	}
+
 	id, sessions, ok := decodeLeaves(notice)
 	if !ok {
 		n.env.Stats.NoticesRejected.Add(1)
 		return
 	}
+
 	imported := n.importLeaves(id, sessions)
 	if imported {
 		return
 	}
+
+	// The backend is not in this node's table yet, so retry in the background whenever the table changes.
 	if n.early.Load() >= maxEarlyNotices {
 		n.env.Stats.NoticesRejected.Add(1)
 		return

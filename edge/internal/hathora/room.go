@@ -100,6 +100,7 @@ func (r *roomDriver) startLoad(first *owner.HostedSession) {
 	r.load = l
 	r.unknown = !d.knows(r.room.ID)
 	d.setLoading(r, true)
+
 	if d.hasEnded(r.room.ID, r.epoch) {
 		d.env.Go(func(context.Context) { // the caller is still adding a session
 			r.room.Update(func() {
@@ -110,6 +111,7 @@ func (r *roomDriver) startLoad(first *owner.HostedSession) {
 		})
 		return
 	}
+
 	crashes, _ := d.crashes.rooms.Get(r.room.Key)
 	suspect := crashes.count == 1
 	d.env.Go(func(ctx context.Context) {
@@ -123,6 +125,7 @@ func (r *roomDriver) startLoad(first *owner.HostedSession) {
 			}
 			r.room.Update(func() { r.announceFirstUser(l) })
 		}
+
 		select {
 		case <-l.done:
 		case <-time.After(loadTimeout):
@@ -131,6 +134,7 @@ func (r *roomDriver) startLoad(first *owner.HostedSession) {
 		}
 		r.room.Update(func() { r.announceOtherUsers(l) })
 	})
+
 	if !suspect {
 		r.announceFirstUser(l)
 	}
@@ -155,8 +159,10 @@ func (r *roomDriver) announceOtherUsers(l *roomLoad) {
 	if r.load != l {
 		return
 	}
+
 	defer r.endLoad() // leave notifications stay queued until all users have been announced
 	r.d.crashes.rooms.Take(r.room.Key)
+
 	subscribed := make(map[string]bool)
 	for _, s := range r.hosted.Sessions() {
 		if s.IsWaiting() {
@@ -165,6 +171,7 @@ func (r *roomDriver) announceOtherUsers(l *roomLoad) {
 		}
 		s.Loaded()
 	}
+
 	r.room.AfterUnlock(func() { r.d.leaves.Send(r.d.process, &r.room.ID) })
 }
 

@@ -16,7 +16,7 @@ const (
 	maxSenders = 100_000
 	// senderTTL is how long the node remembers a client after its last session has ended.
 	senderTTL = time.Minute
-	// whileConnected exceeds the duration of any session.
+	// whileConnected is the time to live of a client with a session. It exceeds the duration of any session.
 	whileConnected = 10 * 365 * 24 * time.Hour
 )
 
@@ -31,7 +31,7 @@ type senderKey struct {
 // sender is a client of a backend, across its sessions. The room's lock guards the fields.
 type sender struct {
 	forwarded uint64 // sequence number of the last message that was written to a tunnel
-	sessions  int    // those that have not been released
+	sessions  int    // the number of sessions that have not been released
 }
 
 // filter implements owner.Filter for one session of a sender. Its own fields are constant.
@@ -53,7 +53,7 @@ func (p *Protocol) NewFilter(backend wire.BackendID, s *tunnel.Session) owner.Fi
 	return f
 }
 
-// Release starts senderTTL after the client's last session.
+// Release ends one session of the sender. After the last session, the node remembers the sender for senderTTL.
 func (f *filter) Release() {
 	f.sessions--
 	if current, _ := f.all.Get(f.key); current == f.sender && f.sessions == 0 {

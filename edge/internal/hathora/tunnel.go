@@ -38,12 +38,12 @@ type driver struct {
 	// mu guards the fields below.
 	mu          sync.Mutex
 	known       map[wire.RoomID]struct{} // the rooms that the backend has, and some that have left; nil before the first
-	pruneAt     int                      // the size of known at which those that have left are dropped
+	pruneAt     int                      // the size of known at which the rooms that have left are dropped
 	lastUnknown unknownFrame             // zero if the backend has since loaded a room
 	loading     map[*roomDriver]struct{} // the rooms whose load is not nil
 }
 
-// An unknownFrame is a frame for a room that is not among the known ones.
+// An unknownFrame records a frame sent for a room that is not in driver.known.
 type unknownFrame struct {
 	room wire.RoomID
 	sent time.Time
@@ -68,8 +68,9 @@ func (d *driver) Confirmed() {
 		d.tunnel.Conn.SendConnected(d.process.App.String())
 		time.Sleep(greetingPause)
 	}
-	// A backend that returns to the same node may have restarted. One that left another node has probably not, because that
-	// node would have ended it.
+
+	// A backend that returns to the same node may have restarted. A backend that comes from another node probably has not, because
+	// that node would have marked it as gone.
 	gen := uint32(d.tunnel.Gen)
 	lastGen := d.backend.lastGen.Swap(gen)
 	if gen > lastGen+1 {
@@ -139,7 +140,7 @@ func (d *driver) addKnown(id wire.RoomID) {
 	d.known[id] = struct{}{}
 }
 
-// swapLastUnknown records a frame, and returns the previous one.
+// swapLastUnknown records the latest frame for an unknown room, and returns the previous record.
 func (d *driver) swapLastUnknown(f unknownFrame) unknownFrame {
 	d.mu.Lock()
 	defer d.mu.Unlock()

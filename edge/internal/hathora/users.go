@@ -22,7 +22,7 @@ type users struct {
 	leaves *owner.Leaves // constant
 
 	mu       sync.Mutex               // held while changing leaves, so that a user with a session has no notification
-	sessions ratelimit.Quota[userKey] // guarded by mu; counts those between AddSession and their end
+	sessions ratelimit.Quota[userKey] // guarded by mu; counts each session from AddSession until it ends
 }
 
 type userKey struct {
