@@ -46,8 +46,8 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 	return l.changeVoters(ctx, consensus.PlanVoters(l.observePeers(leaving), l.state.get().Server, l.voterRegion(), l.cfg.MaxVoters))
 }
 
-// voterRegion returns the region whose replicas are promoted first. The votes follow the leader to its preferred region, but do not go
-// ahead of it, since that region may be flapping.
+// voterRegion returns the region whose replicas are promoted first. The votes move to the preferred leader region only after the leader
+// is there, since that region may be flapping.
 func (l *Leader) voterRegion() string {
 	if region := preferredLeaderRegion(l.proposer); region != "" && region == l.cfg.Region {
 		return region
@@ -65,6 +65,7 @@ func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) err
 			l.log.Info("demoted a voter", "server", step.ID)
 			continue
 		}
+
 		// With OnlyVoter set, this node could mistake its log for stale after a restart and discard its replica, which might cost
 		// the cluster its quorum.
 		if err := l.state.update(func(s *nodeState) { s.OnlyVoter = false }); err != nil {
@@ -85,10 +86,12 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	if leaving != "" { // the remaining voters must be reachable right now
 		timeout = contactTimeout
 	}
+
 	leases := map[string]wire.LeaseID{}
 	for _, lease := range l.table.Leases() {
 		leases[lease.Node] = lease.ID
 	}
+
 	stableSince := map[string]time.Time{}
 	var peers []consensus.Peer
 	for _, s := range r.Servers() {
@@ -134,10 +137,12 @@ func (l *Leader) transferLeadership(ctx context.Context) error {
 	if !l.isLeader() || len(l.otherVoters()) == 0 {
 		return nil
 	}
+
 	start := l.cfg.Now()
 	if err := l.probeVoters(ctx); err != nil {
 		return err
 	}
+
 	voters, to := l.otherVoters(), ""
 	if slices.ContainsFunc(voters, func(s consensus.Server) bool { return l.roster.isPeerDraining(nodeOf(s.ID)) }) {
 		for _, s := range voters {
@@ -197,10 +202,12 @@ func (l *Leader) removeNode(ctx context.Context, req removeRequest) error {
 		}
 		return cmp.Or(l.transferLeadership(ctx), ErrNoLeader)
 	}
+
 	// Remove the replica before ending the lease, because the configuration change may need the departing node's vote.
 	if err := l.removeReplicas(ctx, req.Node); err != nil {
 		return err
 	}
+
 	switch req.Mode {
 	case removeForce:
 		return l.unbindAfterLeases(ctx, req.Node)
@@ -227,6 +234,7 @@ func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 			}
 		}
 	}
+
 	if err := l.serversLock.Acquire(ctx, 1); err != nil { // keeps the node from joining between the check and the commit
 		return err
 	}
@@ -234,6 +242,7 @@ func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 	if slices.ContainsFunc(l.table.Leases(), func(lease placement.Lease) bool { return lease.Node == node }) {
 		return nil // the node was running, and has joined again with a new replica
 	}
+
 	if err := l.removeRevokedKeys(ctx, node); err != nil {
 		return err
 	}
@@ -282,12 +291,14 @@ func (l *Leader) removeReplicas(ctx context.Context, node string) error {
 	if len(servers) == 0 {
 		return nil
 	}
+
 	if err := l.probeVoters(ctx); err != nil {
 		return err
 	}
 	if err := l.adjustVoters(ctx, node); err != nil {
 		return err
 	}
+
 	for _, s := range servers {
 		if err := l.replica().Remove(ctx, s.ID); err != nil {
 			return err

@@ -63,7 +63,8 @@ func (s *banSet) remove(key banKey) Outcome {
 		return Stale
 	}
 	delete(s.byUser, key)
-	if s.appCounts[key.app]--; s.appCounts[key.app] == 0 {
+	s.appCounts[key.app]--
+	if s.appCounts[key.app] == 0 {
 		delete(s.appCounts, key.app)
 	}
 	return Done

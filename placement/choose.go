@@ -51,7 +51,7 @@ func (c *Candidate) betterThan(d *Candidate) bool {
 
 // Distances knows the round trips between regions.
 type Distances interface {
-	// Nearest returns those of the regions that are nearest to from, or none if it knows no distance to any of them.
+	// Nearest returns the members of regions that are nearest to the region from, or nothing if no distance to any of them is known.
 	Nearest(from string, regions []string) []string
 }
 
@@ -61,7 +61,7 @@ type Inputs struct {
 	Version    string           // required backend version, if any
 	Needs      Needs            // from Table.Needs; Version overrides the version in it
 	Region     string           // preferred region, if any
-	Fallback   string           // preferred instead of a Region that has no candidate and no known distance to one
+	Fallback   string           // preferred region if Region has no candidate, and no known distance to a candidate
 	Distances  Distances        // nil if none are known
 	Taint      string           // name of a backend that is chosen only as a last resort
 	Avoid      wire.BackendID   // backend to use only if all other candidates are tainted
@@ -74,8 +74,7 @@ type Inputs struct {
 // Choose excludes backends that are draining or lack Version or the room's store, and returns ErrNoBackend if no candidate remains.
 // It then filters by the rest of Needs, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
 // would exclude all candidates. It also returns ErrNoBackend if all that remain after the filters for health and capacity are in
-// RefusedBy. An unhealthy backend cannot run the room, and a full agent would count it as demand for more agents.
-// Finally it uses Random to draw two candidates, and returns the less loaded of the two.
+// RefusedBy. Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool {
 		return !c.Draining && (in.Version == "" || c.Version == in.Version) && in.Needs.AllowsStore(c.Store)
@@ -83,6 +82,7 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	if len(left) == 0 {
 		return 0, ErrNoBackend
 	}
+
 	hasLastVersion := func(c *Candidate) bool { return c.Version == in.Needs.Version }
 	if in.Needs.Store != 0 {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.Store })
@@ -93,6 +93,9 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	if in.Needs.AppStore != 0 {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.AppStore })
 	}
+
+	// An unhealthy backend cannot run the room, and a full agent would count the room as demand for more agents. Neither is asked
+	// merely because the other backends have refused.
 	left = filterOrAll(left, func(c *Candidate) bool { return c.ReportedLoad < wire.LoadDegraded })
 	if len(in.RefusedBy) > 0 {
 		left = filter(withSpace(left), func(c *Candidate) bool { return !slices.Contains(in.RefusedBy, c.ID) })
@@ -100,12 +103,14 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	if len(left) == 0 {
 		return 0, ErrNoBackend
 	}
+
 	if in.Taint != "" {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.BackendName != in.Taint })
 	}
 	if in.Avoid != 0 {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.ID != in.Avoid })
 	}
+
 	if in.Needs.ReservedUntil != 0 {
 		left = filterOrAll(left, hasLastVersion)
 	}
@@ -114,6 +119,7 @@ func Choose(in Inputs) (wire.BackendID, error) {
 		left = filterOrAll(left, hasLastVersion)
 	}
 	left = in.nearest(left)
+
 	best, other := pickTwo(left, in.Random)
 	if other != nil && other.betterThan(best) {
 		return other.ID, nil
@@ -121,8 +127,8 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	return best.ID, nil
 }
 
-// withSpace returns the candidates below their capacity. If there are none, it leaves out the agents that report no place. The others
-// may have one, because a room that an agent refuses has a row for a moment.
+// withSpace returns the candidates below their capacity. If there are none, it leaves out only the agents that report wire.LoadNoPlace.
+// The other candidates may still have space, because a room that an agent refuses keeps its row for a moment.
 func withSpace(cs []Candidate) []Candidate {
 	if kept := filter(cs, (*Candidate).HasCapacity); len(kept) > 0 {
 		return kept
@@ -130,7 +136,7 @@ func withSpace(cs []Candidate) []Candidate {
 	return filterOrAll(cs, func(c *Candidate) bool { return c.ReportedLoad != wire.LoadNoPlace })
 }
 
-// nearest returns the candidates nearest to Region or else to Fallback, and all of them if no distance is known.
+// nearest returns the candidates that are nearest to Region, or else to Fallback. It returns all candidates if no distance is known.
 func (in *Inputs) nearest(cs []Candidate) []Candidate {
 	regions := make([]string, 0, 8)
 	for i := range cs {
@@ -141,6 +147,7 @@ func (in *Inputs) nearest(cs []Candidate) []Candidate {
 	if len(regions) == 1 {
 		return cs
 	}
+
 	for _, from := range [...]string{in.Region, in.Fallback} {
 		nearest := []string{from}
 		if in.Distances != nil {

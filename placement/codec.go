@@ -29,7 +29,7 @@ func (c *codec) next(n int) []byte {
 
 func (c *codec) fail() { c.failed, c.b = true, nil }
 
-// array is a field of a fixed size.
+// array writes or reads a field of a fixed size.
 func (c *codec) array(v []byte) *codec {
 	if c.writing {
 		c.b = append(c.b, v...)
@@ -39,7 +39,7 @@ func (c *codec) array(v []byte) *codec {
 	return c
 }
 
-// u8 fails to read a value above limit.
+// u8 writes or reads one byte. Reading fails if the value exceeds limit.
 func (c *codec) u8(v *uint8, limit uint8) *codec {
 	if c.writing {
 		c.b = append(c.b, *v)
@@ -97,8 +97,8 @@ func (c *codec) bool(v *bool) *codec {
 	return c
 }
 
-// bytes is a field with a u16 length prefix. Reading yields a copy, or nil for an empty field, and fails if the length exceeds
-// limit.
+// bytes writes or reads a field with a u16 length prefix. Reading yields a copy, or nil for an empty field, and fails if the length
+// exceeds limit.
 func (c *codec) bytes(v *[]byte, limit int) *codec {
 	n := uint16(len(*v))
 	switch c.u16(&n); {
@@ -120,7 +120,7 @@ func (c *codec) text(v *string, limit int) *codec {
 	return c
 }
 
-// count is the length of a list. It writes n, or returns the length that it reads.
+// count writes n as the length of a list, or reads a list's length. It returns the length.
 func (c *codec) count(n int) uint32 {
 	v := uint32(n)
 	c.u32(&v)

@@ -34,6 +34,7 @@ func (s *SetApp) apply(c *tableState, index uint64) Result {
 	case e == nil:
 		e = c.addApp(s.App)
 	}
+
 	c.clearIdle(e)
 	c.listed.remove(e)
 	e.listed, e.version = true, index
@@ -62,16 +63,19 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	case e.version != d.Expect:
 		return Result{Outcome: Stale}
 	}
+
 	c.clearIdle(e)
 	c.listed.remove(e)
 	e.indexed.Store(false)
 	e.deleting, e.listed, e.secrets, e.settings = true, false, nil, AppSettings{}
 	e.reminders, e.retries, e.resting, e.memos, e.homes = nil, nil, 0, nil, nil
+
 	if c.bans.appCounts[d.App] > 0 {
 		c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })
 	}
 	c.removeRoutes(func(r Route) bool { return r.App == d.App })
 	c.recordChange(Change{Kind: AppRemoved, App: d.App})
+
 	live := slices.Clone(e.live)
 	for _, slot := range live {
 		c.markGone(slot)
@@ -133,7 +137,7 @@ func (s *SetApp) Command() Command {
 // OptionsLevel is the feature level from which the table stores AppSettings.RoomsEndWithBackend and ServeWithoutQuorum.
 const OptionsLevel = 3
 
-// SetAppOptions is a SetApp that also stores the settings which a plain SetApp turns off.
+// SetAppOptions is a SetApp that also stores FollowPlayers, RoomsEndWithBackend and ServeWithoutQuorum, which a plain SetApp turns off.
 type SetAppOptions struct{ SetApp }
 
 func (*SetAppOptions) Kind() Kind { return KindSetAppOptions }
@@ -220,6 +224,7 @@ func (f *FillKey) apply(c *tableState, index uint64) Result {
 	if c.level < FillKeyLevel {
 		return Result{Outcome: Refused}
 	}
+
 	e := c.appIndex.find(f.App)
 	if e == nil {
 		return Result{Outcome: NoApp}
@@ -228,6 +233,7 @@ func (f *FillKey) apply(c *tableState, index uint64) Result {
 	if i < 0 {
 		return Result{Outcome: Stale}
 	}
+
 	e.secrets = slices.Clone(e.secrets) // readers and snapshots share the slice
 	e.secrets[i] = f.Secret
 	if e.listed {

@@ -39,7 +39,7 @@ func (g *Register) layout(c *codec) {
 
 func (g *Register) apply(c *tableState, index uint64) Result { return g.attach(c, index, "", 0) }
 
-// attach uses attempt as the backend's next Gen, unless attempt is 0.
+// attach registers the backend with the given version. It uses attempt as the backend's next Gen, unless attempt is 0.
 func (g *Register) attach(c *tableState, index uint64, version string, attempt wire.Gen) Result {
 	switch {
 	case g.BackendName == "" || g.Native == (g.Incarnation == [16]byte{}):
@@ -47,10 +47,12 @@ func (g *Register) attach(c *tableState, index uint64, version string, attempt w
 	case c.leaseIndex(g.Node) < 0:
 		return Result{Outcome: Stale}
 	}
+
 	name := backendKey{app: g.App, backendName: g.BackendName, native: g.Native, incarnation: g.Incarnation}
 	if slot, ok := c.byName[name]; ok {
 		return g.reattach(c, slot, version, attempt)
 	}
+
 	e := c.appIndex.find(g.App)
 	switch {
 	case e != nil && e.deleting:
@@ -60,12 +62,14 @@ func (g *Register) attach(c *tableState, index uint64, version string, attempt w
 	case c.lastRegisterIndex == index:
 		return Result{Outcome: Again}
 	}
+
 	if e == nil {
 		e = c.addApp(g.App)
 		e.secrets = []Secret{{Hash: g.App, Key: g.Key}}
 	}
 	c.lastRegisterIndex = index
 	c.clearIdle(e)
+
 	backend := &Backend{
 		ID: wire.BackendID(index), App: g.App, BackendName: g.BackendName, Native: g.Native, Incarnation: g.Incarnation,
 		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: max(1, attempt), Login: g.Login, Version: version,
@@ -88,10 +92,12 @@ func (g *Register) reattach(c *tableState, slot uint32, version string, attempt 
 	if attempt != 0 && attempt <= backend.Gen {
 		return Result{Outcome: Stale}
 	}
+
 	backend.Gen = max(backend.Gen+1, attempt)
 	backend.Version = cmp.Or(backend.Version, version)
 	backend.Node, backend.Region, backend.Capacity, backend.Login = g.Node, g.Region, g.Capacity, g.Login
 	c.backends.set(slot, &backend)
+
 	if g.Node != held.Node {
 		c.reportRow(BackendMoved, storedRow{backend: slot})
 	}
@@ -132,6 +138,7 @@ func (c *tableState) markGone(slot uint32) {
 	c.backends.set(slot, &backend)
 	c.reportRow(BackendEnded, storedRow{backend: slot})
 	delete(c.byName, keyOf(&backend))
+
 	e := c.appIndex.find(backend.App)
 	i := slices.Index(e.live, slot)
 	e.live = slices.Delete(e.live, i, i+1)
@@ -139,6 +146,7 @@ func (c *tableState) markGone(slot uint32) {
 	if len(e.live) == 0 {
 		e.lastLogin = backend.Login
 	}
+
 	c.recordChange(Change{Kind: BackendLeft, App: backend.App, Backend: backend.ID})
 	c.dropIfUnused(slot)
 }
@@ -171,6 +179,7 @@ func (d *Drain) apply(c *tableState, _ uint64) Result {
 	if !ok {
 		return Result{Outcome: NoBackend}
 	}
+
 	backend := *c.backends.get(slot)
 	begins := d.Draining && !backend.Draining
 	backend.Draining = d.Draining

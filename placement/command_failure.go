@@ -2,11 +2,11 @@ package placement
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// FailuresLevel is the feature level from which the log has the failures of handlers.
+// FailuresLevel is the feature level from which the log records the failures of handlers.
 const FailuresLevel = 4
 
-// ReportFailure tells every node that a room's handler has failed. It leaves the table as it is, and only causes the event
-// HandlerFailed. It needs no row, because the removal of a room that has failed to start may precede it.
+// ReportFailure tells every node that a room's handler has failed. It does not change the table, and only causes the event
+// HandlerFailed. It needs no row, because a room that has failed to start may already have been removed.
 type ReportFailure struct {
 	App     wire.AppID
 	Room    wire.RoomID

@@ -71,6 +71,7 @@ func (o *OpenLease) apply(c *tableState, index uint64) Result {
 	case len(c.leases) >= maxLeases:
 		return Result{Outcome: Full}
 	}
+
 	rec, outcome := c.checkNodeKey(o.NodeID, o.Key)
 	if outcome != Done {
 		return Result{Outcome: outcome}
@@ -78,6 +79,7 @@ func (o *OpenLease) apply(c *tableState, index uint64) Result {
 	rec.Boot++
 	rec.Region = o.Region
 	c.nodes[o.NodeID] = rec
+
 	id := wire.LeaseID(index)
 	c.lastLeaseIndex = index
 	c.leases = append(c.leases, Lease{
@@ -119,10 +121,12 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 		rec.Node, rec.Ended = s.Node, max(at, 1)
 		c.nodes[s.Node] = rec
 	}
+
 	for _, id := range c.backendsOfLeases(ended) {
 		c.markGone(c.byID[id]) // needs the lease to report the node's name
 	}
 	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool { return ended[s.ID] })
+
 	retired := false
 	for kid, k := range c.keys {
 		if ended[k.Lease] {
@@ -130,10 +134,12 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 			c.keys[kid] = k
 		}
 	}
+
 	for id := range ended {
 		delete(c.requests, id)
 	}
 	maps.DeleteFunc(c.locks, func(_ string, id wire.LeaseID) bool { return ended[id] })
+
 	c.recordChange(Change{Kind: NodesChanged})
 	if retired {
 		c.recordChange(Change{Kind: KeysChanged})

@@ -32,7 +32,7 @@ func (c ClusterInfo) profileLevel() uint16 {
 }
 
 // SetProfile changes the cluster's profile. A change from MultiRegion to OneRegion only reaches LeavingMultiRegion. The outcome is
-// Stale for a change while nodes may hold longer leases, so that the leader's wait for those needs no restart.
+// Stale for a change while nodes may hold longer leases, so that the leader never has to restart its wait for those leases to expire.
 type SetProfile struct{ Profile uint8 }
 
 func (*SetProfile) Kind() Kind { return KindSetProfile }

@@ -38,6 +38,7 @@ func (p *PutRecord) apply(c *tableState, index uint64) Result {
 	} else {
 		count++
 	}
+
 	switch {
 	case p.Name == "":
 		return Result{Outcome: Refused}
@@ -46,6 +47,7 @@ func (p *PutRecord) apply(c *tableState, index uint64) Result {
 	case count > MaxRecords || bytes > MaxRecordBytes:
 		return Result{Outcome: Full}
 	}
+
 	c.records[p.Name], c.recordBytes = next, bytes
 	return Result{Outcome: Done}
 }

@@ -59,6 +59,7 @@ func (q *Request) apply(c *tableState, index uint64) Result {
 	case c.leaseIndex(q.Lease) < 0:
 		return Result{Outcome: Stale}
 	}
+
 	if known := c.requests[q.Lease]; known != nil {
 		at, found := known.find(q.Counter)
 		switch {
@@ -69,6 +70,7 @@ func (q *Request) apply(c *tableState, index uint64) Result {
 			return Result{Outcome: Stale}
 		}
 	}
+
 	c.group.mode, c.group.epoch = recording, wire.MakeEpoch(c.cluster.Generation, index)
 	c.results = c.results[:0]
 	return Result{Outcome: Done}
@@ -154,6 +156,7 @@ func (c *codec) readResult(epoch wire.Epoch) Result {
 		c.fail()
 		return Result{}
 	}
+
 	if marks&resultEpoch != 0 {
 		out.Epoch = epoch
 	}

@@ -31,6 +31,7 @@ func (n *Create) apply(c *tableState, index uint64) Result {
 	if known {
 		return Result{Outcome: Stale}
 	}
+
 	slot, ok := c.liveSlot(n.Backend)
 	switch {
 	case !ok || c.backends.get(slot).App != n.App:
@@ -38,6 +39,7 @@ func (n *Create) apply(c *tableState, index uint64) Result {
 	case e.atRoomLimit(n.Room):
 		return Result{Outcome: Full}
 	}
+
 	var flags rowFlags
 	switch n.Mode {
 	case PendingRow:
@@ -45,6 +47,7 @@ func (n *Create) apply(c *tableState, index uint64) Result {
 	case TentativeRow:
 		flags = flagTentative
 	}
+
 	epoch := wire.MakeEpoch(c.cluster.Generation, index)
 	c.addRow(e, storedRow{room: n.Room, epoch: epoch, app: e.slot, backend: slot, flags: flags})
 	return Result{Outcome: Done, Epoch: epoch}
@@ -71,6 +74,7 @@ func (m *Move) apply(c *tableState, index uint64) Result {
 	case row.epoch == wire.MakeEpoch(c.cluster.Generation, index):
 		return Result{Outcome: Again}
 	}
+
 	slot, ok := c.liveSlot(m.To)
 	if !ok || c.backends.get(slot).App != m.App {
 		return Result{Outcome: NoBackend}
@@ -97,13 +101,15 @@ func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index
 	if c.backends.get(from).Version != c.backends.get(slot).Version {
 		row.flags &^= flagVersionRequired
 	}
-	c.followMemo(c.apps.get(row.app), row.room, c.backends.get(slot)) // the row has its own flags
+	c.followMemo(c.apps.get(row.app), row.room, c.backends.get(slot)) // the row has its own flags, so it inherits none from the memo
 	c.keepHomeOnMove(c.apps.get(row.app), row, c.backends.get(slot))
+
 	row.backend, row.epoch = slot, wire.MakeEpoch(c.cluster.Generation, index)
 	c.rowCounts[slot]++
 	c.putRow(row)
 	c.reportRow(Assigned, row)
 	c.recordChange(Change{Kind: RowChanged, App: app, Room: row.room, Backend: c.backends.get(slot).ID})
+
 	c.rowCounts[from]--
 	c.dropIfUnused(from)
 	return row.epoch
@@ -150,7 +156,7 @@ func (m *Remove) apply(c *tableState, index uint64) Result {
 	if known && row.flags&unconfirmedFlags == 0 && !c.backends.get(row.backend).Gone {
 		return Result{Outcome: Stale}
 	}
-	// A room that may never have existed leaves no memo. If it did exist, it has one from before.
+	// A room that may never have existed leaves no memo. If the room did exist, it still has its earlier memo.
 	leavesMemo := known && (row.flags&unconfirmedFlags == 0 || e.reminders[m.Room] != 0)
 	return c.removeRow(m.App, row, known, leavesMemo, m.Epoch, index)
 }
@@ -182,6 +188,7 @@ func (c *tableState) removeRow(app wire.AppID, row storedRow, known, leavesMemo 
 	case row.epoch == wire.MakeEpoch(c.cluster.Generation, index):
 		return Result{Outcome: Again}
 	}
+
 	e := c.apps.get(row.app)
 	if leavesMemo {
 		c.leaveMemo(e, row)
@@ -189,6 +196,7 @@ func (c *tableState) removeRow(app wire.AppID, row storedRow, known, leavesMemo 
 	} else {
 		e.dropUnusedHome(row)
 	}
+
 	c.dropRow(row)
 	c.recordChange(Change{Kind: RowRemoved, App: app, Room: row.room})
 	return Result{Outcome: Done}
@@ -251,6 +259,7 @@ func (k *Claim) apply(c *tableState, index uint64) Result {
 	case e.atRoomLimit(k.Room):
 		return Result{Outcome: Full}
 	}
+
 	epoch := wire.MakeEpoch(c.cluster.Generation, index)
 	c.addRow(e, storedRow{room: k.Room, epoch: epoch, app: e.slot, backend: slot})
 	return Result{Outcome: Done, Epoch: epoch}

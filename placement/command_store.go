@@ -32,7 +32,7 @@ func (g *RegisterStored) apply(c *tableState, index uint64) Result {
 	return result
 }
 
-// FillStore records the store of a backend that has registered below MemosLevel. The outcome is NoBackend if it is gone.
+// FillStore records the store of a backend that has registered below MemosLevel. The outcome is NoBackend if the backend is gone.
 type FillStore struct {
 	Backend wire.BackendID
 	Store   wire.StoreID
@@ -57,8 +57,8 @@ func (f *FillStore) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// fillStore sets a backend's store, unless it has one. An app normally gets its store with its first room. One that has used a
-// store below MemosLevel gets it here, and its rooms from that time have no memos.
+// fillStore sets a backend's store, unless the backend already has one. An app normally gets its store with its first room. An app that
+// has used a store below MemosLevel gets its store here, and its rooms from that time have no memos.
 func (c *tableState) fillStore(slot uint32, store wire.StoreID, isOlderBackend bool) {
 	backend := *c.backends.get(slot)
 	if backend.Store != 0 {
@@ -73,7 +73,7 @@ func (c *tableState) fillStore(slot uint32, store wire.StoreID, isOlderBackend b
 	}
 }
 
-// AdoptStore makes the store of a live backend the app's store, and declares that it has all of the app's stored rooms. If that
+// AdoptStore makes the store of a live backend the app's store, and declares that this store has all of the app's stored rooms. If the
 // backend has no store, any backend may take any room. The outcome is NoBackend if the backend is gone or belongs to another app.
 type AdoptStore struct {
 	App     wire.AppID
@@ -94,9 +94,11 @@ func (a *AdoptStore) apply(c *tableState, _ uint64) Result {
 	case !live || c.backends.get(slot).App != a.App:
 		return Result{Outcome: NoBackend}
 	}
+
 	e := c.appIndex.find(a.App)
 	e.store = c.backends.get(slot).Store
 	e.hasRoomsWithoutMemo = e.hasRoomsWithoutMemo && e.store != 0
+
 	for room, t := range e.memos {
 		if t.store != 0 {
 			t.store = e.store
@@ -104,11 +106,12 @@ func (a *AdoptStore) apply(c *tableState, _ uint64) Result {
 		}
 	}
 	for _, other := range c.byID {
-		if b := *c.backends.get(other); b.App == a.App && b.Gone && b.Store != 0 { // its rows wait for that store
+		if b := *c.backends.get(other); b.App == a.App && b.Gone && b.Store != 0 { // a gone backend's rows wait for its store
 			b.Store = e.store
 			c.backends.set(other, &b)
 		}
 	}
+
 	c.recordChange(Change{Kind: BackendChanged, App: a.App, Backend: a.Backend})
 	return Result{Outcome: Done}
 }

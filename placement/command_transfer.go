@@ -37,6 +37,7 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 	case row.epoch == wire.MakeEpoch(c.cluster.Generation, index):
 		return Result{Outcome: Again}
 	}
+
 	slot, ok := c.liveSlot(t.To)
 	if !ok {
 		return Result{Outcome: NoBackend}
@@ -45,6 +46,7 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 	if to.App != t.App || row.flags&flagVersionRequired != 0 && to.Version != from.Version {
 		return Result{Outcome: NoBackend}
 	}
+
 	return Result{Outcome: Done, Epoch: c.assignRow(t.App, row, slot, index)}
 }
 

@@ -123,7 +123,8 @@ func (c *tableState) retireIfUnused(e *appEntry) {
 		c.recordChange(Change{Kind: AppRemoved, App: e.id})
 	default:
 		e.idleSince = c.index
-		if c.idleApps++; c.idleApps > maxIdle {
+		c.idleApps++
+		if c.idleApps > maxIdle {
 			c.evictLongestIdleApps()
 		}
 	}
@@ -143,6 +144,7 @@ func (c *tableState) evictLongestIdleApps() {
 			idle = append(idle, e)
 		}
 	}
+
 	slices.SortFunc(idle, func(a, b *appEntry) int {
 		return cmp.Or(cmp.Compare(a.idleSince, b.idleSince), bytes.Compare(a.id[:], b.id[:]))
 	})
@@ -200,7 +202,8 @@ func (c *tableState) releaseTaint(slot uint32) {
 	}
 	backendName := *c.taints.get(slot)
 	ref := c.taintRefs[backendName]
-	if ref.rows--; ref.rows == 0 {
+	ref.rows--
+	if ref.rows == 0 {
 		delete(c.taintRefs, backendName)
 		c.taints.drop(slot)
 	}
@@ -236,7 +239,7 @@ type appData struct {
 
 	store               wire.StoreID
 	memos               map[wire.RoomID]memo
-	hasRoomsWithoutMemo bool // store may have rooms that memos lacks
+	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo
 
 	homes map[wire.RoomID]homeRecord
 }

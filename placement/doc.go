@@ -27,8 +27,8 @@
 // precondition as an Outcome. One entry assigns each room at most once, adds at most one backend and opens at most one
 // lease. The entry's index therefore serves as a unique epoch, backend ID and lease ID.
 //
-// The table reassigns a room only after the room's backend is gone. An undecodable entry is an error and is never skipped.
-// Oversized fields are rejected before memory is allocated for them.
+// The table reassigns a room only after the room's backend is gone or, with Transfer, has released the room. An undecodable entry is
+// an error and is never skipped. Oversized fields are rejected before memory is allocated for them.
 //
 // # Reading
 //

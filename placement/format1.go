@@ -13,11 +13,12 @@ const format1 = 1
 // upgradeFormat1Section returns the tag and payload that a snapshot section has in the format oldestVersion.
 func upgradeFormat1Section(tag byte, payload []byte) (byte, []byte) {
 	switch {
-	case tag >= sectionRecords: // format 1 has no records, so its last section has their tag
+	case tag >= sectionRecords: // format 1 has no section of records, so its last section uses that section's tag
 		return tag + 1, payload
 	case tag != sectionApps:
 		return tag, payload
 	}
+
 	out := appendTo(nil)
 	for in := (codec{b: payload}); len(in.b) > 0; {
 		var a snapshotApp
@@ -34,7 +35,7 @@ func upgradeFormat1Section(tag byte, payload []byte) (byte, []byte) {
 	return tag, out.b
 }
 
-// format1Secrets reads format 1, and writes the current format.
+// format1Secrets reads a list of secrets in format 1, or writes it in the current format.
 func (c *codec) format1Secrets(v *[]Secret) *codec {
 	if c.writing {
 		return c.secrets(v)
@@ -83,7 +84,7 @@ func (s *format1SetApp) layout(c *codec) {
 	c.app(&s.App).u64(&s.Expect).format1Secrets(&s.Secrets).settings(&s.Settings)
 }
 
-// format1BindNode never replaces a pinned key.
+// format1BindNode is the BindNode of format 1, which never replaces a pinned key.
 type format1BindNode struct{ BindNode }
 
 func (b *format1BindNode) apply(c *tableState, index uint64) Result {

@@ -24,6 +24,7 @@ func (d *appIndex) find(id wire.AppID) *appEntry {
 	if p == nil {
 		return nil
 	}
+
 	places := *p
 	mask := uint64(len(places) - 1)
 	for i := d.hash(id) >> 32; ; i++ {
@@ -71,6 +72,7 @@ func (d *appIndex) rebuild() {
 	for size < 4*(d.live+1) {
 		size *= 2
 	}
+
 	places := make([]atomic.Pointer[appEntry], size)
 	if p := d.buckets.Load(); p != nil {
 		for i := range *p {

@@ -31,7 +31,7 @@ const CrashesLevel = 4
 // RoundTripsLevel is the feature level from which a node forwards the frames of wire.FeatureRoundTrips.
 const RoundTripsLevel = 4
 
-// CreatorsLevel is the feature level from which a node knows the flag wire.WithCreator, and a leader CreateRequest.RefusedBy.
+// CreatorsLevel is the feature level from which a node knows the flag wire.WithCreator, and a leader knows CreateRequest.RefusedBy.
 const CreatorsLevel = 5
 
 // UploadsLevel is the feature level from which a node knows wire.RequestStreamed.

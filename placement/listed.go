@@ -17,7 +17,8 @@ func (m appsBy[K]) add(key K, app wire.AppID) {
 }
 
 func (m appsBy[K]) remove(key K, app wire.AppID) {
-	if m[key] = slices.DeleteFunc(m[key], func(a wire.AppID) bool { return a == app }); len(m[key]) == 0 {
+	m[key] = slices.DeleteFunc(m[key], func(a wire.AppID) bool { return a == app })
+	if len(m[key]) == 0 {
 		delete(m, key)
 	}
 }
@@ -50,15 +51,15 @@ func (l listedApps) remove(e *appEntry) {
 	}
 }
 
-// IsListed reports whether an operator has created the app, in order to choose its share of a resource. It is lock-free, so the
-// table's observer may call it.
+// IsListed reports whether an operator has created the app. Callers use it to choose the app's share of a resource. It is lock-free, so
+// the table's observer may call it.
 func (t *Table) IsListed(app wire.AppID) bool {
 	e := t.state.Load().appIndex.find(app)
 	return e != nil && e.indexed.Load()
 }
 
-// AppBySecret returns the listed app that has a secret with the given SHA-256 hash. The time of the call can reveal only
-// something about hashes, which does not help to guess a secret.
+// AppBySecret returns the listed app that has a secret with the given SHA-256 hash. The call's timing can reveal only something about
+// hashes, which does not help to guess a secret.
 func (t *Table) AppBySecret(hash [32]byte) (app wire.AppID, ok bool) {
 	c, done := t.readLock()
 	defer done()

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// MaxMemos is how many released rooms without a reminder the table remembers for one app.
+	// MaxMemos is the number of memos that the table keeps in each app for released rooms without a reminder.
 	MaxMemos = 1 << 16
-	// memoEvictBatch is how many more memos an eviction removes, so that the table rarely has to sort them.
+	// memoEvictBatch is how far below MaxMemos an eviction goes, so that the table rarely has to sort the memos.
 	memoEvictBatch = MaxMemos / 4
 )
 
@@ -39,7 +39,7 @@ func (c *tableState) memoOf(e *appEntry, row storedRow) memo {
 	return m
 }
 
-// leaveMemo is called before a row is removed.
+// leaveMemo stores the room's memo, or deletes it if there is nothing to remember. Call it before removing the row.
 func (c *tableState) leaveMemo(e *appEntry, row storedRow) {
 	if c.level < MemosLevel || e.deleting {
 		return
@@ -51,17 +51,19 @@ func (c *tableState) leaveMemo(e *appEntry, row storedRow) {
 	}
 }
 
-// followMemo is called when a room gets a backend, and returns the flags that the row inherits. The memo stays, because a
-// tentative row may be removed without leaving one.
+// followMemo updates a room's memo when the room gets a backend, and returns the flags that the row inherits. The memo stays, because a
+// tentative row may be removed without leaving a new memo.
 func (c *tableState) followMemo(e *appEntry, room wire.RoomID, to *Backend) (flags rowFlags) {
 	e.store = cmp.Or(e.store, to.Store)
 	m, ok := e.memos[room]
 	if !ok {
 		return 0
 	}
+
 	if m.required && m.version == to.Version && (e.reminders[room] != 0 || m.reservedUntil != 0) {
 		flags = flagVersionRequired
 	}
+
 	if m.version != to.Version {
 		m.version, m.required = "", false
 	}
@@ -80,7 +82,7 @@ func (e *appEntry) putMemo(room wire.RoomID, m memo) {
 	}
 }
 
-// evictOldestMemos spares the rooms with a reminder.
+// evictOldestMemos removes the app's oldest memos. It keeps the memos of rooms with a reminder.
 func (e *appEntry) evictOldestMemos() {
 	type aged struct {
 		index uint64
@@ -92,6 +94,7 @@ func (e *appEntry) evictOldestMemos() {
 			all = append(all, aged{m.index, room})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b aged) int { return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.room, b.room)) })
 	for _, old := range all[:len(all)-MaxMemos+memoEvictBatch] {
 		e.hasRoomsWithoutMemo = e.hasRoomsWithoutMemo || e.memos[old.room].store != 0
@@ -127,10 +130,12 @@ func (s *restorer) readMemos(in *codec) error {
 	if s.c.level < MemosLevel || len(in.b) == 0 || int(app) >= len(s.apps) || s.apps[app].deleting {
 		return snapshotError("malformed memos of app %d", app)
 	}
+
 	e := s.apps[app]
 	if e.memos == nil {
 		e.memos = map[wire.RoomID]memo{}
 	}
+
 	for len(in.b) > 0 {
 		var room wire.RoomID
 		var m memo

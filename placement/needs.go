@@ -12,7 +12,7 @@ const MemosLevel = 4
 
 // Needs describes the next backend of a room.
 type Needs struct {
-	// Version is that of the room's last backend, or empty if the room has no reason to keep it.
+	// Version is the version of the room's last backend, or empty if the room has no reason to keep that version.
 	Version string
 	// Required means that the room's row, reminder or players require Version. Otherwise it is only a preference.
 	Required bool
@@ -31,7 +31,7 @@ func (n Needs) AllowsStore(store wire.StoreID) bool {
 	return n.Store == 0 || store == n.Store || store == n.AppStore
 }
 
-// Needs returns what a room needs from its next backend. The room may have a row or not.
+// Needs returns what a room needs from its next backend, whether or not the room has a row.
 func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 	c, done := t.readLock()
 	defer done()
@@ -39,10 +39,12 @@ func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 	if e == nil {
 		return Needs{}
 	}
+
 	last, hasReminder := e.memos[room], e.reminders[room] != 0
 	if hasRow {
 		last = c.memoOf(e, row)
 	}
+
 	needs := Needs{Version: last.version, ReservedUntil: last.reservedUntil, Store: last.store, AppStore: e.store}
 	needs.Required = last.required && (hasRow || hasReminder || last.reservedUntil != 0)
 	if last.store == 0 && e.hasRoomsWithoutMemo && (!hasRow || hasReminder) {
@@ -65,7 +67,7 @@ func (t *Table) HasVersion(app wire.AppID, version string) bool {
 	})
 }
 
-// AwaitsStore reports whether a room has no backend, and only its store keeps it from getting one.
+// AwaitsStore reports whether a room has no backend, only because none of the eligible backends has the room's store.
 func (t *Table) AwaitsStore(app wire.AppID, room wire.RoomID) bool {
 	if row, ok := t.Lookup(app, room); ok && !row.Free {
 		return false
@@ -74,6 +76,7 @@ func (t *Table) AwaitsStore(app wire.AppID, room wire.RoomID) bool {
 	if needs.Store == 0 {
 		return false
 	}
+
 	open := filter(t.Candidates(app, nil), func(c *Candidate) bool { return !c.Draining })
 	if needs.Required {
 		open = filterOrAll(open, func(c *Candidate) bool { return c.Version == needs.Version })
@@ -81,8 +84,8 @@ func (t *Table) AwaitsStore(app wire.AppID, room wire.RoomID) bool {
 	return len(open) > 0 && !slices.ContainsFunc(open, func(c Candidate) bool { return needs.AllowsStore(c.Store) })
 }
 
-// ReserveVersion precedes the release of a room that still has players. Until the room has its next backend, Needs then reports
-// the version of its last one, whether or not the room has a reminder. The outcome is Stale unless the row has Epoch.
+// ReserveVersion precedes the release of a room that still has players. Until the room has its next backend, Needs then reports the
+// version of its last backend, whether or not the room has a reminder. The outcome is Stale unless the row has Epoch.
 type ReserveVersion struct {
 	App   wire.AppID
 	Room  wire.RoomID

@@ -59,6 +59,7 @@ func (t *Table) Reminders(app wire.AppID) iter.Seq[Reminder] {
 			retries = maps.Clone(e.retries)
 		}
 		done()
+
 		for room, value := range set {
 			if !yield(newReminder(app, room, value, retries)) {
 				return
@@ -78,13 +79,13 @@ func (t *Table) RestingRooms(app wire.AppID, from wire.RoomID, limit int) []Room
 	})
 }
 
-// atRoomLimit reports whether the app has no space for a room that has no row. A resting room has kept its place, so that it can
-// always be loaded for its alarm.
+// atRoomLimit reports whether the app has no space for a room that has no row. A resting room still counts against the limit, so that
+// it can always be loaded for its alarm.
 func (e *appEntry) atRoomLimit(room wire.RoomID) bool {
 	return e.reminders[room] == 0 && e.rooms+e.resting >= e.roomLimit()
 }
 
-// putReminder leaves appEntry.resting to its caller, like removeReminder.
+// putReminder sets a room's reminder and drops its retry. Like removeReminder, it leaves the update of appEntry.resting to its caller.
 func (c *tableState) putReminder(e *appEntry, room wire.RoomID, value int64) {
 	if e.reminders == nil {
 		e.reminders = reminderSet{}
@@ -98,7 +99,8 @@ func (c *tableState) removeReminder(e *appEntry, room wire.RoomID) {
 	if _, known := e.reminders[room]; !known {
 		return
 	}
-	if delete(e.reminders, room); len(e.reminders) == 0 {
+	delete(e.reminders, room)
+	if len(e.reminders) == 0 {
 		e.reminders = nil // a map never shrinks
 	}
 	e.removeRetry(room)
@@ -135,7 +137,7 @@ func (h *HoldReminder) apply(c *tableState, index uint64) Result {
 type Rest struct {
 	ReleaseAttached
 	At int64 // Unix milliseconds, or 0 to remove the reminder
-	// Seen is the proposer's table index. A reminder that was held after it stays held: the proposal is then late, and the
+	// Seen is the proposer's table index. A reminder that was held after this index stays held: the proposal is then late, and the
 	// backend has loaded the room again in the same epoch.
 	Seen uint64
 }
@@ -151,18 +153,19 @@ func (r *Rest) layout(c *codec) {
 
 func (r *Rest) apply(c *tableState, index uint64) Result { return r.applyWithRetry(c, index, 0) }
 
-// applyWithRetry takes 0 for no retry.
+// applyWithRetry applies the Rest, and adds the time of a retry to the reminder unless retry is 0.
 func (r *Rest) applyWithRetry(c *tableState, index uint64, retry int64) Result {
 	if c.level < RemindersLevel || r.At < 0 {
 		return Result{Outcome: Refused}
 	}
+
 	// The reminder changes first, because it decides whether the app outlives its last row.
 	e, row, known := c.findRow(r.App, r.Room)
 	removesRow := known && row.epoch == r.Epoch && c.backends.get(row.backend).Gen == r.Gen &&
 		row.epoch != wire.MakeEpoch(c.cluster.Generation, index)
 	switch {
 	case !removesRow || e.deleting:
-	case e.reminders[r.Room] < 0 && uint64(-e.reminders[r.Room]) > r.Seen:
+	case e.reminders[r.Room] < 0 && uint64(-e.reminders[r.Room]) > r.Seen: // the reminder was held after the proposal was made
 	case retry != 0:
 		times := RestTimes{Alarm: r.At, Retry: retry}
 		c.putReminder(e, r.Room, times.Earliest())
@@ -172,6 +175,7 @@ func (r *Rest) applyWithRetry(c *tableState, index uint64, retry int64) Result {
 	default:
 		c.putReminder(e, r.Room, r.At)
 	}
+
 	return r.ReleaseAttached.apply(c, index)
 }
 
@@ -227,13 +231,16 @@ func (s *Snapshot) writeReminders(o *sectionWriter, apps []uint32) {
 
 func (s *restorer) readReminders(in *codec) error {
 	var app uint32
-	if in.u32(&app); s.c.level < RemindersLevel || len(in.b) == 0 || int(app) >= len(s.apps) || s.apps[app].deleting {
+	in.u32(&app)
+	if s.c.level < RemindersLevel || len(in.b) == 0 || int(app) >= len(s.apps) || s.apps[app].deleting {
 		return snapshotError("malformed reminders of app %d", app)
 	}
+
 	e := s.apps[app]
 	if e.reminders == nil {
 		e.reminders = reminderSet{}
 	}
+
 	for len(in.b) > 0 {
 		room, value := wire.RoomID(0), int64(0)
 		in.room(&room).i64(&value)

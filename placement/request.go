@@ -47,7 +47,7 @@ type CreateRequest struct {
 	RefusedBy []wire.BackendID
 }
 
-// MaxRefusedBy limits the agents that one create asks, because each costs two commits.
+// MaxRefusedBy limits the number of agents that one create asks, because each refusal costs two commits.
 const MaxRefusedBy = 16
 
 // Placed identifies a newly created room and the backend that was chosen for it.

@@ -24,6 +24,7 @@ func (t *Table) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("restore table: %w", err)
 	}
+
 	t.mu.Lock()
 	t.state.Store(c)
 	t.history.reset(c.index)
@@ -64,10 +65,13 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 	case magic[7] < oldestVersion && magic[7] != format1:
 		return nil, snapshotError("unsupported version %d, which no release has written", magic[7])
 	}
-	s.version, s.c.level = magic[7], max(1, uint16(max(magic[7], oldestVersion)-oldestVersion))
+
+	s.version = magic[7]
+	s.c.level = max(1, uint16(max(magic[7], oldestVersion)-oldestVersion))
 	if err := CheckLevel(s.c.level, known); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
+
 	s.sum.Write(magic)
 	for s.lastTag != sectionEnd {
 		tag, payload, err := s.nextSection()
@@ -77,6 +81,7 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 		if s.version == format1 {
 			tag, payload = upgradeFormat1Section(tag, payload)
 		}
+
 		in := codec{b: payload}
 		if err := s.readSection(tag, &in); err != nil {
 			return nil, err
@@ -88,6 +93,7 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 			s.lastTag = tag
 		}
 	}
+
 	if n, _ := io.ReadFull(r, magic[:1]); n > 0 {
 		return nil, snapshotError("trailing bytes after the last section")
 	}
@@ -109,15 +115,18 @@ func (s *restorer) nextSection() (byte, []byte, error) {
 	if n > maxSection {
 		return 0, nil, snapshotError("section %d has %d bytes, limit is %d", head[0], n, maxSection)
 	}
+
 	s.buf.Reset()
 	if m, err := io.CopyN(&s.buf, s.r, int64(n)+4); err != nil {
 		return 0, nil, snapshotError("section %d truncated after %d of %d bytes: %v", head[0], m, n+4, err)
 	}
+
 	payload, tail := s.buf.Bytes()[:n], s.buf.Bytes()[n:]
 	crc := crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, payload)
 	if crc != binary.BigEndian.Uint32(tail) {
 		return 0, nil, snapshotError("checksum mismatch in section %d", head[0])
 	}
+
 	s.sum.Write(head[:])
 	s.sum.Write(s.buf.Bytes())
 	return head[0], payload, nil
@@ -137,10 +146,12 @@ func (s *restorer) readSection(tag byte, in *codec) error {
 	if tag == sectionRetries && s.lastTag == sectionRecords {
 		return s.readRetries(in)
 	}
+
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.lastTag || tag == s.lastTag && !list || tag > sectionEnd || s.lastTag == 0 && tag != sectionHead {
 		return snapshotError("unexpected section %d after section %d", tag, s.lastTag)
 	}
+
 	switch tag {
 	case sectionHead:
 		return s.readHead(in)
@@ -199,6 +210,7 @@ func (s *restorer) readNodes(in *codec) error {
 		}
 		s.c.nodes[rec.Node] = rec
 	}
+
 	for range in.count(0) {
 		var o Lease
 		o.layout(in)
@@ -236,6 +248,7 @@ func (s *restorer) readApp(in *codec) error {
 	if s.c.appIndex.find(a.id) != nil {
 		return snapshotError("duplicate app %s", a.id)
 	}
+
 	e := s.c.addApp(a.id)
 	e.appData = a.appData
 	s.c.listed.add(e)
@@ -252,6 +265,7 @@ func (s *restorer) readBackend(in *codec) error {
 	if in.failed || int(app) >= len(s.apps) || uint64(i.ID) > s.c.index {
 		return snapshotError("malformed backend %d", i.ID)
 	}
+
 	e := s.apps[app]
 	i.App = e.id
 	_, twice := s.c.byID[i.ID]
@@ -264,6 +278,7 @@ func (s *restorer) readBackend(in *codec) error {
 	case len(e.live)+e.gone >= MaxBackends:
 		return snapshotError("app %s has more than %d backends", e.id, MaxBackends)
 	}
+
 	slot := s.c.addBackend(i)
 	if i.Gone {
 		e.gone++
@@ -290,6 +305,7 @@ func (s *restorer) readRow(in *codec) error {
 	if in.failed || int(r.app) >= len(s.apps) || int(r.backend) >= len(s.backends) || int(r.taint) > len(s.taints) {
 		return snapshotError("malformed row for room %s", r.room)
 	}
+
 	e := s.apps[r.app]
 	r.app, r.backend = e.slot, s.backends[r.backend]
 	hash := s.c.hashOf(r)
@@ -297,6 +313,7 @@ func (s *restorer) readRow(in *codec) error {
 	if _, twice := shard.get(hash, r.app, r.room); twice {
 		return snapshotError("duplicate room %s", r.room)
 	}
+
 	b := s.c.backends.get(r.backend)
 	if b.App != e.id {
 		return snapshotError("room %s is assigned to backend %d of another app", r.room, b.ID)
@@ -304,6 +321,7 @@ func (s *restorer) readRow(in *codec) error {
 	if r.epoch == 0 || r.epoch.Index() > s.c.index || r.epoch.Generation() > s.c.cluster.Generation {
 		return snapshotError("room %s has invalid epoch %#x", r.room, r.epoch)
 	}
+
 	if r.taint > 0 {
 		r.taint = s.c.retainTaint(s.taints[r.taint-1])
 	}
@@ -325,6 +343,7 @@ func (s *restorer) readEnd(in *codec) error {
 	case rows != uint64(s.c.rows):
 		return snapshotError("found %d rows, want %d", s.c.rows, rows)
 	}
+
 	for slot, n := range s.c.rowCounts {
 		if b := s.c.backends.get(uint32(slot)); b != nil && b.Gone && n == 0 {
 			return snapshotError("backend %d should have been removed: it is gone and has no rows", b.ID)
@@ -344,6 +363,7 @@ func (s *restorer) readRecords(in *codec) error {
 		}
 		s.c.records[r.Name] = r
 	}
+
 	for range in.count(0) {
 		name, lease := "", wire.LeaseID(0)
 		in.text(&name, MaxRecordName).lease(&lease)
@@ -353,6 +373,7 @@ func (s *restorer) readRecords(in *codec) error {
 		}
 		s.c.locks[name] = lease
 	}
+
 	if err := s.readRoutes(in); err != nil {
 		return err
 	}
@@ -365,6 +386,7 @@ func (s *restorer) readRequests(in *codec) error {
 	if _, twice := s.c.requests[lease]; twice || in.failed || n > MaxRequests || s.c.leaseIndex(lease) < 0 {
 		return snapshotError("malformed request log for node lease %d", lease)
 	}
+
 	above := q.maxEvicted
 	for range n {
 		var m appliedRequest
@@ -382,6 +404,7 @@ func (s *restorer) readRequests(in *codec) error {
 		q.list = append(q.list, m)
 		q.bytes += len(m.results)
 	}
+
 	if in.failed {
 		return snapshotError("request log for node lease %d is truncated", lease)
 	}

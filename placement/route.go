@@ -64,8 +64,8 @@ type Routes struct {
 // Routes returns the current routes, and the same pointer until they change. It is lock-free and does not allocate.
 func (t *Table) Routes() *Routes { return t.state.Load().routes.Load() }
 
-// Rival returns a route of another app than app, whose host is the given one, or a parent domain or subdomain of it. Browsers
-// can share cookies between such hosts. A wildcard counts as its domain.
+// Rival returns a route that belongs to a different app, and whose host is the given host, or a parent domain or subdomain of it.
+// Browsers can share cookies between such hosts. A wildcard counts as its domain.
 func (r *Routes) Rival(app wire.AppID, host string) (Route, bool) {
 	own := "." + strings.TrimPrefix(host, "*.")
 	for _, other := range r.All {
@@ -77,7 +77,7 @@ func (r *Routes) Rival(app wire.AppID, host string) (Route, bool) {
 	return Route{}, false
 }
 
-// removeRoutes reports whether any route has matched.
+// removeRoutes removes the routes for which match returns true, and reports whether there were any.
 func (c *tableState) removeRoutes(match func(Route) bool) bool {
 	all := c.routes.Load().All
 	if !slices.ContainsFunc(all, match) {
@@ -122,7 +122,7 @@ func (p *PutRoute) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: c.putRoute(route)}
 }
 
-// DeleteRoute removes a route. The outcome is Stale unless the app has the host.
+// DeleteRoute removes a route. The outcome is Stale unless the app has a route for the host.
 type DeleteRoute struct {
 	App  wire.AppID
 	Host string

@@ -212,6 +212,7 @@ func (s *shard) put(c *tableState, r storedRow) {
 		place = b.findEmpty(hash)
 		s.used++
 	}
+
 	s.version.Add(1)
 	b.store(place, fingerprint(hash), r)
 	s.version.Add(1)
@@ -225,6 +226,7 @@ func (s *shard) remove(c *tableState, gone storedRow) {
 	if !ok {
 		return
 	}
+
 	n := len(b.fingerprints)
 	s.version.Add(1)
 	for full := zeroBytes(b.fingerprints[hole/groupRows]) == 0; full; {
@@ -239,7 +241,9 @@ func (s *shard) remove(c *tableState, gone storedRow) {
 	}
 	b.store(hole, 0, storedRow{})
 	s.version.Add(1)
-	if s.used--; n > 4 && 3*s.used < n*groupRows {
+
+	s.used--
+	if n > 4 && 3*s.used < n*groupRows {
 		s.resize(c, n/2)
 	}
 }
@@ -302,6 +306,7 @@ func (c *tableState) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool)
 	if e == nil {
 		return Row{}, false
 	}
+
 	hash := c.seed.hash(e.key, room)
 	s := &c.shards[shardOf(hash)]
 	for try := 0; ; try++ {
@@ -315,6 +320,7 @@ func (c *tableState) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool)
 		yieldToWriter(try)
 		out.Epoch = 0
 	}
+
 	if out.Epoch == 0 || e.removed.Load() {
 		return Row{}, false
 	}

@@ -88,6 +88,7 @@ func (t *Table) Snapshot() *Snapshot {
 		leases: slices.Clone(c.leases), nodes: maps.Clone(c.nodes), keys: c.sortedKeys(),
 		backends: c.backends.values(), taints: c.taints.values(), rows: c.rows,
 	}
+
 	for _, e := range c.apps.values() {
 		var f snapshotApp
 		if e != nil {
@@ -97,9 +98,11 @@ func (t *Table) Snapshot() *Snapshot {
 		}
 		s.apps = append(s.apps, f)
 	}
+
 	s.requests = c.copyRequests()
 	s.records, s.locks = maps.Clone(c.records), maps.Clone(c.locks)
 	s.bans, s.routes = maps.Clone(c.bans.byUser), c.routes.Load()
+
 	for i := range c.shards {
 		s.blocks[i] = c.shards[i].block.Load()
 		c.shards[i].shared = true
@@ -119,16 +122,19 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	o.writeSection(sectionHead, s.head)
 	o.writeSection(sectionNodes, s.appendNodes(nil))
 	o.writeSection(sectionKeys, s.appendKeys(nil))
+
 	apps := s.writeApps(o)
 	backends := s.writeBackends(o, apps)
 	taints := s.writeTaints(o)
 	s.writeRows(o, apps, backends, taints)
 	s.writeRequests(o)
 	o.writeSection(sectionRecords, s.appendBans(s.appendRoutes(s.appendRecords(o.buffer()))))
+
 	s.writeReminders(o, apps)
 	s.writeMemos(o, apps)
 	s.writeHomes(o, apps)
 	s.writeRetries(o, apps)
+
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
 	o.writeSection(sectionEnd, end)
 	if o.err != nil {
@@ -244,6 +250,7 @@ func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
 			app[s.apps[slot].id] = apps[slot]
 		}
 	}
+
 	slots, place := sortSlots(
 		len(s.backends),
 		func(i int) bool { return s.backends[i] != nil },
@@ -260,7 +267,7 @@ func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
 	return place
 }
 
-// layout has the position of the backend's app in place of App.
+// layout writes or reads a backend. In place of App, it uses the position of the backend's app in the snapshot.
 func (b *Backend) layout(c *codec, app *uint32, level uint16) {
 	c.backend(&b.ID).u32(app).text(&b.BackendName, MaxBackendName).bool(&b.Native).array(b.Incarnation[:])
 	c.text(&b.Region, MaxRegion).u32(&b.Capacity).lease(&b.Node).gen(&b.Gen)
@@ -304,6 +311,7 @@ func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) 
 		slices.SortFunc(rows, func(a, b storedRow) int {
 			return cmp.Or(cmp.Compare(apps[a.app], apps[b.app]), cmp.Compare(a.room, b.room))
 		})
+
 		out := appendTo(o.buffer())
 		for _, r := range rows {
 			r.app, r.backend = apps[r.app], backends[r.backend]

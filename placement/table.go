@@ -51,6 +51,7 @@ func (t *Table) decodeAndApply(index uint64, entry []byte, dst []Result, decode 
 	if last := t.Index(); index <= last || index > maxIndex {
 		return dst, fmt.Errorf("apply entry %d after %d: %w", index, last, ErrIndex)
 	}
+
 	commands, err := decode(entry)
 	if err == nil {
 		err = t.checkLevels(commands)
@@ -58,6 +59,7 @@ func (t *Table) decodeAndApply(index uint64, entry []byte, dst []Result, decode 
 	if err != nil {
 		return dst, fmt.Errorf("apply entry %d: %w", index, err)
 	}
+
 	c := t.state.Load()
 	t.mu.Lock()
 	c.index = index
@@ -67,6 +69,7 @@ func (t *Table) decodeAndApply(index uint64, entry []byte, dst []Result, decode 
 	}
 	c.reporter = reporter{}
 	c.endGroup()
+
 	t.history.add(c.changes)
 	c.changes = c.changes[:0]
 	t.publishAndUnlock(index)
@@ -97,9 +100,11 @@ func (t *Table) Index() uint64 { return t.index.Load() }
 func (t *Table) Changed() <-chan struct{} {
 	t.mu.RLock() // each join from another node calls Changed, and a writer would make all readers wait
 	changed := t.changed
-	if t.mu.RUnlock(); changed != nil {
+	t.mu.RUnlock()
+	if changed != nil {
 		return changed
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.changed == nil {
@@ -147,6 +152,7 @@ func (c *tableState) applyCommand(cmd Command, index uint64) Result {
 	case c.group.mode == replaying:
 		return c.group.nextResult()
 	}
+
 	r := Result{Outcome: Refused}
 	if c.cluster.Generation != 0 || cmd.Kind() == KindForm {
 		r = cmd.apply(c, index)
@@ -348,6 +354,7 @@ func decodeEntry(entry []byte, version byte, newCommand func(Kind) Command) ([]C
 	case entry[0] != version:
 		return nil, fmt.Errorf("%w: unsupported version %d, want %d; run the Trunkline version that wrote the data directory", ErrEntry, entry[0], version)
 	}
+
 	var commands []Command
 	for b := entry[1:]; len(b) > 0; {
 		if len(b) < 4 {
@@ -361,6 +368,7 @@ func decodeEntry(entry []byte, version byte, newCommand func(Kind) Command) ([]C
 		if n > len(b)-4 {
 			return nil, fmt.Errorf("%w: body of command kind %d is truncated after %d of %d bytes", ErrEntry, kind, len(b)-4, n)
 		}
+
 		r := codec{b: b[4 : 4+n]}
 		c.layout(&r)
 		if r.failed || len(r.b) > 0 {

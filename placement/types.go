@@ -88,7 +88,7 @@ type ClusterInfo struct {
 const (
 	OneRegion uint8 = iota
 	MultiRegion
-	// LeavingMultiRegion lies between the two: nodes get the leases of OneRegion, but may still hold those of MultiRegion.
+	// LeavingMultiRegion is the state between MultiRegion and OneRegion: nodes get OneRegion's leases, but may still hold MultiRegion's.
 	LeavingMultiRegion
 	// ShorteningLeases is MultiRegion just after ShortLeasesLevel was reached: nodes may still hold the leases of the lower levels.
 	ShorteningLeases
@@ -161,7 +161,7 @@ type App struct {
 	Rooms     int
 	Reminders int
 	Live      int // number of live backends
-	// Store is the store of the first backend with one that took a room, unless AdoptStore has changed it. It is 0 before then.
+	// Store is the store of the first backend that had a store and took a room, unless AdoptStore has changed it. It is 0 before then.
 	Store wire.StoreID
 }
 

@@ -147,6 +147,7 @@ func (t *Table) Login(app wire.AppID) json.RawMessage {
 		done()
 		return nil
 	}
+
 	var parts []json.RawMessage
 	left := maxMergedLogin
 	for _, slot := range slices.Backward(e.live) {
@@ -159,6 +160,7 @@ func (t *Table) Login(app wire.AppID) json.RawMessage {
 	slices.Reverse(parts)
 	pinned, last := e.settings.PinnedLogin, e.lastLogin
 	done()
+
 	switch {
 	case len(pinned) > 0:
 		return pinned
