@@ -25,11 +25,13 @@ export const trim = (text) => trimEnd(text, BLANK).replace(/^[\p{White_Space}\uf
 export function readSecret(text, exact) {
   checkText("secret", text, 1, 1024);
   if (exact) return [text];
+
   // Node reads the byte order mark of UTF-16 as two replacement characters, and keeps the zero bytes of ASCII letters.
   const [, little, big] = /^(?:\ufffd\ufffd)?(?:((?:[\t-~]\0)+)|((?:\0[\t-~])+))$/.exec(text) ?? [];
   if (!little && !big && /^\ufffd\ufffd.*\0/s.test(text)) {
     throw new TypeError("secret was read from a file in UTF-16 or UTF-32: save the file as UTF-8, or set exactSecret if the app has these bytes");
   }
+
   const lines = ((little ?? big)?.replaceAll("\0", "") ?? text).split(/\r\n?|\n/);
   const clean = trim(lines.map((line) => trimEnd(line.replace(/^\ufeff+/, ""), BLANK)).join("\n"));
   if (!clean) throw new RangeError("secret has only white space: set it to the app's secret");
@@ -43,15 +45,15 @@ const SECRET_WAS_KEPT = "trunkline: using the app whose secret includes white sp
   "to keep this app, pass exactly those bytes and set exactSecret, also where you issue tokens";
 
 /**
- * The reading of each text with which a backend of this process last attached. `issueToken` contacts no node, so it follows that
- * backend to its app.
+ * For each secret's text, the reading with which a backend of this process last attached. `issueToken` contacts no node, so it uses the
+ * same reading in order to sign for the same app.
  * @type {Map<string, string>}
  */
 export const attachedReadings = new Map();
 
 /** Finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use. */
 export class SecretSearch {
-  /** The likeliest reading is the last one, and the only one that may create an app. */
+  /** The readings that are left to try. The likeliest is the last one, and the only one that may create an app. */
   #left;
   #text;
   #mustWarn;

@@ -6,9 +6,8 @@ import { FencedError, assumeChecked, folderName, isStored, openStore } from "../
 /** @import { Remains, State, Writer } from "../store/store.js" */
 
 /**
- * A load tries to open the room at least MIN_OPEN_ATTEMPTS times, by when the store's checks have shown whether the fault is
- * the room's.
- * It goes on while they fail, up to MAX_OPEN_ATTEMPTS.
+ * A load tries to open the room at least MIN_OPEN_ATTEMPTS times. By then, the store's health checks have shown whether the fault is
+ * specific to the room. While those checks fail, the load keeps trying, up to MAX_OPEN_ATTEMPTS.
  */
 const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 30, OPEN_PAUSE_MS = 1000;
 
@@ -19,7 +18,7 @@ export class RoomWriter {
   #bucket;
   #id;
   #epoch;
-  /** It is undefined until the first commit of a room that the store does not have. @type {Writer | undefined} */
+  /** The store's writer. For a room that is not in the store, it is undefined until the first commit. @type {Writer | undefined} */
   #writer;
   /** Whether `#createFolder` has run, so that the folder may not be as empty as `open` has found it. */
   #triedFolder = false;
@@ -50,6 +49,7 @@ export class RoomWriter {
   async open() {
     const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmID(this.#id));
     if (!await isStored(bucket, this.#id)) return {};
+
     bucket.confirm = undefined;
     bucket.repeatsListing = true;
     const { writer, state } = await openStore(bucket, this.#id, this.#epoch);
@@ -59,8 +59,8 @@ export class RoomWriter {
   }
 
   /**
-   * Is `open` for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a refusal would
-   * disconnect them. If another backend works, the node takes the room once this one has failed.
+   * Calls `open` with retries, for a room whose clients are waiting. A store that has only just begun to fail may be failing for all
+   * backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this one reports FAILED.
    * @param {AbortSignal} signal aborts when the room leaves
    */
   async openWithRetries(signal) {
@@ -81,7 +81,7 @@ export class RoomWriter {
     return this.#write((writer) => writer.commit(state));
   }
 
-  /** Resolves when the room's files are gone, because they contain its data. @param {Remains} remains */
+  /** Deletes the room. It resolves only when the room's files are gone, because they contain the room's data. @param {Remains} remains */
   async delete({ requests, ...posts }) {
     await this.#write(async (writer) => {
       await writer.delete(requests, posts);
@@ -103,7 +103,7 @@ export class RoomWriter {
     }
   }
 
-  /** A deletion removes the writer's seal, so another tombstone needs another writer. */
+  /** Opens a new writer for a deleted room. A deletion removes the writer's seal, so each further tombstone needs a new writer. */
   async #reopen() {
     const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
     if (state.content) throw new FencedError(folderName(this.#id));
@@ -114,9 +114,11 @@ export class RoomWriter {
     const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmNewRoom(this.#id));
     bucket.repeatsListing = !this.#triedFolder;
     this.#triedFolder = true;
+
     const { writer, state } = await openStore(bucket, this.#id, this.#epoch);
     bucket.confirm = undefined;
     this.#bucket.remember(this.#id, this.#epoch);
+
     if (!state.content && !state.outbox && !state.senders) return writer;
     this.fenced = true; // the next load finds that state
     throw new Error("another backend has stored the room while this one loaded it");

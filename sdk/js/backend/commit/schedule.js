@@ -3,8 +3,8 @@
 /** The delay of a commit that nothing waits for, and the pause after a failed commit. */
 export const SAVE_INTERVAL_MS = 1000;
 /**
- * The size of a client's messages at which the option `saveEvery` yields. Each counts MESSAGE_COST bytes more. The smallest send buffers
- * of the clients are four times as large.
+ * Once a client's unsaved messages reach MAX_UNSAVED bytes, the room commits without waiting for the option `saveEvery`. Each message
+ * counts MESSAGE_COST bytes more than its size. The clients' smallest send buffers are four times MAX_UNSAVED.
  */
 const MAX_UNSAVED = 16 << 10, MESSAGE_COST = 64;
 /**
@@ -13,8 +13,8 @@ const MAX_UNSAVED = 16 << 10, MESSAGE_COST = 64;
  */
 const MAX_LEAD = 512 << 10, MAX_LEAD_OVER_UDP = 32 << 10;
 /**
- * A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two commits
- * is LATENESS_FACTOR times what ticks are late on average beyond NORMAL_LATENESS_MS, up to MAX_SPACING_MS.
+ * A backend that is short of CPU time commits messages less often, so that its rooms keep their tick rate. The time between two commits
+ * is LATENESS_FACTOR times the ticks' average lateness beyond NORMAL_LATENESS_MS, up to MAX_SPACING_MS.
  */
 const NORMAL_LATENESS_MS = 1.5, LATENESS_FACTOR = 100, MAX_SPACING_MS = 500;
 
@@ -22,14 +22,14 @@ const NORMAL_LATENESS_MS = 1.5, LATENESS_FACTOR = 100, MAX_SPACING_MS = 500;
 export class CommitSchedule {
   /** Whether a change since the start of the last commit needs the next one at once. */
   urgent = false;
-  /** It is undefined unless the last commit has failed. @type {number | undefined} */
+  /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
   retryAt;
   /** The time from which the room has run ahead of its store for too long. */
   pauseAt = Infinity;
 
   #saveEvery;
   #pauseAfter;
-  /** Whether a client waits for its acknowledgement, so that `saveEvery` yields. */
+  /** Whether a client waits for its acknowledgement, which overrides `saveEvery`. */
   #awaited = false;
   /** The moving average of how late the room's ticks are. */
   #lateness = 0;
@@ -38,7 +38,7 @@ export class CommitSchedule {
   #changedAt;
   /** The bytes of each client's reliable messages since the start of the last commit. @type {Map<string, number>} */
   #unsaved = new Map();
-  /** The same for the commits that have started since the last success. @type {Map<string, number>} */
+  /** The bytes of each client's messages in the commits that have started since the last successful one. @type {Map<string, number>} */
   #committing = new Map();
 
   /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
@@ -74,7 +74,10 @@ export class CommitSchedule {
     this.#awaited ||= this.#unsaved.has(client);
   }
 
-  /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
+  /**
+   * Records the end of a session. Its unsaved messages make a commit urgent, because nobody would resend them after a crash.
+   * @param {string} client
+   */
   left(client) {
     this.urgent ||= this.#unsaved.has(client);
   }

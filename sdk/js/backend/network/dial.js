@@ -12,11 +12,13 @@ import { TUNNEL_PATH, upgrade } from "./websocket.js";
 export function parseAddress(address) {
   const [, ipv6, name, port] = /^(?:\[(.+)\]|([^:/]+)):(\d+)$/.exec(address) ?? [];
   if (port) return { address, host: ipv6 ?? name, port: checkInteger("port", Number(port), 1, 65535) };
+
   if (/:\/\/.*[@?#]/.test(address)) throw new TypeError("invalid node URL: it must have no credentials, query or fragment");
   if (!/^(ws|http)s?:\/\/[^/]/i.test(address) || !URL.canParse(address)) {
     const forms = 'HOST:PORT, such as "localhost:7147", a URL, such as "wss://edge.example.com", or an array';
     throw new TypeError(`invalid node address ${JSON.stringify(address)}: use ${forms}`);
   }
+
   const url = new URL(address.replace(/^http/i, "ws")), endpoint = endpointOf(url);
   url.pathname = url.pathname.replace(/\/+$/, "") + TUNNEL_PATH;
   return { address, host: endpoint.host, port: checkInteger("port", endpoint.port, 1, 65535), url };
@@ -27,7 +29,10 @@ export class Dialer {
   #plain;
   #outbound;
 
-  /** @param {ConnectionOptions} options @param {boolean} plain disables TLS for tunnel ports, whereas a URL has its scheme for that */
+  /**
+   * @param {ConnectionOptions} options
+   * @param {boolean} plain disables TLS for tunnel ports. For a URL, the scheme decides
+   */
   constructor(options, plain) {
     this.#tls = options;
     this.#plain = plain;
@@ -47,6 +52,7 @@ export class Dialer {
     else if (url) socket = await this.#outbound.dial(origin, usesTLS, signal);
     else if (usesTLS) socket = await this.#outbound.dialDirectFirst(origin, signal);
     else socket = await this.#outbound.direct(origin, signal); // a proxy would see the secret
+
     const host = String(socket.remoteAddress).replace(/^::ffff:(?=\d+\.)|%.*$/, ""), remote = joinHostPort({ host, port: Number(socket.remotePort) });
     if (usesTLS) socket = await secure(socket, origin.host, url ? { ...this.#tls, ALPNProtocols: ["http/1.1"] } : this.#tls, signal);
     return { socket: url ? await upgrade(socket, url) : socket, remote };

@@ -13,9 +13,11 @@ export function explain(error, address, plain) {
   if (/^E(CONNREFUSED|NOTFOUND|AI_|HOSTUNREACH|NETUNREACH)/.test(code)) {
     return `${cause}; check the address, ${mayBeDev ? "or start a node with `trunkline dev`" : "that the node runs, and whether this machine needs HTTPS_PROXY"}`;
   }
+
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return `${cause}; use a name that the node's certificate has`;
   if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return `${cause}; check the node's certificate and this machine's clock`;
   if (/CERT|SIGNATURE/.test(code)) return `${cause}; name the node's CA in tls.ca or NODE_EXTRA_CA_CERTS${mayBeDev ? ", or use plain: true with `trunkline dev`" : ""}`;
+
   if (error instanceof DialError || error instanceof CloseError && error.code !== 1002) return cause;
   if (address.includes("/")) return `${cause}; check that this is the client port, and that the scheme matches its use of TLS`;
   return `${cause}; check that this is the tunnel port (7147 by default), and that it accepts ${plain ? "plain TCP" : "TLS"}`;

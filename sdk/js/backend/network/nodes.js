@@ -4,14 +4,14 @@ import net from "node:net";
 import { Dialer, parseAddress } from "./dial.js";
 /** @import { Target } from "./dial.js" */
 
-/** How long a configured address is dialed alone. */
+/** How long a configured address is dialed before the learned ones are tried too. */
 const HEAD_START_MS = 250;
 /** How long a connection to an avoided node waits for a better one. */
 const AVOID_WAIT_MS = 500;
-/** The time after which a search also dials its next address, and that time before the first avoided address. */
+/** The delay before a search also dials its next address, and the longer delay before its first avoided address. */
 const STAGGER_MS = 150, AVOIDED_STAGGER_MS = 1000;
 const SEARCH_MS = 3000;
-/** How long a search keeps its connection. A node closes a silent connection after 5 seconds. */
+/** How long a search keeps a connection that no dial has taken. A node closes a silent connection after 5 seconds. */
 const UNCLAIMED_MS = 2000;
 
 /**
@@ -85,12 +85,14 @@ class Search {
         this.#pending.add(connect(addresses[next]));
         next++;
       }
+
       const results = [...this.#pending].map(async (attempt) => ({ attempt, result: await attempt.result }));
       const first = await waitAtMost(next === preferred.length ? AVOIDED_STAGGER_MS : STAGGER_MS, Promise.race(results));
       late = !first && next === preferred.length;
       if (!first || this.ended) continue;
       this.#pending.delete(first.attempt);
       if (first.result instanceof Error) continue;
+
       this.#pending.forEach((attempt) => attempt.cancel());
       this.#found = first.result;
       this.#timer = setTimeout(() => {
@@ -199,12 +201,14 @@ export class NodeDialer {
     const attempt = new Attempt(this.#dialer, target, timeout);
     this.#attempt = attempt;
     let own = await waitAtMost(HEAD_START_MS, attempt.result), found;
+
     if (!own) {
       const search = this.#startSearch();
       own = await Promise.race([attempt.result, search.settled]) ?? undefined;
       if (!own) found = search.take();
       if (!own && !found) own = await attempt.result;
     }
+
     if (own instanceof Error || own && this.#avoided.includes(own.remote)) found = await this.#awaitSearch(!(own instanceof Error));
     this.#attempt = undefined;
     if (found) attempt.cancel();

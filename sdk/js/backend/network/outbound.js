@@ -8,10 +8,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import tls from "node:tls";
 /** @import { Duplex } from "node:stream" */
 
-/** The time from which later dials no longer wait for a direct dial to fail. */
+/** If a direct dial takes at least this long to fail, later dials try the proxy without waiting for the direct one. */
 const SLOW_FAILURE_MS = 250;
 
-/** Programs disagree on what separates the entries of NO_PROXY, and not every shell removes its quotes. */
+/** The separators of the entries in NO_PROXY. Programs disagree on them, and not every shell removes the value's quotes. */
 const NO_PROXY_SEPARATORS = /[,\s;|"']+/;
 
 /** @typedef {{ host: string, port: number }} Endpoint */
@@ -77,7 +77,9 @@ export function bypassesProxy({ host, port }, list) {
     if (entry === "*") return true;
     const [, ipv6, other, onlyPort] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(entry) ?? [], pattern = ipv6 ?? other ?? entry;
     if (!pattern || onlyPort && Number(onlyPort) !== port) return false;
+
     if (!net.isIP(name)) return name === pattern || name.endsWith(pattern.replace(/^(\*?\.)?/, "."));
+
     const [, network = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(pattern) ?? [], size = net.isIPv6(network) ? 128 : 32;
     if (!net.isIP(network) || net.isIP(network) !== net.isIP(name) || Number(bits) > size) return false;
     const networks = new net.BlockList();
@@ -102,7 +104,7 @@ function explainRefusal(status, address) {
   return `it did not reach ${address} (HTTP ${status})`;
 }
 
-/** A refused connection to several addresses has no message. @param {Error & { code?: unknown }} error */
+/** Describes an error. A refused connection to several addresses has only a code. @param {Error & { code?: unknown }} error */
 export const causeOf = (error) => error.message.trim() || String(error.code);
 
 /** @param {boolean} forTLS */
@@ -114,7 +116,7 @@ export class Outbound {
   #env;
   /** Whether a direct dial of `dialDirectFirst` has succeeded. */
   #directWorks = false;
-  /** Whether one has failed slowly, as behind a firewall that drops packets. */
+  /** Whether a direct dial has failed slowly, as it does behind a firewall that drops packets. */
   #failsSlowly = false;
 
   /** @param {tls.ConnectionOptions} options options for sockets, such as `lookup`, and the `ca` for a proxy with TLS */
@@ -140,12 +142,14 @@ export class Outbound {
    */
   async dialDirectFirst(endpoint, signal) {
     if (this.#directWorks || !this.usesProxy(endpoint, true)) return this.direct(endpoint, signal);
+
     const began = performance.now(), directly = new AbortController(), indirectly = new AbortController();
     signal.addEventListener("abort", () => [directly, indirectly].forEach((way) => way.abort(signal.reason)));
     const direct = this.direct(endpoint, directly.signal);
     const failed = new Promise((resolve) => direct.then(() => this.#directWorks = true, resolve));
     failed.then(() => this.#failsSlowly ||= performance.now() - began >= SLOW_FAILURE_MS);
     const proxied = (this.#failsSlowly ? Promise.resolve() : failed).then(() => this.#throughProxy("HTTPS_PROXY", endpoint, indirectly.signal));
+
     const { socket, loser } = await Promise.any([
       direct.then((socket) => ({ socket, loser: indirectly })), proxied.then((socket) => ({ socket, loser: directly })),
     ]).catch((/** @type {AggregateError} */ { errors }) => {
@@ -165,6 +169,7 @@ export class Outbound {
     const url = parseProxy(variable, this.#env(variable)), proxy = endpointOf(url), address = joinHostPort(endpoint);
     const credentials = Buffer.from(`${unescape(url.username)}:${unescape(url.password)}`).toString("base64");
     const headers = { Host: address, ...(url.username || url.password) && { "Proxy-Authorization": `Basic ${credentials}` } };
+
     let socket;
     try {
       signal.throwIfAborted();

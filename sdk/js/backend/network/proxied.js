@@ -10,7 +10,7 @@ import { Outbound, endpointOf, secure } from "./outbound.js";
 
 const MAX_REDIRECTS = 20;
 const REDIRECTS = [301, 302, 303, 307, 308], WITHOUT_BODY = [204, 205, 304];
-/** Ends a dial that the proxy never answers, and lets a process forget an idle connection before the proxy does. */
+/** The first timeout ends a dial that the proxy never answers. The second closes an idle connection before the proxy does. */
 const DIAL_TIMEOUT_MS = 10_000, IDLE_TIMEOUT_MS = 4000;
 
 /** Keeps the connections with one set of options, by host and port. They use the proxy if one applies. */
@@ -46,12 +46,16 @@ class OutboundAgent extends http.Agent {
 
 const MAX_AGENTS = 16;
 /**
- * The agents of the last options, newest first. A connection serves only options that equal those with which it was verified.
+ * The agents for the most recent sets of TLS options, newest first. A connection is reused only with the options that have verified it.
  * @type {{ tls: ConnectionOptions, plain: OutboundAgent, secure: OutboundAgent }[]}
  */
 const agents = [];
 
-/** Compares objects other than buffers by identity, because all secure contexts look alike. @param {object} a @param {object} b */
+/**
+ * Reports whether two sets of TLS options are equal. Objects other than buffers are compared by identity, because all secure contexts
+ * look alike.
+ * @param {object} a @param {object} b
+ */
 function areSameOptions(a, b) {
   const left = Object.entries(a).flat(2), right = Object.entries(b).flat(2);
   /** @type {(x: unknown, y: unknown) => boolean} */
@@ -81,14 +85,17 @@ export async function fetchThroughProxy(url, init, tls, redirects = 0) {
   const choosesItsWay = "dispatcher" in init || process.versions.deno;
   const needsProxy = !choosesItsWay && new Outbound({}, process.env).usesProxy(endpointOf(url), url.protocol === "https:");
   if (!needsProxy && !tls) return fetch(url, init);
+
   const request = new Request(url, init), body = request.body && Buffer.from(await request.arrayBuffer());
   const response = await send(request, body, agentFor(url, tls), init.signal ?? undefined).catch((cause) => {
     throw init.signal?.aborted ? init.signal.reason : new TypeError("fetch failed", { cause });
   });
+
   const location = response.headers.get("location");
   if (!REDIRECTS.includes(response.status) || location === null || request.redirect === "manual") return response;
   await response.body?.cancel();
   if (request.redirect === "error" || redirects === MAX_REDIRECTS) throw new TypeError("fetch failed", { cause: new Error("unexpected redirect") });
+
   const target = new URL(location, url), headers = new Headers(request.headers);
   const staysAtOrigin = target.origin === url.origin;
   if (!staysAtOrigin) for (const name of ["authorization", "cookie"]) headers.delete(name);
@@ -105,12 +112,14 @@ async function send(request, body, agent, signal) {
   /** @type {http.IncomingMessage} */
   const incoming = await new Promise((resolve, reject) => {
     const outgoing = http.request({ ...endpointOf(url), agent, method: request.method, path: url.pathname + url.search, headers }, resolve);
+
     // A request that still waits for its connection reports no error until the dial has ended.
     const abort = () => {
       reject(signal?.reason);
       outgoing.destroy(signal?.reason);
     };
     signal?.addEventListener("abort", abort);
+
     outgoing.on("error", reject).on("close", () => signal?.removeEventListener("abort", abort));
     if (body) outgoing.setHeader("content-length", body.length);
     outgoing.end(body);
@@ -126,6 +135,7 @@ function toResponse(incoming, method) {
     incoming.resume();
     return new Response(null, { status, headers });
   }
+
   /** @type {Readable} */
   let body = incoming;
   for (const decoder of decodersOf(headers)) body = pipeline(body, decoder(), () => {}); // the body's reader gets the error

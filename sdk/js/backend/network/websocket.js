@@ -13,7 +13,7 @@ const FINAL = 0x80, MASKED = 0x80, MAX_CONTROL = 125;
 /** The largest payload of an outgoing frame. Some proxies buffer whole frames. */
 const MAX_FRAME = 0xffff;
 
-/** The next step after each status with which a client port refuses a tunnel. tunnel/dial.go has the same. @type {Record<number, string>} */
+/** The advice for each status with which a client port refuses a tunnel, as in tunnel/dial.go. @type {Record<number, string>} */
 const HINTS = {
   400: "use wss://, because the node or its proxy may require TLS",
   403: "the node needs --client-port-tunnels on, or a proxy forbids the request",
@@ -32,10 +32,12 @@ export async function upgrade(socket, url) {
       "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": key, "Sec-WebSocket-Protocol": SUBPROTOCOL,
     },
   });
+
   const accept = createHash("sha1").update(key + ACCEPT_SUFFIX).digest("base64");
   if (statusCode === 101 && headers["sec-websocket-accept"] === accept && headers["sec-websocket-protocol"] === SUBPROTOCOL) {
     return new FrameStream(socket);
   }
+
   socket.destroy();
   const cause = statusCode === 101 ? "the server did not choose the tunnel's subprotocol" : `unexpected HTTP response status: ${statusCode}`;
   const hint = HINTS[statusCode] ?? "check that the URL leads to a node's client port, and that proxies pass WebSockets";
@@ -94,6 +96,7 @@ export class FrameStream extends Duplex {
       this.destroy(new Error(`invalid WebSocket frame with the header ${input.toString("hex", 0, 2)}`));
       return 0;
     }
+
     const size = !isData ? 2 + short : short === 127 ? 10 : short === 126 ? 4 : 2;
     if (input.length < size) return 0;
     if (isData) this.#remaining = short === 127 ? Number(input.readBigUInt64BE(2)) : short === 126 ? input.readUInt16BE(2) : short;

@@ -24,7 +24,7 @@ export function wasDecoded({ url, status, headers }) {
   const coding = url && headers.get("content-encoding");
   if (!coding) return false;
   if (bun) return (isAtLeast(bun, "1.4") ? /^(identity, *)?(gzip|x-gzip|deflate|br|zstd)$/i : /^(gzip|deflate|br|zstd)$/).test(coding);
-  // Deno decodes no range. Before version 2.9, it removed the headers of what it decoded.
+  // Deno does not decode partial responses. Before version 2.9, it removed the coding's headers from a response that it had decoded.
   if (deno) return isAtLeast(deno, "2.9") && /^(gzip|br)$/i.test(coding) && status !== 206;
   return decodersOf(headers).length > 0;
 }

@@ -9,7 +9,7 @@ import { ResponseWindow } from "../tunnel/window.js";
 
 /** The codes that end a request. After UNHANDLED the node repeats any request, and after UNDELIVERED only one that is safe to repeat. */
 export const UNHANDLED = 998, UNDELIVERED = 4409;
-/** A batch of posts is exempt from the option `maxMessage`. This exceeds the largest. */
+/** The body limit for a batch of posts, which is exempt from the option `maxMessage`. It exceeds the largest possible batch. */
 const MAX_BATCH_BODY = 2 * FRAGMENT;
 const COMPLETE = 1000, BROKEN = 1011, TRY_LATER = 1013;
 
@@ -26,7 +26,7 @@ export class Exchange {
   ended = false;
   /** The request's body, from its arrival until `takeBody`. @type {Buffer | undefined} */
   #body;
-  /** A Request follows its signal only while something refers to it. @type {Request | undefined} */
+  /** Keeps the handler's Request alive, because it follows its signal only while something refers to it. @type {Request | undefined} */
   request;
   /** @type {Reply | undefined} */
   reply;
@@ -87,13 +87,15 @@ export class Exchange {
   send() {
     const { reply } = this;
     if (this.ended || !reply) return;
-    // An EventSource would give up after a status, but returns when the node has dropped its connection.
+    // An EventSource gives up after an error status, but reconnects after the node has dropped its connection.
     if (reply.temporary && this.head.isEventSource) return this.close(TRY_LATER);
+
     const head = encodeResponseHead(reply.status, reply.headers, reply.whole);
     if (reply.whole) {
       this.#write(Buffer.concat([head, reply.body]));
       return this.close(COMPLETE);
     }
+
     this.#write(head);
     this.#stream(reply).then(() => this.close(COMPLETE), (error) => {
       if (!this.ended) this.#events.failed(error);
@@ -105,9 +107,11 @@ export class Exchange {
   close(code) {
     if (this.ended) return;
     this.ended = true;
+
     const { uplink } = this, frame = { type: CLOSE, channel: this.id, seq: this.#lastSent + 1, code };
     if (uplink.ended || !this.#lastSent) uplink.tunnel.send(frame);
     else uplink.sendClose(frame, UNDELIVERED);
+
     this.takeBody();
     this.#wake();
     this.#events.ended(this);

@@ -29,10 +29,12 @@ export async function fetchRoom(access, room, path = "", init = {}) {
   checkText("room", room, 1, 64);
   if (access.tls && typeof access.tls !== "object") throw new TypeError("invalid tls: pass the options of tls.connect, such as { ca }");
   if (access.tls && "dispatcher" in init) throw new TypeError("tls and dispatcher are mutually exclusive: give the TLS options to the dispatcher");
+
   const { secret, app, exactSecret } = access, url = roomURL(String(access.url), room, path), headers = new Headers(init.headers);
   const token = signToken(secret, { user: "server", room, lifetime: TOKEN_SECONDS, app, exactSecret }, true);
   if (access.backendVersion) headers.set("trunkline-backend-version", encodeURIComponent(access.backendVersion));
   if (access.region) headers.set("trunkline-region", encodeURIComponent(access.region));
+
   // The node passes Authorization on if the token is in the query.
   if (headers.has("authorization")) url.search += `${url.search && "&"}token=${token}`;
   else headers.set("authorization", `Bearer ${token}`);

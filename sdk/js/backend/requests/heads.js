@@ -25,6 +25,7 @@ function watchParsing(request) {
     },
     writable: true,
   });
+
   /** @type {() => Request} */
   const clone = () => watchParsing(Request.prototype.clone.call(request));
   return Object.defineProperties(request, { json: watch("json"), formData: watch("formData"), clone: { value: clone, writable: true } });
@@ -44,6 +45,7 @@ export class RequestHead {
       return bytes.subarray(start, at);
     });
     if (at !== bytes.length) throw new Error("the head of a request has the wrong length");
+
     this.ownHost = Boolean(bytes[0] & OWN_HOST);
     this.anonymous = Boolean(bytes[0] & ANONYMOUS);
     this.server = Boolean(bytes[0] & SERVER);
@@ -51,10 +53,11 @@ export class RequestHead {
     this.repeated = Boolean(bytes[0] & REPEATED);
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
     this.wake = Boolean(bytes[0] & WAKE) && String(method) !== "POST";
-    /** Whether the body is a batch of another room's posts. The flag of a wake keeps it from the handlers of older SDKs. */
+    /** Whether the body is a batch of another room's posts. It carries the flag WAKE, so that older SDKs keep it from their handlers. */
     this.post = Boolean(bytes[0] & WAKE) && !this.wake;
-    /** Whether the client's node takes a response whose window has grown. */
+    /** Whether the client's node supports a response window that grows. */
     this.extended = Boolean(bytes[0] & EXTENDED);
+
     this.method = method.toString("latin1");
     this.target = target;
     this.headers = lines.toString("latin1").split("\r\n").slice(0, -1).map((line) => {
@@ -95,13 +98,14 @@ export class RequestHead {
   }
 
   /**
-   * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a Location that is
-   * relative, or names a room or another host. The class URL would change the path's bytes.
+   * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. A Location that is relative, or names
+   * a room or another host, stays unchanged. The path is not parsed with the class URL, which would change its bytes.
    * @param {string} location
    */
   locationInRoom(location) {
     const [prefix] = this.values("x-forwarded-prefix");
     if (!prefix || this.ownHost) return location;
+
     const origin = /^([a-z]+:)?\/\/[^/?#]*/i.exec(location)?.[0] ?? "", rest = location.slice(origin.length), own = this.#origin;
     const isHere = origin ? URL.canParse(origin, own) && new URL(origin, own).host === new URL(own).host : rest.startsWith("/");
     const namesRoom = rest.startsWith("/room/") || rest.startsWith(prefix.slice(0, prefix.lastIndexOf("/") + 1));

@@ -10,7 +10,7 @@ export const unixTime = () => Math.floor(Date.now() / 1000);
 /** @param {Entry} entry */
 export const isRecent = ({ time }) => unixTime() - time < PROMPT_RETRY_SECONDS;
 
-/** Shares the places or the bytes of a room's list among its callers. */
+/** Shares a limit of a room's list of keyed requests, either on entries or on bytes, among the room's callers. */
 export class KeyBudget {
   /** The cost of each entry, oldest first. @type {Map<Entry, number>} */
   #costs = new Map();
@@ -20,7 +20,8 @@ export class KeyBudget {
   #bounds;
 
   /**
-   * Recent entries may exceed `limit` up to `ceiling`, unless that is 0. Only above it is a caller with `floor` or less singled out.
+   * Recent entries may exceed `limit` up to `ceiling`, unless `ceiling` is 0. A caller whose share is at most `floor` is singled out for
+   * eviction only while the total exceeds the ceiling.
    * @param {{ limit: number, floor: number, ceiling: number }} bounds
    */
   constructor(bounds) {
@@ -39,10 +40,11 @@ export class KeyBudget {
     this.#costs.delete(entry);
   }
 
-  /** Returns the entry that must give way, or undefined if all can stay. */
+  /** Returns the entry that must be evicted, or undefined if all can stay. */
   loser() {
     const { limit, floor, ceiling } = this.#bounds;
     if (this.#total <= limit) return undefined;
+
     let largest = 0;
     for (const share of this.#shares.values()) largest = Math.max(largest, share);
     const [oldest] = this.#costs.keys(), allRecent = isRecent(oldest);

@@ -15,7 +15,7 @@ const FINGERPRINT = 16, STATUS = 32, LENGTH = 34, RESPONSE = 38;
 /** The first entry of a list has these hashes if its response is the table of the other entries' callers and times. */
 const TABLE_HASHES = Buffer.concat([Buffer.from("table of callers")], STATUS);
 const CALLER_SIZE = 8, ROW_SIZE = CALLER_SIZE + 4, UNKNOWN_CALLER = "\0".repeat(CALLER_SIZE);
-/** More than one, so that a list that has grown beyond its limit shrinks again. */
+/** How many keys may be evicted for each new one. It is more than one, so that a list that has outgrown its limit shrinks again. */
 const DROPS_PER_KEY = 2;
 const REPLAYED = encodeHeaders([["idempotent-replayed", "true"]]);
 
@@ -76,6 +76,7 @@ function splitEntries(section) {
 function encodeEntries(entries) {
   const parts = entries.map(({ bytes }) => bytes);
   if (entries.every(({ caller }) => caller === UNKNOWN_CALLER)) return Buffer.concat(parts);
+
   const table = Buffer.alloc(2 + entries.length * ROW_SIZE);
   entries.forEach(({ caller, time }, i) => {
     table.write(caller, 2 + i * ROW_SIZE, "latin1");
@@ -106,7 +107,7 @@ export class KeyedRequests {
     return encodeEntries([...this.#entries.values()]);
   }
 
-  /** Encodes the keys that outlive the room's deletion. Their responses are the room's data, and go with it. */
+  /** Encodes the keys that outlive the room's deletion. It omits their responses, which are the room's data and are deleted with it. */
   encodeRecent() {
     return encodeEntries([...this.#entries.values()].filter(isRecent).map((entry) => ({ ...entry, bytes: withoutResponse(entry.bytes) })));
   }
@@ -129,6 +130,7 @@ export class KeyedRequests {
     const kept = whole && 2 + headers.length + body.length <= MAX_RESPONSE;
     const response = kept ? [Buffer.of(headers.length >> 8, headers.length), headers, body] : [];
     this.#insert({ bytes: encodeEntry(identity, status, ...response), caller: identity.toString("latin1", STATUS), time: unixTime() });
+
     for (let drops = 0; drops < DROPS_PER_KEY; drops++) {
       const loser = this.#keys.loser();
       if (loser) this.#remove(loser);

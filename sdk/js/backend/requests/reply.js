@@ -13,9 +13,9 @@ const ignore = () => {};
 export class Reply {
   /** Whether the body is the event stream of a GET, which is not expected to end. */
   endless = false;
-  /** Whether the SDK itself refuses the request, for a cause that passes. */
+  /** Whether the SDK itself refuses the request, for a temporary reason. */
   temporary = false;
-  /** It is undefined if `body` is the whole body. @type {ReadableStreamDefaultReader | undefined} */
+  /** The reader of the rest of the body, or undefined if `body` is the whole body. @type {ReadableStreamDefaultReader | undefined} */
   #reader;
   /** The read that is under way. @type {Promise<Uint8Array | undefined> | undefined} */
   #next;
@@ -40,7 +40,7 @@ export class Reply {
   }
 
   /**
-   * Takes a handler's result, or throws if that is no usable response. It waits for the body for one turn of the event loop at most.
+   * Converts a handler's result, or throws if it is not a usable response. It waits for the body for at most one turn of the event loop.
    * @param {Response} response may come from another implementation of the class @param {string} method
    * @param {(location: string) => string} [locate] translates the header Location
    */
@@ -49,13 +49,15 @@ export class Reply {
       throw new TypeError("the handler request must return a Response, such as Response.json(value) or new Response(null, { status: 204 })");
     }
     if (response.bodyUsed || response.body?.locked) throw new TypeError("the response's body was already read: create a Response for each request");
+
     const reply = new Reply(response.status), omitted = [...HOP_BY_HOP];
     reply.endless = method === "GET" && /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(response.headers.get("content-type") ?? "");
     reply.#reader = response.body?.getReader();
     if (method === "HEAD") reply.cancel();
     else if (reply.#reader) await reply.#readAhead();
+
     if (wasDecoded(response)) omitted.push("content-encoding", "content-length");
-    else if (reply.whole && method !== "HEAD") omitted.push("content-length"); // the node counts
+    else if (reply.whole && method !== "HEAD") omitted.push("content-length"); // the node sets the length itself
     try {
       const kept = [...response.headers].filter(([name]) => !omitted.includes(name));
       reply.headers = encodeHeaders(kept.map(([name, value]) => [name, name === "location" ? locate(value) : value]));

@@ -44,7 +44,7 @@ export class RoomRequests {
   /** The tasks of the requests that have an Idempotency-Key. @type {WeakSet<Task>} */
   #keyedTasks = new WeakSet();
   #ended = false;
-  /** Each runs whenever a request has ended or has begun its response. @type {Set<() => void>} */
+  /** Callbacks that run whenever a request has ended or has begun its response. @type {Set<() => void>} */
   #watchers = new Set();
   /** @type {ExchangeEvents} */
   #events;
@@ -84,8 +84,10 @@ export class RoomRequests {
     this.#room.uplink.tunnel.sawRequests = true;
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
     if (!head.anonymous && !head.post || head.wake) this.#room.expiry.expectRequest();
+
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
     if (head.wake) return this.#wake(exchange);
+
     const run = head.post ? this.#postTask(exchange, Buffer.from(frame.client)) : () => this.#runWatched(exchange, caller);
     const task = () => this.#runUnderName(exchange, roomName, run);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
@@ -101,12 +103,14 @@ export class RoomRequests {
   /** Waits for the requests that have begun, except for event streams. @param {number} ms */
   async settle(ms) {
     if (this.#isSettled()) return;
+
     let watcher = () => {};
     const settled = new Promise((resolve) => {
       watcher = () => {
         if (this.#isSettled()) resolve(null);
       };
     });
+
     this.#watchers.add(watcher);
     await waitAtMost(ms, settled);
     this.#watchers.delete(watcher);
@@ -188,7 +192,11 @@ export class RoomRequests {
     if (this.#mayBegin(exchange)) exchange.prepare(Reply.text(409, refusal.message)).send();
   }
 
-  /** A request that makes `save` fail gets 500, so that the node does not repeat it. @param {Exchange} exchange @param {Caller} caller */
+  /**
+   * Runs a request under the watch of the UnsavableSearch, if one runs. A request that makes `save` fail gets status 500, so that the node
+   * does not repeat it.
+   * @param {Exchange} exchange @param {Caller} caller
+   */
   #runWatched(exchange, caller) {
     const { unsavable } = this.#room, run = () => this.#run(exchange, caller);
     if (!unsavable.on) return run();
@@ -204,9 +212,11 @@ export class RoomRequests {
     const room = this.#room;
     if (room.trace.on) await room.trace.begin("request", { index: exchange.id });
     if (!this.#mayBegin(exchange)) return;
+
     this.#begin(exchange);
     const refusal = this.#refusal(exchange.head);
     if (refusal) return exchange.prepare(refusal).send();
+
     const reply = await this.#respond(exchange, caller);
     if (reply) this.#sendAfterCommit(exchange.prepare(reply));
     else exchange.prepare(failedReply()).send();
@@ -221,7 +231,11 @@ export class RoomRequests {
     };
   }
 
-  /** A request that may not begin stays until the room has left, or the node would repeat it to this backend at once. @param {Exchange} exchange */
+  /**
+   * Reports whether a request may reach its handler. One that may not stays open until the room has left, because the node would otherwise
+   * repeat it to this backend at once.
+   * @param {Exchange} exchange
+   */
   #mayBegin(exchange) {
     return !exchange.ended && this.#room.phase === "active" && this.#router.intake === "open";
   }
@@ -241,6 +255,7 @@ export class RoomRequests {
       else exchange.close(UNDELIVERED);
       this.#notify();
     };
+
     this.#uncommitted++;
     commits?.hurry();
     if (commits) commits.after(finish);
@@ -263,6 +278,7 @@ export class RoomRequests {
     const { stored, expiry } = this.#room, { head } = exchange, body = exchange.takeBody();
     const identity = stored && identify(head, caller, body), replayed = identity && stored.keyed.replay(identity);
     if (!replayed) stored?.changed();
+
     let reply = replayed;
     try {
       if (!reply) {
@@ -314,6 +330,7 @@ export class RoomRequests {
       stored.skipsBackoff ||= !goesOn;
       return goesOn;
     }
+
     const clientLeft = exchange.signal.aborted && error === exchange.signal.reason;
     if (clientLeft) return true;
     const goesOn = await failures.report("request", error);

@@ -7,13 +7,13 @@ import { nthPause } from "../util/backoff.js";
 /** @import { Router } from "../router.js" */
 /** @import { StoredRoom } from "../commit/stored.js" */
 
-/** An earlier time, before March 1973, is a duration or a number of seconds by mistake. */
+/** The earliest valid time, in March 1973. An earlier value is a duration or a number of seconds, passed by mistake. */
 const MIN_TIME = 1e11;
 /** Timers follow a clock that ignores suspensions and steps of the wall clock, so no timer is longer than this. */
 const MAX_SLEEP_MS = 1000;
-/** After this many failed runs, one that crashes its backend drops the alarm. */
+/** Once an alarm has had this many failed runs, a further run that crashes its backend drops it. */
 const MAX_CRASH_RETRIES = 6;
-/** The store has one byte for the count. */
+/** The limit of an alarm's count of retries, for which the store has one byte. */
 const MAX_COUNT = 255;
 /** A room stays loaded if its alarm is due within this time. It exceeds the time by which a node wakes a room early. */
 const NEAR_MS = 3000;
@@ -35,7 +35,7 @@ export class RoomAlarm {
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
   #queued = false;
-  /** The number of the change that the handler has last made. */
+  /** The number of the room's change in which the handler last ran. */
   #ranAt = 0;
 
   /** @param {RoomState} room @param {Router} router */
@@ -82,22 +82,24 @@ export class RoomAlarm {
     const { stored, uplink } = this.#room, time = when === null ? undefined : checkTime(when);
     if (time === this.current?.time && !this.current?.retries) return;
     if (this.#room.phase === "loading" && this.current?.retries && time && time <= Date.now()) return; // or each reload would end the pause
+
     if (!stored) throw new Error("set alarm: the backend has no store; set the option store");
     if (time && !this.#room.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
     if (time && !uplink.tunnel.alarms) throw new Error("set alarm: the node does not support alarms; upgrade it");
     // An exception would end the process if it came from a timer that has lost a race with the release.
     if (stored.closed) return this.#router.log.warn(`trunkline: room ${this.#room.label} has left, so setAlarm has no effect; call it in a handler or in room.do`);
+
     this.current = time ? { time, retries: 0 } : undefined;
     stored.changed();
     if (time && !this.#room.reminder.asked) this.#room.commits?.hurry(); // only that commit makes the cluster load the room after a crash
     this.schedule();
   }
 
-  /** Restarts the timer. It ends by itself when the room leaves. */
+  /** Restarts the alarm's timer. The timer is not renewed once the room leaves. */
   schedule() {
     clearTimeout(this.#timer);
     if (!this.current || !this.#room.canSend || this.#queued || !this.#room.handlers.alarm) return;
-    this.#timer = setTimeout(() => { // even for an alarm that is due, so that a series of them lets the event loop turn
+    this.#timer = setTimeout(() => { // even a due alarm uses a timer, so that a series of alarms does not starve the event loop
       if (this.#left > 0) return this.schedule();
       this.#queued = true;
       this.#room.enqueue(() => {
@@ -127,13 +129,16 @@ export class RoomAlarm {
       if (this.current) this.#router.log.error(`trunkline: room ${room.label} has an alarm, but the backend has no handler alarm; add it`);
       return;
     }
+
     if (!stored || this.#left > 0) return this.schedule();
     room.commits?.hurry(); // each commit restarts the timer
     if (!this.#ready) return;
+
     const checkpoint = await stored.tryCheckpoint(); // a failure of the handler must not lose earlier changes
     if (!checkpoint) return;
     await room.trace.begin("alarm", { index: stored.committed.alarm?.time });
     await room.awaitLease();
+
     if (this.#left > 0) return this.schedule();
     if (this.current && this.#ready) await this.#run(this.current, stored);
   }
@@ -143,6 +148,7 @@ export class RoomAlarm {
     const room = this.#room;
     this.current = undefined;
     stored.changed();
+
     try {
       try {
         await room.failures.call("alarm", () => this.#room.handlers.alarm?.(room.api, { retries: alarm.retries }));
@@ -150,6 +156,7 @@ export class RoomAlarm {
         const goesOn = await room.failures.report("alarm", error);
         if (!goesOn) throw error;
       }
+
       room.trace.end();
       stored.requireWrite(); // the handler may have set the same time again
       this.#ranAt = stored.changes;
@@ -161,20 +168,26 @@ export class RoomAlarm {
     }
   }
 
-  /** Returns the next try, if any. Each crash brings a new process, so the store keeps this pause. @param {Alarm} alarm @param {number} crashes */
+  /**
+   * Returns the alarm's next try after crashes, if any. Each crash brings a new process, so this pause is kept in the stored time.
+   * @param {Alarm} alarm @param {number} crashes
+   */
   #afterCrashes(alarm, crashes) {
     const retries = alarm.retries + crashes;
     if (retries > MAX_CRASH_RETRIES) return this.#drop(retries);
     return { time: Date.now() + nthPause(retries, FIRST_RETRY_MS), retries };
   }
 
-  /** Returns the next try, if any. Its time is that of the first failure, so any other process finds it due. @param {Alarm} alarm */
+  /**
+   * Returns the alarm's next try after an exception, if any. Its time is that of the first failure, so any other process finds it due.
+   * @param {Alarm} alarm
+   */
   #afterException(alarm) {
     const { retries } = this.#router, runs = alarm.retries + 1, time = alarm.retries ? alarm.time : Date.now();
     if (!alarm.retries) retries.forget(this.#retryKey);
     retries.fail(this.#retryKey);
 
-    // The count protects an alarm that has spent its day without a backend.
+    // Also require a minimum of runs, because the alarm may have spent its retry time without any backend.
     if (Date.now() - time >= RETRY_TIME_MS && runs > MAX_CRASH_RETRIES) return this.#drop(runs);
     return { time, retries: Math.min(runs, MAX_COUNT) };
   }

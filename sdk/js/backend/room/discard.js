@@ -4,7 +4,7 @@ import { FencedError } from "../store/store.js";
 /** @import { Log } from "../backend.js" */
 /** @import { RoomState } from "./room.js" */
 
-/** They limit how long a room that is gone waits for its store. */
+/** The number of attempts and the pause between them, which limit how long a discarded room waits for its store. */
 const ATTEMPTS = 3, PAUSE_MS = 1000;
 
 /**
@@ -15,6 +15,7 @@ export async function discard({ stored, commits, label }, log) {
   if (!stored || !commits) return;
   stored.closed = true;
   stored.outbox = new Outbox(); // the posts of a room that has never existed
+
   for (let attempt = 1; stored.writer.opened; attempt++) {
     try {
       return await commits.delete();

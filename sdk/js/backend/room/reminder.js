@@ -11,8 +11,9 @@ const REPEAT_MS = 2000, REFUSED_MS = 30_000;
 const REPORT_MS = 250;
 
 /**
- * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store
- * has either, the cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers all of a loaded room.
+ * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store has
+ * either, the cluster must have a reminder that is due no later. A pinned reminder is due at once, so it covers every alarm and post of
+ * a loaded room.
  */
 export class Reminder {
   /** Whether a node has sent the room a wake, which proves that the cluster has a reminder. */
@@ -95,7 +96,7 @@ export class Reminder {
     this.stop();
     if (!this.exists || !tunnel.alarms) return;
 
-    // The cluster may be late for a retry, and is early after a deploy.
+    // A retry is reported separately, because the cluster may run it late, and runs it early after a deploy.
     const alarmAt = alarm.dueAt(stored?.committed.alarm), hasAlarmFailed = alarmAt > this.#time;
     const retry = Math.min(posts.rest.retry, hasAlarmFailed ? alarmAt : Infinity);
     let due = Math.min(posts.rest.due, hasAlarmFailed ? Infinity : alarmAt);
@@ -110,7 +111,7 @@ export class Reminder {
     this.#onAnswer();
   }
 
-  /** Asks for the pin, unless the room has done so. */
+  /** Asks the node to pin the reminder, unless the room has already asked. */
   require() {
     if (this.#state !== "unused") return;
     this.#state = "asked";

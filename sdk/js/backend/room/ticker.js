@@ -26,10 +26,12 @@ export class Ticker {
       throw new RangeError(`invalid interval ${interval}: call room.every(ms, fn) with 1 to ${MAX_INTERVAL_MS} milliseconds`);
     }
     if (typeof action !== "function") throw new TypeError("missing function: call room.every(ms, fn)");
+
     this.#room = room;
     this.#interval = interval;
     this.#action = action;
     this.meter = new TickMeter(interval, this.#start);
+
     if (room.canSend) room.tickers.add(this);
     const takeOver = steppedRooms.get(room.api);
     if (takeOver) takeOver(this);
@@ -71,6 +73,7 @@ export class Ticker {
     const room = this.#room;
     if (room.trace.on) await room.trace.begin("do");
     if (!this.isRunning) return;
+
     const now = performance.now(), elapsed = now - this.#last;
     this.#last = now;
     room.commits?.ticked(now - this.#start - this.#next * this.#interval);

@@ -4,7 +4,7 @@ import { hash } from "../requests/keyed.js";
 /** @import { SessionState } from "./session.js" */
 /** @import { State } from "../store/store.js" */
 
-/** Identifies a client by its user, who may return with another client. @param {SessionState} session */
+/** Returns a player's ID. It derives from the user, if any, who may return with another client. @param {SessionState} session */
 function playerOf({ key }) {
   const user = Buffer.from(key.slice(32)), client = user.length ? Buffer.alloc(16) : Buffer.from(key, "hex");
   return hash(user, client).toString("hex", 0, 8);
@@ -17,7 +17,7 @@ function playerOf({ key }) {
 export class Rejoins {
   #room;
   #router;
-  /** It is undefined if the room's earlier players are unknown. @type {Set<string> | undefined} */
+  /** The players who have yet to return, or undefined if the room's earlier players are unknown. @type {Set<string> | undefined} */
   #missing;
   #done = false;
   /** @type {NodeJS.Timeout | undefined} */
@@ -69,7 +69,7 @@ export class Rejoins {
     return [...players].sort();
   }
 
-  /** The joins that are already waiting come first. */
+  /** Queues the call of `rejoined`, behind the joins that are already waiting. */
   #queueFinish() {
     const room = this.#room;
     this.stop();

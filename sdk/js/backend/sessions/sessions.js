@@ -41,7 +41,7 @@ export class RoomSessions {
   #lastBroadcast = 0;
   /** @type {SessionState | undefined} */
   #joining;
-  /** It is set while the handler `error` runs for a message. @type {FailedMessage | undefined} */
+  /** The failed message for which the handler `error` is running, if any. @type {FailedMessage | undefined} */
   #failure;
   /** Sessions that have not resumed since the tunnel broke. @type {Set<SessionState>} */
   #suspended = new Set();
@@ -87,6 +87,7 @@ export class RoomSessions {
       }
       return this.closeSession(session, pendingClose);
     }
+
     channel.start();
     if (!session.joined) {
       channel.joinTask = () => this.#joinWatched(channel, resumed);
@@ -110,7 +111,10 @@ export class RoomSessions {
     return this.#room.runsHandlers && !uplink.ended && !session.closed && !session.refused;
   }
 
-  /** A join that makes `save` fail ends like one that throws. @param {Channel} channel @param {boolean} resumed */
+  /**
+   * Runs a join under the watch of the UnsavableSearch, if one runs. A join that makes `save` fail is treated like one that throws.
+   * @param {Channel} channel @param {boolean} resumed
+   */
   #joinWatched(channel, resumed) {
     const { unsavable, expiry } = this.#room, { session } = channel, mayKeepRoom = expiry.isNew && session.api.user;
     const join = () => mayKeepRoom ? this.#join(channel, resumed).then(() => expiry.acceptIfChanged()) : this.#join(channel, resumed);
@@ -126,12 +130,14 @@ export class RoomSessions {
     const refusal = naming.conflicts(session.roomName) ? await naming.resolveConflict(session.roomName) : undefined;
     if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", { sender: session.key });
     if (!this.#isCurrent(channel) || session.joined) return;
+
     session.lastHandled = previous?.lastHandled ?? 0;
     // A client that stayed connected after its previous session ended has missed the broadcasts in between.
     // A node that resumes sessions detects the new session by its numbers.
     const stayedConnected = previous?.connection === session.connection;
     const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
     if ((stayedConnected || mayBeForgotten) && !channel.uplink.tunnel.resumes) channel.reportGap();
+
     this.#room.stored?.changed();
     if (session.upgrade) session.send(session.upgrade, false);
     session.upgrade = undefined;
@@ -141,6 +147,7 @@ export class RoomSessions {
     this.#joining = session;
     this.present.set(session.api, session);
     session.connected = true;
+
     try {
       await this.#room.failures.call("join", () => this.#room.handlers.join?.(this.#room.api, session.api), session.api);
     } catch (error) {
@@ -153,6 +160,7 @@ export class RoomSessions {
       this.#joining = undefined;
       this.#room.rejoins.joined(session);
     }
+
     if (!session.closed) this.#room.expiry.acceptSession();
     if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
     session.joined = true;
@@ -165,12 +173,14 @@ export class RoomSessions {
     const { seq, flags } = frame, message = channel.uplink.assemble(frame, this.#router.limits.maxMessage);
     if (!message) return;
     const size = message.length;
+
     if (!(flags & UNRELIABLE)) {
       if (channel.closeSent) return channel.uplink.consume(size);
       const accepted = channel.checkSequence(seq);
       if (!accepted) return channel.uplink.consume(size);
       return this.#room.enqueue(() => this.#handleWatched(channel, message, seq).then(() => channel.uplink.consume(size)));
     }
+
     if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
     this.#unreliableBytes += size;
     this.#room.enqueue(() => {
@@ -179,7 +189,11 @@ export class RoomSessions {
     });
   }
 
-  /** A message that makes `save` fail is skipped like one that throws. @param {Channel} channel @param {Buffer} message @param {number} seq */
+  /**
+   * Handles a message under the watch of the UnsavableSearch, if that suspects it. A message that makes `save` fail is skipped like one
+   * that throws.
+   * @param {Channel} channel @param {Buffer} message @param {number} seq
+   */
   #handleWatched(channel, message, seq) {
     const { unsavable, stored } = this.#room, { session } = channel;
     if (!unsavable.watches(session.key, seq)) return this.#handleMessage(channel, message, seq);
@@ -191,23 +205,26 @@ export class RoomSessions {
   async #handleMessage(channel, message, seq) {
     const { session } = channel, { trace, stored } = this.#room;
     if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
+
     const skipped = trace.skips(session.key, seq);
     const announcing = trace.on && !skipped && trace.begin("message", { sender: session.key, index: seq }, session.resumed);
     if (announcing) await announcing; // each await makes promises, which slow a room with many messages
     if (!this.#isCurrent(channel) || !session.joined) return;
+
     const shouldRun = stored ? stored.recordMessage(session, seq) : !seq || seq > session.lastHandled;
     const isNew = shouldRun && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
     const running = isNew ? this.#callMessage(session, message, seq) : undefined;
     const closeError = running && await running;
     if (running && this.#room.failures.excused) return; // the reloaded room gets the message again
+
     if (seq) this.#acknowledge(session, seq, message.length); // even after an exception, because a resend would throw again
     if (closeError) this.#refuse(session, closeError);
   }
 
   /**
-   * Returns the close that the handler has thrown, or that `error` has asked for. It makes no promise for a handler that has finished,
-   * because AsyncLocalStorage slows each promise before Node 24.
+   * Calls the handler `message`, and returns the CloseError that it has thrown or that `error` has asked for. It creates no promise for a
+   * handler that has finished synchronously, because AsyncLocalStorage slows down each promise before Node 24.
    * @param {SessionState} session @param {Buffer} message @param {number} [seq]
    * @returns {Promise<CloseError | undefined> | undefined}
    */
@@ -226,11 +243,13 @@ export class RoomSessions {
   async #recoverMessage(session, error, seq) {
     const { stored, failures } = this.#room;
     if (error instanceof CloseError) return error;
+
     /** @type {FailedMessage} */
     const failure = { session };
     this.#failure = failure;
     const goesOn = await failures.recover("message", error, session.api);
     this.#failure = undefined;
+
     if (seq && !goesOn && !failures.excused) {
       session.reportLost(seq);
       stored?.recordFailure(session, seq);
@@ -242,6 +261,7 @@ export class RoomSessions {
   #acknowledge(session, seq, size) {
     const { commits } = this.#room, last = Math.max(session.lastHandled, seq);
     session.lastHandled = last;
+
     if (!commits) return session.scheduleAck();
     commits.received(session.key, size);
     if (seq === session.awaited) commits.expectAck(session.key);
@@ -293,10 +313,12 @@ export class RoomSessions {
       this.#endUnlessResumed(session);
       return this.#setConnected(session, false);
     };
+
     const missedClose = mayResume && this.#pendingCloses.get(session.key)?.code !== 1006; // the node's reply repeats the code
     if (channel.closeSent && !missedClose) this.#pendingCloses.delete(session.key);
     channel.unregister();
     session.removeChannel(channel);
+
     // Skipping unused sessions bounds the room's memory while a handler hangs.
     if (!joinTask || session.hasMessages || this.present.has(session.api) || this.#room.backlog < BACKLOG) return this.#room.enqueue(finish);
     this.#room.dequeue(joinTask);
@@ -319,6 +341,7 @@ export class RoomSessions {
       this.#failure.close ??= error;
       return;
     }
+
     session.closed = true;
     if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
     for (const channel of session.channels) {
@@ -385,6 +408,7 @@ export class RoomSessions {
     if (!this.#room.canSend) return false;
     const excluded = except && this.present.get(except), channel = excluded?.channels.at(-1)?.id ?? 0;
     if (unreliable && this.#joining?.api !== except) this.#joining?.send(payload, true);
+
     if (!unreliable) {
       for (const [api, session] of this.present) {
         if (api === except || session.closed) continue;
@@ -392,9 +416,11 @@ export class RoomSessions {
         else session.send(payload, false);
       }
     }
+
     if (this.#room.uplink.ended) return !unreliable;
     if (!unreliable) this.#lastBroadcast++;
     const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : this.#lastBroadcast;
+
     // A frame can exclude one channel, so the session's other channels leave the room's broadcasts for that frame.
     const older = !unreliable && excluded?.joined && this.#room.uplink.tunnel.resumes ? excluded.channels.slice(0, -1) : [];
     for (const each of older) this.#room.uplink.send({ type: SEQUENCE, channel: each.id, seq: 0, index: 0 });

@@ -45,7 +45,8 @@ function decode(data) {
 function runCall(host, { user, name: userName }, name, input) {
   const { instance, record } = host, call = instance.calls.get(name);
   if (!call) return { refused: "unknown-call" };
-  if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" }; // the user has not passed `join`
+  // A user who is not online has not passed `join`.
+  if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" };
 
   const action = async () => call.run(call.schema && await validate(call.schema, input));
   return host.runIfPresent({ name, action, caller: { user, name: userName }, returns: true });

@@ -107,7 +107,7 @@ export class Host {
     });
   }
 
-  /** Applies a run's changes to the room. Everything that can throw comes before the first change. @param {Run} run @param {unknown} result */
+  /** Applies a run's changes. Everything that can throw comes before the first change. @param {Run} run @param {unknown} result */
   #apply(run, result) {
     const { room, record } = this, before = this.#moment, state = run.finishState();
     if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
