@@ -23,9 +23,7 @@ func (c *LeaderContacts) Record(term uint64, now time.Time) {
 
 	switch {
 	case term > c.term:
-		c.earlier = later(c.earlier, c.inTerm)
-		c.term = term
-		c.inTerm = now
+		c.term, c.inTerm, c.earlier = term, now, later(c.earlier, c.inTerm)
 	case term == c.term:
 		c.inTerm = later(c.inTerm, now)
 	default:

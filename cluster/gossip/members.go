@@ -81,7 +81,8 @@ func (t *memberTable) markLive(m Member) {
 		m.leaving = old.leaving && old.Meta.Lease == m.Meta.Lease // a new lease means that the node has restarted
 	}
 	m.State = Live
-	m.Meta.Stopped = max(m.Meta.Stopped, t.byName[m.Name].Meta.Stopped) // a node of release 0.2.0 announces its stop, but omits it from its metadata
+	// Keep the known value of Stopped, because a node of release 0.2.0 only announces its stop, and omits it from its metadata.
+	m.Meta.Stopped = max(m.Meta.Stopped, t.byName[m.Name].Meta.Stopped)
 	m.Meta.Draining = m.Meta.Draining || m.leaving
 	t.byName[m.Name] = m
 }
