@@ -60,6 +60,7 @@ func (o Overrides) Nearest(addr netip.Addr) (region string, length int, why stri
 			best = i
 		}
 	}
+
 	if best < 0 {
 		return "", length, "", false
 	}
@@ -107,10 +108,12 @@ func (s *Server) buildView() *view {
 		v.addName(ns.Name)
 	}
 	s.addWildcards(v)
+
 	var ready, live []*Node
 	for i := range nodes {
 		n := &nodes[i]
-		v.names[n.Name], v.regions[n.Region] = n, true
+		v.names[n.Name] = n
+		v.regions[n.Region] = true
 		v.addName(n.Name)
 		v.addName(n.Region)
 		if !n.IPv4.IsValid() && !n.IPv6.IsValid() {
@@ -122,13 +125,16 @@ func (s *Server) buildView() *view {
 		if n.Live {
 			live = append(live, n)
 		}
+
 		if _, known := v.regionCoords[n.Region]; !known && s.cfg.Locations != nil {
 			if at, _, ok := s.cfg.Locations.lookup(cmp.Or(n.IPv4, n.IPv6)); ok {
 				v.regionCoords[n.Region] = at
 			}
 		}
 	}
-	if v.readyCount = len(ready); v.readyCount == 0 { // without a majority no node is ready, but live nodes still serve clients
+
+	v.readyCount = len(ready)
+	if v.readyCount == 0 { // without a majority no node is ready, but live nodes still serve clients
 		ready = live
 	}
 	v.all = s.newPool(ready)
@@ -191,6 +197,7 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 			c.why = append(c.why, fmt.Sprintf(format, args...))
 		}
 	}
+
 	for i, source := range s.sources {
 		region, length, why, ok := source.Nearest(addr)
 		c.scopeBits = max(c.scopeBits, length)
@@ -204,6 +211,7 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 		}
 		addReason("no node of region %s is ready", region)
 	}
+
 	if s.cfg.Locations != nil {
 		region, km, length, ok := s.cfg.Locations.nearestRegion(addr, v.regionCoords, p.regions)
 		c.scopeBits = max(c.scopeBits, length)
@@ -213,6 +221,7 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 			return c
 		}
 	}
+
 	c.region, c.nodes, c.by = p.nearestRegion, p.regions[p.nearestRegion], byQueriedNode
 	addReason("no other rule has chosen a ready region: region %s is nearest to %s, which received the query", p.nearestRegion, s.cfg.Node)
 	return c
@@ -226,6 +235,7 @@ func (s *Server) Explain(addr netip.Addr) admin.DNSRoute {
 		p = v.ipv4
 	}
 	c := s.chooseRegion(v, p, addr, true)
+
 	r := admin.DNSRoute{Address: addr, Region: c.region, By: c.by.String(), Why: c.why, Nodes: []string{}}
 	r.Network, _ = addr.Prefix(min(c.scopeBits, addr.BitLen()))
 	for _, n := range c.nodes {

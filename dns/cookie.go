@@ -39,6 +39,7 @@ func (c cookieSigner) verifyAndRenew(received string, from netip.Addr, now time.
 	if err != nil || len(b) != clientCookieSize && (len(b) < 2*clientCookieSize || len(b) > 40) {
 		return "", false, false
 	}
+
 	seconds := uint32(now.Unix())
 	if len(b) == clientCookieSize+serverCookieSize {
 		issued := binary.BigEndian.Uint32(b[clientCookieSize+4:])
@@ -46,6 +47,7 @@ func (c cookieSigner) verifyAndRenew(received string, from netip.Addr, now time.
 		inTime := age <= int32(maxCookieAge.Seconds()) && age >= -int32(maxClockSkew.Seconds())
 		verified = inTime && hmac.Equal(b[clientCookieSize:], c.serverCookie(b[:clientCookieSize], from, issued))
 	}
+
 	return hex.EncodeToString(append(b[:clientCookieSize:clientCookieSize], c.serverCookie(b[:clientCookieSize], from, seconds)...)), verified, true
 }
 

@@ -29,21 +29,25 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 			s.cfg.Log.Error("DNS handler panicked", panics.Attr(p))
 		}
 	}()
+
 	if len(msg.Question) != 1 { // a packet may contain fewer questions than its header declares
 		_ = w.WriteMsg(new(dns.Msg).SetRcodeFormatError(msg))
 		return
 	}
+
 	q := query{question: msg.Question[0], answer: new(dns.Msg), maxSize: dns.MinMsgSize}
 	q.from, q.tcp = sourceAddr(w.RemoteAddr())
 	q.client, q.validated = q.from, q.tcp
 	q.answer.SetReply(msg)
 	q.answer.Compress = true
 	q.answer.Rcode = s.readOptions(&q, msg)
+
 	if q.tcp {
 		s.counts.TCP.Add(1)
 	} else {
 		s.counts.UDP.Add(1)
 	}
+
 	switch {
 	case !q.validated && !s.limit.allow(q.from, s.cfg.Now()):
 		if s.counts.Dropped.Load() < s.counts.Truncated.Load() {
@@ -55,6 +59,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 	case q.answer.Rcode == dns.RcodeSuccess:
 		s.resolve(&q)
 	}
+
 	if !q.tcp {
 		q.answer.Truncate(q.maxSize)
 	}
@@ -83,11 +88,13 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 			return dns.RcodeFormatError
 		}
 	}
+
 	q.maxSize = min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDP)
 	q.answer.SetEdns0(maxUDP, opt.Do()) // RFC 3225 §3: the answer copies the DO bit
 	if opt.Version() != 0 {
 		return dns.RcodeBadVers
 	}
+
 	reply, hasCookie := q.answer.IsEdns0(), false
 	for _, o := range opt.Option {
 		switch o := o.(type) {

@@ -50,6 +50,7 @@ func (l *Locations) Reload() error {
 			return fmt.Errorf("load location database %s (type %.80q): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
 		}
 	}
+
 	l.readers.Store(&readers)
 	return nil
 }
@@ -78,6 +79,7 @@ func coordinatesOf(network maxminddb.Result) (coordinates, bool) {
 		latLong
 		Location latLong `maxminddb:"location"`
 	}
+
 	if !network.Found() || network.Decode(&record) != nil {
 		return coordinates{}, false
 	}
@@ -117,6 +119,7 @@ func (l *Locations) nearestRegion(addr netip.Addr, places map[string]coordinates
 	if !found {
 		return "", 0, bits, false
 	}
+
 	for name := range nodes {
 		to, known := places[name]
 		if !known {

@@ -9,10 +9,10 @@ import (
 const (
 	// ProbeInterval is the time between two rounds of probes.
 	ProbeInterval = 3 * time.Second
-	// probeTimeout is how long a peer that owes a response still counts as ready. DNS needs its own timeout because gossip can
+	// probeTimeout is how long a peer with an unanswered probe still counts as ready. DNS needs its own timeout because gossip can
 	// take over 10 s to detect a failed region.
 	probeTimeout = 4 * time.Second
-	// useTimeout is how long a node probes all peers after it has named nodes to a client.
+	// useTimeout is how long a node keeps probing all peers after it has given a client an answer that names nodes.
 	useTimeout = 5 * time.Minute
 )
 
@@ -24,7 +24,7 @@ type Peers struct {
 	reports map[string]peerReport
 }
 
-// Peer is one start of another node.
+// Peer identifies one run of another node's process.
 type Peer struct {
 	Name, Region string
 	Start        uint64
@@ -32,8 +32,8 @@ type Peer struct {
 
 type peerReport struct {
 	url       string
-	start     uint64    // of the last response, or 0
-	owedSince time.Time // of the first probe after the last response
+	start     uint64    // Peer.Start in the last response, or 0
+	owedSince time.Time // when the first unanswered probe was sent; zero if there is none
 }
 
 // MarkUsed notes that a client gets an answer that depends on the probes.
@@ -43,17 +43,19 @@ func (p *Peers) MarkUsed() {
 	p.usedAt = time.Now()
 }
 
-// StartProbes returns the peers to probe in this round. While clients get answers, that is all of them. Otherwise it is those
-// with an unknown URL or an owed response. A name server adds one peer per region, and all of a region that owes a response.
-// turn selects that peer, and should differ between nodes.
+// StartProbes returns the peers to probe in this round. While clients use the results (see MarkUsed), that is all peers. Otherwise it is
+// the peers with an unknown URL or an unanswered probe. A name server also probes one peer per region, and every peer of a region that has
+// an unanswered probe. turn selects the one peer, and should differ between nodes.
 func (p *Peers) StartProbes(peers []Peer, nameServer bool, turn int) (due []Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	regions, owing := map[string][]string{}, map[string]bool{}
 	for _, peer := range peers {
 		regions[peer.Region] = append(regions[peer.Region], peer.Name)
 		owing[peer.Region] = owing[peer.Region] || !p.reports[peer.Name].owedSince.IsZero()
 	}
+
 	for _, peer := range peers {
 		r, region := p.reports[peer.Name], regions[peer.Region]
 		watched := nameServer && (owing[peer.Region] || region[turn%len(region)] == peer.Name)

@@ -36,7 +36,7 @@ type Node struct {
 	// Live is set if the node is up. Ready is set if it also responds to probes and is not draining. Answers fall back to
 	// live nodes if none is ready.
 	Ready, Live bool
-	// WrongClock is set if the node is not ready because of its clock. It still gets the A queries that no other node can.
+	// WrongClock is set if the node is not ready because of its clock. It still appears in A answers if no other node can.
 	WrongClock bool
 	// ServesDNS is set if the node is a name server of the zone.
 	ServesDNS bool
@@ -113,10 +113,16 @@ func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
 
 func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	started, ended := make(chan struct{}), make(chan error, 1)
-	server.Handler, server.MsgAcceptFunc, server.NotifyStartedFunc = s, filterMessage, func() { close(started) }
-	server.UDPSize, server.MaxTCPQueries, server.ReadTimeout, server.WriteTimeout = maxUDP, maxQueries, ioTimeout, ioTimeout
+	server.Handler = s
+	server.MsgAcceptFunc = filterMessage
+	server.NotifyStartedFunc = func() { close(started) }
+	server.UDPSize = maxUDP
+	server.MaxTCPQueries = maxQueries
+	server.ReadTimeout = ioTimeout
+	server.WriteTimeout = ioTimeout
 	server.IdleTimeout = func() time.Duration { return ioTimeout }
 	go func() { ended <- server.ActivateAndServe() }()
+
 	select {
 	case err := <-ended:
 		return fmt.Errorf("serve DNS: %w", err)
@@ -127,6 +133,7 @@ func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 		return fmt.Errorf("serve DNS: %w", err)
 	case <-ctx.Done():
 	}
+
 	_ = server.Shutdown() // the result of ActivateAndServe is returned instead
 	return <-ended
 }
@@ -151,6 +158,7 @@ func (s *Server) currentView() *view {
 	if v != nil && s.cfg.Now().Sub(v.builtAt) < NodeCacheTTL {
 		return v
 	}
+
 	s.rebuildMu.Lock()
 	defer s.rebuildMu.Unlock()
 	if newer := s.cachedView.Load(); newer != v { // another goroutine has just rebuilt the view

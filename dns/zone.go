@@ -55,6 +55,7 @@ func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 	if len(list) > 0 {
 		return list
 	}
+
 	var serving []*Node
 	turn, perRegion := map[*Node]int{}, map[string]int{} // sorting by turn orders the nodes round-robin by region
 	for i := range nodes {
@@ -62,12 +63,14 @@ func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 			serving = append(serving, n)
 		}
 	}
+
 	slices.SortFunc(serving, func(a, b *Node) int { return cmp.Compare(a.Name, b.Name) })
 	for _, n := range serving {
 		turn[n] = perRegion[n.Region]
 		perRegion[n.Region]++
 	}
 	slices.SortStableFunc(serving, func(a, b *Node) int { return cmp.Compare(turn[a], turn[b]) })
+
 	for _, n := range serving[:min(len(serving), maxNS)] {
 		list = append(list, NameServer{n.Name, n.addrs()})
 	}
@@ -85,12 +88,14 @@ func (s *Server) resolve(q *query) {
 		q.answer.Rcode = dns.RcodeRefused
 		return
 	}
+
 	q.answer.Authoritative = true
 	v := s.currentView()
 	label := strings.TrimSuffix(strings.TrimSuffix(name, s.zone), ".")
 	first, parent, _ := strings.Cut(label, ".")
 	isChallenge := first == acmeChallengeLabel && (v.exists[parent] || len(s.challenges(name)) > 0)
 	nameServer := slices.IndexFunc(v.ns, func(ns NameServer) bool { return ns.Name == label })
+
 	switch {
 	case !isChallenge && !v.exists[label] && !v.wildcards[parent]:
 		q.answer.Rcode = dns.RcodeNameError
@@ -109,6 +114,7 @@ func (s *Server) resolve(q *query) {
 	case v.wildcards[parent]:
 		s.answerWithNode(q, v, "")
 	}
+
 	if len(q.answer.Answer) == 0 {
 		q.answer.Ns = []dns.RR{s.soa(v)}
 		if q.subnet != nil {
@@ -168,6 +174,7 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 	default:
 		return
 	}
+
 	nodes := p.regions[region]
 	if len(nodes) == 0 {
 		c := s.chooseRegion(v, p, q.client, false)
@@ -177,6 +184,7 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 			q.subnet.SourceScope = uint8(c.scopeBits)
 		}
 	}
+
 	if len(nodes) > 0 {
 		n := nodes[rand.IntN(len(nodes))]
 		s.warnOfPrivateAddrs(q, n)

@@ -9,12 +9,12 @@ import (
 // u64. Later versions may append fields.
 type Activity struct {
 	// These describe the last few seconds of the room's game loop, or of its fastest one.
-	IntervalMicros uint64 // between two ticks, as the room has asked for; 0 without a game loop
-	Ticks          uint64 // how many have run within SpanMicros
+	IntervalMicros uint64 // the time between two ticks that the room has asked for; 0 without a game loop
+	Ticks          uint64 // how many ticks have run within SpanMicros
 	SpanMicros     uint64 // 0 until the first tick is due
 	BusyMicros     uint64 // the time that those ticks took
 
-	// These describe the failures of handlers after which the room has gone on, since it was loaded.
+	// These describe the handler errors after which the room kept running, since the room was loaded.
 	Errors          uint64
 	LastHandler     Handler
 	SinceLastMicros uint64

@@ -2,8 +2,8 @@ package wire
 
 import "encoding/binary"
 
-// With these kinds of Trace frames, an operator has a backend check its rooms during a rollout. They need no feature of their own: B
-// answers CheckPing before it reads the next frame, so a heartbeat shows whether it knows them.
+// With these kinds of Trace frames, an operator has a backend check its rooms during a rollout. They need no feature bit: a backend that
+// supports them answers CheckPing before it reads the next frame, so the answer to a following heartbeat shows whether it does.
 const (
 	TraceAskCheck TraceKind = 32 // code is a Check, and index a number that the answer repeats
 	TraceChecked  TraceKind = 33 // code is a CheckOutcome
@@ -18,9 +18,9 @@ const (
 	CheckPing Check = 1 + iota
 	// CheckSample asks for up to MaxSample stored rooms, some of each kind. The user of CheckedStored has each ID as a u64.
 	CheckSample
-	// CheckRoom makes a backend that has the frame's room save and commit it, after the room's queued events. Any other backend rehearses
-	// the room: it runs load, some ticks and save on a copy of the last commit, with the epoch 0, and nothing leaves that copy. The user
-	// of the answer is a CheckedRoom.
+	// CheckRoom makes a backend that has the frame's room save and commit it, after the room's queued events. Any other backend does a dry
+	// run: it runs load, some ticks and save on a copy of the last commit, with the epoch 0, and the copy has no outside effect. The user
+	// field of the answer is a CheckedRoom.
 	CheckRoom
 )
 
@@ -32,7 +32,7 @@ type CheckOutcome uint16
 
 // The outcomes of checks.
 const (
-	CheckedNothing    CheckOutcome = iota // the backend has no store, or that lacks the room
+	CheckedNothing    CheckOutcome = iota // the backend has no store, or the store lacks the room
 	CheckedRunning                        // the room runs on the backend
 	CheckedStored                         // the backend has read the store
 	CheckedLeaving                        // the backend had the room, which has left or is about to
@@ -43,8 +43,8 @@ const (
 
 // CheckedRoom is the result of CheckRoom: the handler as a u16, and then the name.
 type CheckedRoom struct {
-	Failed Handler // the first one that has failed, or 0
-	Name   string  // empty if unknown
+	Failed Handler // the first handler that has failed, or 0
+	Name   string  // the room's name; empty if unknown
 }
 
 // Append appends the encoded result to dst.
@@ -52,7 +52,7 @@ func (c CheckedRoom) Append(dst []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(dst, uint16(c.Failed)), c.Name...)
 }
 
-// DecodeCheckedRoom returns the zero value if b is too short.
+// DecodeCheckedRoom parses the result of CheckRoom. It returns the zero value if b is too short.
 func DecodeCheckedRoom(b []byte) CheckedRoom {
 	if len(b) < 2 {
 		return CheckedRoom{}
@@ -68,7 +68,7 @@ func AppendSample(dst []byte, rooms []RoomID) []byte {
 	return dst
 }
 
-// DecodeSample ignores an incomplete ID at the end.
+// DecodeSample parses the answer to CheckSample. It ignores an incomplete ID at the end.
 func DecodeSample(b []byte) (rooms []RoomID) {
 	for ; len(b) >= 8; b = b[8:] {
 		rooms = append(rooms, RoomID(binary.BigEndian.Uint64(b)))

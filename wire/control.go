@@ -31,21 +31,21 @@ const (
 	FinishBusy                           // O to B: a request or a stream is still open, and O goes on as before
 )
 
-// MaxFindRooms limits the list of FeatureFindRooms.
+// MaxFindRooms is the maximum number of rooms in a Hold frame that is sent under FeatureFindRooms.
 const MaxFindRooms = 16
 
-// RoundTripSilent is the size in a RoundTrip frame for a client that has stopped answering. Any later size means that it is back.
+// RoundTripSilent is the size in a RoundTrip frame for a client that has stopped answering. Any later size means that it answers again.
 const RoundTripSilent = math.MaxUint32
 
 // Movable is a size in the heartbeats between a client and its node. In a client's Heartbeat, it asks whether the session could
 // continue at another node without loss. The HeartbeatAck has the same size if so, and 0 otherwise.
 //
-// A node says yes once the backend has stated its count on this connection's channel, and any Gap that follows from that count is
-// ahead of the answer. On a second connection, a yes without a Gap therefore means that the client can close the first one.
+// A node says yes once the backend has stated its message count on this connection's channel. Any Gap that results from that count
+// precedes the answer. On a second connection, a yes without a Gap therefore means that the client can close the first connection.
 const Movable uint32 = 1
 
-// A backend reports one of these values as its load while it cannot serve rooms. A node of version 0.2.0 takes both for a
-// backend that is full.
+// A backend reports one of these values as its load while it cannot serve rooms. A node of version 0.2.0 interprets both as a
+// full backend.
 const (
 	// LoadDegraded asks for no new rooms, unless the app has no other backend.
 	LoadDegraded = math.MaxUint32 - 1
@@ -53,7 +53,7 @@ const (
 	LoadFailed = math.MaxUint32
 )
 
-// LoadNoPlace is the load of an agent whose places are all taken, and which has refused no room for that. It is below 1000, so that a
+// LoadNoPlace is the load of an agent that runs as many rooms as it may, but has not had to refuse one yet. It is below 1000, so that a
 // place that becomes free is used before the next report.
 const LoadNoPlace = 999
 

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// Creator is the caller of a create. Without the flag WithCreator, a NewRoom has only its User.
+// Creator describes who has asked to create a room. Without the flag WithCreator, a NewRoom frame has only the creator's User.
 type Creator struct {
 	User   string
 	Addr   [16]byte // as from netip.Addr.As16; zero if it is unknown
 	Server bool     // the caller has the app's secret
 }
 
-// creatorIsServer is a bit in the Code of a NewRoom. A receiver ignores the others.
+// creatorIsServer is the bit for Creator.Server in the Code of a NewRoom frame. A receiver ignores the other bits.
 const creatorIsServer Code = 1
 
 // SetCreator gives a NewRoom frame the flag WithCreator, and all fields of c.
@@ -35,7 +35,7 @@ func (f *Frame) Creator() Creator {
 // them, and a node without FeatureProcesses treats them like any other code.
 const (
 	CodeUserRooms    Code = 980 // the creator has started too many of the agent's rooms
-	CodeAddressRooms Code = 981 // so have the users at the creator's address
+	CodeAddressRooms Code = 981 // the users at the creator's address have started too many rooms
 	CodeStartRate    Code = 982 // the creator or its address starts rooms too often
 	CodeAgentFull    Code = 983
 	CodeAgentStops   Code = 984
@@ -50,7 +50,7 @@ func FormatRefusal(seconds uint16, text string) string {
 	return strconv.Itoa(int(seconds)) + " " + text
 }
 
-// ParseRefusal undoes FormatRefusal. A reason of another form is all text.
+// ParseRefusal undoes FormatRefusal. If the reason has another form, all of it is returned as text.
 func ParseRefusal(reason string) (seconds uint16, text string) {
 	number, text, _ := strings.Cut(reason, " ")
 	parsed, err := strconv.ParseUint(number, 10, 16)

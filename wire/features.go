@@ -79,8 +79,8 @@ const (
 	// FeatureNodeRegion asks the node to give its own region to a backend that names none, and to state it in
 	// RegisteredBody.Region. Without it, such a backend keeps the region that it has had.
 	FeatureNodeRegion Features = 1 << 30
-	// FeatureMore makes each end offer its MoreFeatures in the frame Offer. The acceptor sends that directly after its hello, and the
-	// dialer once it has been accepted.
+	// FeatureMore makes each end offer its MoreFeatures in the frame Offer. The acceptor sends that frame directly after its hello, and
+	// the dialer sends it once it has been accepted.
 	FeatureMore Features = 1 << 31
 )
 

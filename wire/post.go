@@ -36,7 +36,7 @@ type PostRequest struct {
 // PostSender is what the sender of a batch says about itself.
 type PostSender struct {
 	Kind    string // empty for a room without a kind
-	Retries bool   // it wants another try of a post whose handler has thrown, and not the outcome PostFailed
+	Retries bool   // the sender wants to retry a post whose handler has thrown, instead of getting PostFailed
 }
 
 // These headers bring a PostSender to the target. A backend that does not know them ignores them.
@@ -45,8 +45,8 @@ const headerKind, headerRetries = "Trunkline-Kind", "Trunkline-Retries"
 // maxKind is the length of the longest kind.
 const maxKind = 32
 
-// Head returns the head of the request that carries the batch. It has the flag of a wake, for which a backend that knows no posts runs
-// no handler.
+// Head returns the head of the request that carries the batch. It has the flag RequestWake, so that a backend without support for posts
+// runs no handler.
 func (q *PostRequest) Head() RequestHead {
 	head := RequestHead{Flags: RequestWake | RequestServer, Method: []byte("POST")}
 	if q.Sender == nil {
@@ -60,7 +60,7 @@ func (q *PostRequest) Head() RequestHead {
 	return head
 }
 
-// PostSenderOf reverses PostRequest.Head. It returns nil if the sender's SDK or node is too old to tell.
+// PostSenderOf reverses PostRequest.Head. It returns nil if the sender's SDK or node is too old to send the headers.
 func PostSenderOf(head *RequestHead) *PostSender {
 	kind := head.Headers.Get(headerKind)
 	if kind == nil {
@@ -104,7 +104,7 @@ func (q *PostRequest) Decode(p []byte) error {
 // PostResult is the payload of a node's Post frame.
 type PostResult struct {
 	Status uint16 // of the target's response, or 0 if there was none
-	Code   Code   // why there was none
+	Code   Code   // why there was no response
 	Body   []byte // an encoded PostAnswer with status 200, and otherwise a reason
 }
 
@@ -128,7 +128,7 @@ func (q *PostResult) Decode(p []byte) error {
 
 // PostNumber orders the posts of one room, also across its deletions.
 type PostNumber struct {
-	Epoch   Epoch  // in which the room has made the post
+	Epoch   Epoch  // the epoch in which the room made the post
 	Counter uint64 // from 1
 }
 
@@ -174,6 +174,7 @@ func (b *PostBatch) Append(dst []byte) []byte {
 func (b *PostBatch) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = PostBatch{Sender: RoomID(r.U64()), Name: string(r.Field8())}
+
 	var previous PostNumber
 	for r.More() {
 		post := BatchedPost{Number: PostNumber{Epoch(r.U64()), r.U64()}, Time: int64(r.U64()), Data: r.Take(uint64(r.U32()))}
@@ -183,13 +184,14 @@ func (b *PostBatch) Decode(p []byte) error {
 		previous = post.Number
 		b.Posts = append(b.Posts, post)
 	}
+
 	if r.Failed || len(b.Posts) == 0 {
 		return ErrShort
 	}
 	return checkRoomName(b.Name)
 }
 
-// PostOutcome is what has become of a post at its target.
+// PostOutcome is what happened to a post at its target.
 type PostOutcome uint8
 
 // The outcomes of a post. A target records all but the last.
@@ -197,13 +199,13 @@ const (
 	PostHandled PostOutcome = iota
 	PostRefused             // the handler has refused it
 	PostFailed              // the handler has failed, or has crashed backends
-	PostTooOld              // the target may have handled it, and has forgotten its sender since
+	PostTooOld              // the target may have handled the post, but has since forgotten its sender
 )
 
 // PostAnswer is the body of a target's response with status 200.
 type PostAnswer struct {
-	Finished uint32      // how many of the batch's first posts the sender need not repeat
-	Outcome  PostOutcome // of the last of these; the others were handled, or are duplicates
+	Finished uint32      // how many posts at the start of the batch the sender need not repeat
+	Outcome  PostOutcome // of the last finished post; the earlier ones were handled, or are duplicates
 	Detail   string      // explains the outcome, or why the other posts must wait
 }
 

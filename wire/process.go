@@ -11,7 +11,7 @@ type ProcessNews uint16
 
 // The codes of TraceProcess frames. A receiver ignores any other.
 const (
-	NewsStatus ProcessNews = 1 + iota // user is a Process, in which nothing has happened that is counted
+	NewsStatus ProcessNews = 1 + iota // user is a Process, and no event has happened that the node counts
 	NewsReady                         // user is a Process that has just become ready
 	NewsEnded                         // user is a Process that has just ended
 	NewsOutput                        // user is one of the last lines of a process that has failed. The lines follow its NewsEnded
@@ -28,29 +28,29 @@ type ProcessEnd uint16
 const (
 	ProcessFinished     ProcessEnd = 1 + iota // it was ready, and has exited with status 0
 	ProcessIdle                               // the agent has stopped it, because nobody used the room
-	ProcessStopped                            // the same, because the room has left, or the agent stops
-	ProcessNoLease                            // the same, because the agent has lost contact with its cluster
+	ProcessStopped                            // the agent has stopped it, because the room has left or the agent is stopping
+	ProcessNoLease                            // the agent has stopped it after losing contact with the cluster
 	ProcessExited                             // it has failed with Process.ExitStatus or Process.Signal
 	ProcessNotRun                             // the agent could not run the command
 	ProcessStartTimeout                       // the agent has killed it, because it was not ready in time
-	ProcessHung                               // the same, because it no longer answered
+	ProcessHung                               // the agent has killed it, because it no longer answered
 	ProcessOutOfMemory                        // it has exceeded its memory limit, or the kernel has killed it for lack of memory
 )
 
-// IsFailure reports whether the end is a crash or a failed start. That is not assumed of an unknown end.
+// IsFailure reports whether the end is a crash or a failed start. An unknown end does not count as a failure.
 func (e ProcessEnd) IsFailure() bool { return e >= ProcessExited && e <= ProcessOutOfMemory }
 
 // Signal is the number that a signal has on Linux, whatever system the agent runs on.
 type Signal uint8
 
-// signalNames are those of the signals from 1 on.
+// signalNames has the names of the signals, starting with signal 1.
 var signalNames = []string{
 	"SIGHUP", "SIGINT", "SIGQUIT", "SIGILL", "SIGTRAP", "SIGABRT", "SIGBUS", "SIGFPE", "SIGKILL", "SIGUSR1", "SIGSEGV", "SIGUSR2", "SIGPIPE",
 	"SIGALRM", "SIGTERM", "SIGSTKFLT", "SIGCHLD", "SIGCONT", "SIGSTOP", "SIGTSTP", "SIGTTIN", "SIGTTOU", "SIGURG", "SIGXCPU", "SIGXFSZ",
 	"SIGVTALRM", "SIGPROF", "SIGWINCH", "SIGIO", "SIGPWR", "SIGSYS",
 }
 
-// SignalNamed returns the signal with a name such as "SIGKILL", and 0 for "". All other names share one value.
+// SignalNamed returns the signal with a name such as "SIGKILL", and 0 for "". It returns math.MaxUint8 for an unknown name.
 func SignalNamed(name string) Signal {
 	i := slices.Index(signalNames, name)
 	if i < 0 && name != "" {
@@ -77,7 +77,7 @@ type Process struct {
 	AgeMicros   uint64 // since its start
 	RanMicros   uint64 // between its start and its end; 0 while it runs
 	MemoryBytes uint64 // with its descendants, when last measured; 0 if it never was
-	Restarts    uint64 // the failures in a row after which the agent has started it
+	Restarts    uint64 // the number of consecutive failures before the agent started this process
 	WasReady    bool
 	End         ProcessEnd
 	ExitStatus  uint32

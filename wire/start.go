@@ -16,7 +16,7 @@ func (l Backends) Append(b []byte) []byte {
 	return b
 }
 
-// DecodeBackends ignores an incomplete ID at the end of b.
+// DecodeBackends parses an encoded list. It ignores an incomplete ID at the end of b.
 func DecodeBackends(b []byte) (l Backends) {
 	for ; len(b) >= 8; b = b[8:] {
 		l = append(l, BackendID(binary.BigEndian.Uint64(b)))

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// This file has the requests with which an operator looks at a room's retries. They are wakes, so an SDK of 0.5.0 answers 204.
+// This file has the requests with which an operator inspects a room's retries. They have the flag RequestWake, so an SDK of version 0.5.0
+// answers them with status 204.
 
 const waitingPath = "/waiting"
 
@@ -23,11 +24,11 @@ const MaxWaitingTargets = 20
 
 // WaitingPosts describes a room's unsent posts to one target.
 type WaitingPosts struct {
-	Target string `json:"target"` // as the room has named it in the first of them
+	Target string `json:"target"` // as the room has named it in the oldest post
 	Count  int    `json:"count"`
-	First  uint64 `json:"first"` // the counter of the oldest one
-	Last   uint64 `json:"last"`  // the counter of the newest one
-	Since  int64  `json:"since"` // when the room has made the oldest one, in Unix milliseconds
+	First  uint64 `json:"first"` // the counter of the oldest post
+	Last   uint64 `json:"last"`  // the counter of the newest post
+	Since  int64  `json:"since"` // when the room made the oldest post, in Unix milliseconds
 	Cause  string `json:"cause"` // of the last failed try; it may be the game's own text
 }
 
@@ -48,15 +49,15 @@ type GiveUp struct {
 	UpTo   uint64 // WaitingPosts.First or Last, so that a repeated request gives up no further post
 }
 
-// GiveUpHead returns the head of the request that gives up posts. The room first lets an open try end, so a post may still arrive.
-// The answer follows the commit, and has what still waits.
+// GiveUpHead returns the head of the request that gives up posts. The room first waits for a try in progress, so a post may still arrive.
+// The room answers after the commit, with a Waiting that describes what remains.
 func GiveUpHead(g GiveUp) RequestHead {
 	head := WaitingHead()
 	head.Target = []byte(waitingPath + "/" + strconv.FormatUint(g.UpTo, 10) + "/" + hex.EncodeToString([]byte(g.Target)))
 	return head
 }
 
-// ParseWaitingHead reports whether the head of a wake comes from WaitingHead or GiveUpHead. g is zero for the former.
+// ParseWaitingHead reports whether the head of a wake request comes from WaitingHead or GiveUpHead. g is zero for WaitingHead.
 func ParseWaitingHead(head *RequestHead) (g GiveUp, ok bool) {
 	rest, ok := strings.CutPrefix(string(head.Target), waitingPath)
 	if !ok || rest == "" {

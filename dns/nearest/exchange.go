@@ -39,10 +39,12 @@ func (m *Map) ServePoll(request []byte) ([]byte, error) {
 	if len(request) != 8 {
 		return nil, fmt.Errorf("invalid poll request: got %d bytes, want 8", len(request))
 	}
+
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	from := max(binary.BigEndian.Uint64(request), m.nextSeq-uint64(len(m.recent)))
 	to := min(from+maxPerResponse, m.nextSeq)
+
 	out := binary.BigEndian.AppendUint64(make([]byte, 0, 8+measurementSize*maxPerResponse), to)
 	for ; from < to; from++ {
 		next := m.recent[(from-m.firstSeq)%maxRecent]
@@ -57,6 +59,7 @@ func (m *Map) Merge(node string, response []byte) error {
 	if len(response) < 8 || len(response) > 8+measurementSize*maxPerResponse || (len(response)-8)%measurementSize != 0 {
 		return fmt.Errorf("invalid poll response: got %d bytes, want an 8-byte header and at most %d measurements of %d bytes", len(response), maxPerResponse, measurementSize)
 	}
+
 	list := response[8:]
 	for i := 0; i < len(list); i += measurementSize {
 		if n := network(binary.BigEndian.Uint64(list[i:])); !n.valid() {
@@ -66,12 +69,14 @@ func (m *Map) Merge(node string, response []byte) error {
 			return errors.New("invalid poll response: round-trip time is zero")
 		}
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.samples[node]
 	if c == nil || node == m.node {
 		return nil
 	}
+
 	c.nextSeq = binary.BigEndian.Uint64(response)
 	for ; len(list) > 0; list = list[measurementSize:] {
 		m.storeSample(c, network(binary.BigEndian.Uint64(list)), binary.BigEndian.Uint16(list[8:]))
@@ -88,6 +93,7 @@ func (m *Map) SetNodes(nodes []Node) {
 	now := m.now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	ready := map[string]bool{}
 	for _, n := range nodes {
 		c := m.samples[n.Name]
@@ -99,6 +105,7 @@ func (m *Map) SetNodes(nodes []Node) {
 		ready[n.Region] = ready[n.Region] || n.Ready
 	}
 	m.recordRegionRTTs(nodes)
+
 	for name, c := range m.samples {
 		if name != m.node && now.Sub(c.lastSeen) > nodeRetention {
 			delete(m.samples, name)
@@ -107,8 +114,8 @@ func (m *Map) SetNodes(nodes []Node) {
 	m.setRegions(ready)
 }
 
-// recordRegionRTTs records the round trips to other nodes. Only the smallest one to a region is used, so it skips those that are
-// not clearly smaller. Otherwise the jitter of an idle cluster would keep producing measurements for the peers.
+// recordRegionRTTs records the round trips to other nodes. Only the smallest round trip to a region is used, so it skips any that is not
+// clearly smaller than the known one. Otherwise the jitter of an idle cluster would keep producing measurements for the peers.
 func (m *Map) recordRegionRTTs(nodes []Node) {
 	own, hour, best := m.samples[m.node], m.currentHour(), map[string]time.Duration{}
 	for _, n := range nodes {
@@ -117,6 +124,7 @@ func (m *Map) recordRegionRTTs(nodes []Node) {
 			best[n.Region] = min(rtt, cmp.Or(best[n.Region], rtt))
 		}
 	}
+
 	for _, n := range nodes {
 		if old, ok := best[n.Region]; n.Region != own.region && n.RTT > 0 && (!ok || n.RTT < old-old/20-time.Millisecond) {
 			best[n.Region] = n.RTT

@@ -54,11 +54,12 @@ func (l Log) Read(seen spread.Vector, _ bool) (spread.Page, error) {
 	return spread.Page{Data: append(binary.BigEndian.AppendUint64(nil, l.Origin()), response...), Last: last, More: last < l.Seen(l.Origin())}, nil
 }
 
-// Write fails for a node that was not passed to SetNodes, so that the measurements are sent again.
+// Write stores a peer's measurements. It fails for a node that was not passed to SetNodes, so that the measurements are sent again.
 func (l Log) Write(node string, data []byte) error {
 	if len(data) < 8 {
 		return fmt.Errorf("invalid measurements: got %d bytes, want at least 8", len(data))
 	}
+
 	m := l.Map
 	m.mu.Lock()
 	c, origin := m.samples[node], binary.BigEndian.Uint64(data)
@@ -66,6 +67,7 @@ func (l Log) Write(node string, data []byte) error {
 		c.origin, c.nextSeq = origin, 0
 	}
 	m.mu.Unlock()
+
 	if c == nil {
 		return fmt.Errorf("store measurements: the region of node %s is not known yet", node)
 	}

@@ -68,7 +68,7 @@ type nodeSamples struct {
 	region   string
 	networks map[network]sample
 	nextSeq  uint64 // first sequence number not yet fetched from the node
-	origin   uint64 // of the process to which nextSeq refers, or 0 for a polled node
+	origin   uint64 // identifies the node's process to which nextSeq refers; 0 for a polled node
 	lastSeen time.Time
 }
 
@@ -139,6 +139,7 @@ func (m *Map) storeSample(c *nodeSamples, n network, rtt uint16) bool {
 	if known && old.rtt <= rtt && hour-old.hour < replaceAfterHours {
 		return false
 	}
+
 	if share := MaxNetworks / len(m.samples); !known {
 		for other := range c.networks {
 			if len(c.networks) < share {

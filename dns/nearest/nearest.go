@@ -38,6 +38,7 @@ func (m *Map) setRegions(ready map[string]bool) {
 		nodes[c.region] = append(nodes[c.region], networkOfNode(name))
 	}
 	slices.SortFunc(regions, func(a, b region) int { return strings.Compare(a.name, b.name) })
+
 	hour := m.currentHour()
 	for i := range regions {
 		regions[i].rtts = make([]uint16, len(regions))
@@ -92,12 +93,14 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	n, bits, block := networkOf(addr)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+
 	var buf [16]uint16
 	hour, rtts, how := m.currentHour(), buf[:0], "measured"
 	for i := range m.regions {
 		rtts = append(rtts, m.regions[i].measuredRTT(n, hour))
 	}
 	best, certain := m.bestRegion(rtts, rtts)
+
 	if !certain {
 		all, hasSamples := m.estimateRTTs(n, rtts, hour)
 		if !hasSamples { // the whole block is unmeasured
@@ -111,6 +114,7 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 		}
 		rtts = all
 	}
+
 	network, _ := addr.Prefix(bits)
 	rtt := time.Duration(rtts[best]) * rttUnit
 	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v away from %s, %s", m.regions[best].name, rtt, network, how), true

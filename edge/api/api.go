@@ -64,7 +64,7 @@ type API struct {
 	sizeWarning  *loglimit.Logger      // for each response with status 413
 }
 
-// consumerOf returns the parties against which a request counts in all that it shares with others.
+// consumerOf returns the consumer that a request counts against in all shared budgets.
 func (a *API) consumerOf(r *http.Request, app wire.AppID, user string) ratelimit.Consumer {
 	listed := a.deps.IsListed == nil || a.deps.IsListed(app)
 	return ratelimit.AppConsumer(app, listed).AsUser(user).From(clientAddr(r))
@@ -86,6 +86,7 @@ func New(cfg Config, deps Deps) (*API, error) {
 	if cfg.LoginsPerSecond < 0 {
 		return nil, fmt.Errorf("api: Config.LoginsPerSecond must not be negative, got %v", cfg.LoginsPerSecond)
 	}
+
 	a := &API{
 		cfg:          cfg,
 		deps:         deps,
@@ -101,6 +102,7 @@ func New(cfg Config, deps Deps) (*API, error) {
 		}
 		a.public = public
 	}
+
 	a.registerRoutes()
 	return a, nil
 }
@@ -151,8 +153,8 @@ func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID)
 	}
 }
 
-// authenticateUser returns the claims of the request's token. Whatever the Admitter's reason for a refusal, the error is
-// the endpoint's own problem, refused.
+// authenticateUser returns the claims of the request's token. If the Admitter refuses the token for any reason, the error is the problem
+// that the endpoint has passed as refused.
 func (a *API) authenticateUser(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	claims, err := a.deps.Admitter.VerifyForApp([]byte(requestCredential(r)), app)
 	if errors.Is(err, entrance.ErrOneRoom) {
@@ -206,11 +208,13 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Access-Control-Expose-Headers", "Retry-After")
 	h.Set("X-Content-Type-Options", "nosniff")
+
 	if r.Method == http.MethodOptions {
 		handlePreflight(w, r)
 		a.counters.add("preflight", http.StatusNoContent)
 		return
 	}
+
 	r = a.withoutPrefix(r)
 	if handler, pattern := a.mux.Handler(r); pattern == "" {
 		a.handleUnmatched(w, r, handler)

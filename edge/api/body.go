@@ -20,8 +20,8 @@ const (
 	initialBodyBuffer = 16 << 10
 )
 
-// bodyMemory is the part of the memory budget that the body of a create uses. A login has none, so that it works however short
-// memory is: its body is small, and its rate is limited.
+// bodyMemory is the reservation in the memory budget for the body of a create request. A login needs none, so that it works even when
+// memory is short: its body is small, and its rate is limited.
 type bodyMemory struct {
 	*memory.Reservation
 	evicted context.Context // ends when the budget takes the memory back
@@ -41,7 +41,7 @@ func reserveBody(budget *memory.Budget, w http.ResponseWriter, r *http.Request, 
 	return m
 }
 
-// growTo reports whether the body may have a buffer of size bytes. A small one is free, as on any connection.
+// growTo reports whether the body may have a buffer of size bytes. A small buffer does not count against the budget, as on any connection.
 func (m *bodyMemory) growTo(size int) bool {
 	if m == nil || size <= initialBodyBuffer {
 		return true
@@ -59,6 +59,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 		w.Header().Set("Connection", "close")
 		return nil, limit.problem()
 	}
+
 	reader := newMinRateReader(w, r)
 	for err == nil && !memory.isEvicted() {
 		if len(body) == cap(body) {
@@ -69,6 +70,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 			}
 			body = append(make([]byte, 0, size), body...)
 		}
+
 		var n int
 		n, err = reader.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
@@ -77,6 +79,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 			return nil, limit.problem()
 		}
 	}
+
 	if memory != nil {
 		memory.isRead.Store(true)
 	}
@@ -93,7 +96,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 
 // bodyLimit is the size limit of a request's content.
 type bodyLimit struct {
-	bytes    int    // the most that the content may have
+	bytes    int    // the maximum size of the content
 	overhead int    // further bytes, for the JSON around the content
 	setting  string // what has set the limit, for the error message
 }

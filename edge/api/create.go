@@ -15,7 +15,7 @@ import (
 
 const (
 	createTimeout  = 30 * time.Second // applies to requests with an Idempotency-Key, which continue after the client disconnects
-	serverUser     = "server"         // creates with the app's secret; the SDKs' requests to rooms have the same user
+	serverUser     = "server"         // the user of a create with the app's secret, and of the SDKs' requests to rooms
 	maxLobbies     = 1000             // in one listing
 	maxRegion      = 64
 	lobbyOverhead  = 4 << 10 // bytes allowed in a lobby request in addition to initialConfig
@@ -28,12 +28,14 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	if err != nil {
 		return err
 	}
+
 	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, claims.User))
 	defer memory.Release()
 	body, err := readBody(w, r, a.roomDataLimit(app), memory)
 	if err != nil {
 		return err
 	}
+
 	result, err := a.createOnce(r, claims, memory, "create", body, CreateRequest{App: app, Data: body})
 	if err != nil {
 		return err
@@ -64,7 +66,8 @@ func (a *API) roomDataLimit(app wire.AppID) bodyLimit {
 	return bodyLimit{bytes: maxMessage, setting: "--max-message"}
 }
 
-// homeOf returns the region that a create names. It ignores an invalid parameter, which a client of version 0.4.0 may use for something else.
+// homeOf returns the home region that a create request names in its header or its query. It ignores an invalid query parameter, because a
+// client of version 0.4.0 may use that parameter for something else.
 func homeOf(r *http.Request) (string, error) {
 	if header := r.Header.Get(gateway.RegionHeader); header != "" {
 		return gateway.ParseRegion(header)
@@ -93,6 +96,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 		return createResult{}, problemRegion
 	}
 	q.Home = home
+
 	consumer := a.consumerOf(r, q.App, claims.User)
 	q.User = claims.User
 	q.Addr = clientAddr(r)
@@ -100,6 +104,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 	if !claims.Server {
 		q.Consumer = consumer
 	}
+
 	run := func(ctx context.Context) (createResult, error) {
 		at := time.Time{}
 		if q.Lobby != nil {
@@ -108,6 +113,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(memory.evicted, cancel)()
+
 		room, err := a.deps.Rooms.Create(ctx, q)
 		if errors.Is(err, context.Canceled) && memory.isEvicted() {
 			err = problemBusy
@@ -117,6 +123,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 		}
 		return createResult{room: room, at: at}, err
 	}
+
 	if key == "" {
 		return run(r.Context())
 	}
@@ -169,6 +176,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if err != nil {
 		return err
 	}
+
 	limit := a.roomDataLimit(app)
 	limit.overhead = lobbyOverhead
 	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, claims.User))
@@ -181,6 +189,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if err != nil {
 		return err
 	}
+
 	var in struct {
 		Visibility    string          `json:"visibility"`
 		Region        string          `json:"region"`
@@ -198,6 +207,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if in.InitialConfig == nil {
 		in.InitialConfig = json.RawMessage("{}")
 	}
+
 	l := Lobby{Visibility: in.Visibility, Region: in.Region, CreatedBy: claims.User, CreatedAt: a.deps.Clock()}
 	listed := l // Rooms.Create gets a copy, because l is modified below
 	if l.Visibility == "public" && len(in.InitialConfig) <= MaxLobbyConfig {
@@ -207,6 +217,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if err != nil {
 		return err
 	}
+
 	l.Room = result.room
 	l.CreatedAt = result.at
 	out := lobbyToJSON(app, &l)
@@ -243,6 +254,7 @@ func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request, app w
 	if err != nil {
 		return problemRoom
 	}
+
 	type info struct {
 		Status        string `json:"status"`
 		TransportType string `json:"transportType,omitempty"`
@@ -251,10 +263,12 @@ func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request, app w
 		Path          string `json:"path,omitempty"`
 		RoomID        string `json:"roomId"`
 	}
+
 	if !a.deps.Rooms.IsJoinable(app, room) {
 		writeJSON(w, http.StatusOK, info{Status: "starting", RoomID: room.String()})
 		return nil
 	}
+
 	at, err := a.publicEndpoint(r)
 	if err != nil {
 		return err

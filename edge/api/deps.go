@@ -32,8 +32,8 @@ type BanError string
 
 func (e BanError) Error() string { return string(e) }
 
-// KindError is returned by [Rooms.Create] if the app's backends cannot create the kind of room that the data selects. The API sends its
-// text, which is a backend's, to the client.
+// KindError is returned by [Rooms.Create] if the app's backends cannot create the kind of room that the data selects. Its text comes from
+// a backend, and the API sends it to the client.
 type KindError string
 
 func (e KindError) Error() string { return string(e) }
@@ -82,10 +82,10 @@ const MaxLobbyConfig = 4 << 10
 type CreateRequest struct {
 	App            wire.AppID
 	User           string
-	Addr           netip.Addr // the client's, which only the backend learns
+	Addr           netip.Addr // the client's address, which only the backend learns
 	Server         bool       // the client has the app's secret
 	Data           []byte
-	Region         string // that of a lobby, or empty
+	Region         string // the lobby's region, or empty
 	Home           string // the region that the client names as the room's home, or empty
 	BackendVersion string // version that the backend must have, or empty for any version
 	Lobby          *Lobby // nil unless the room is a lobby; Lobby.Room is not set yet
@@ -137,8 +137,8 @@ type Deps struct {
 	// WebTransport returns the certificate hash that browsers must pin, or "" if pinning is unnecessary. The field is nil if
 	// WebTransport is disabled.
 	WebTransport func() (certificateHash string, err error)
-	// Slots, if set, limits the tokens that are signed at a time.
+	// Slots, if set, limits how many tokens are signed at the same time.
 	Slots *overload.Slots
-	// Load, if set, tells when to refuse logins.
+	// Load, if set, tells the API when to refuse logins because of overload.
 	Load *overload.Monitor
 }

@@ -35,6 +35,7 @@ func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 		// Path is absent if neither this node nor the region has a known prefix. Clients then keep the prefix of their request.
 		Path *string `json:"path,omitempty"`
 	}
+
 	out := []region{}
 	for _, known := range a.deps.Regions() {
 		own, err := a.publicEndpoint(r)
@@ -48,12 +49,14 @@ func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 				continue // another node advertised an invalid URL
 			}
 		}
+
 		next := region{Region: known.Name, Host: at.host, Port: at.port}
 		if at.path != "" || own.path != "" {
 			next.Path = &at.path
 		}
 		out = append(out, next)
 	}
+
 	writeJSON(w, http.StatusOK, out)
 	return nil
 }
@@ -73,6 +76,7 @@ func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) err
 	if a.deps.WebTransport == nil {
 		return problemNotFound
 	}
+
 	var info struct {
 		URL             string `json:"url,omitempty"`
 		CertificateHash string `json:"certificateHash,omitempty"`
@@ -92,6 +96,7 @@ func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) err
 		info.URL = fmt.Sprintf("https://%s:%d", at.host, at.port)
 		info.CertificateHash = hash
 	}
+
 	writeJSON(w, http.StatusOK, info)
 	return nil
 }

@@ -40,6 +40,7 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 			return nil, badForwardedHeader("X-Forwarded-Proto or Forwarded", "https or http as the protocol")
 		}
 	}
+
 	e, ok := parseHost(cmp.Or(origin.Host, r.Host), secure)
 	switch {
 	case !ok && origin.Host == "":
@@ -47,6 +48,7 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 	case !ok:
 		return nil, badForwardedHeader("X-Forwarded-Host or Forwarded", "a host with an optional port")
 	}
+
 	// A port in the forwarded host is the one that the client used. X-Forwarded-Port is often just the proxy's listener.
 	if _, _, err := net.SplitHostPort(origin.Host); err != nil && origin.Port != "" {
 		e.port, ok = parsePort(origin.Port)
@@ -54,6 +56,7 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 			return nil, badForwardedHeader("X-Forwarded-Port", "a number from 1 to 65535")
 		}
 	}
+
 	e.path, ok = forwarded.CleanPrefix(origin.Prefix)
 	if !ok {
 		return nil, badForwardedHeader("X-Forwarded-Prefix", fmt.Sprintf("a URL path of at most %d bytes", forwarded.MaxPrefix))
@@ -77,6 +80,7 @@ func parsePublicURL(s string) (*endpoint, error) {
 	case u.RawQuery != "" || u.Fragment != "":
 		return nil, fmt.Errorf("invalid public URL %q: remove everything after the path", s)
 	}
+
 	secure, ok := secureSchemes[u.Scheme]
 	if !ok {
 		return nil, fmt.Errorf("invalid public URL %q: the scheme must be https, http, wss or ws", s)
@@ -85,6 +89,7 @@ func parsePublicURL(s string) (*endpoint, error) {
 	if !ok {
 		return nil, fmt.Errorf("invalid host or port in public URL %q: use the form https://edge.example.com:8443", s)
 	}
+
 	e.path, ok = forwarded.CleanPrefix(u.EscapedPath())
 	if !ok {
 		return nil, fmt.Errorf("invalid path in public URL %q: use at most %d bytes, without empty or dot segments", s, forwarded.MaxPrefix)
@@ -105,8 +110,8 @@ func (a *API) PathPrefix() string {
 	return a.public.path
 }
 
-// withoutPrefix removes PathPrefix from the path of r, for proxies that forward it. A prefix such as "/rooms" also begins one
-// of the API's own routes, and requests for that route stay unchanged.
+// withoutPrefix removes PathPrefix from the path of r, for proxies that forward the prefix. If a prefix such as "/rooms" is also the start
+// of one of the API's own routes, requests for that route stay unchanged.
 func (a *API) withoutPrefix(r *http.Request) *http.Request {
 	prefix := a.PathPrefix()
 	if prefix == "" {
@@ -140,6 +145,7 @@ func parseHost(hostport string, secure bool) (*endpoint, bool) {
 		e.host = hostport[:i]
 		e.port = port
 	}
+
 	if inner, ok := strings.CutPrefix(e.host, "["); ok {
 		ip := net.ParseIP(strings.TrimSuffix(inner, "]"))
 		return e, strings.HasSuffix(inner, "]") && ip != nil && ip.To4() == nil

@@ -18,11 +18,11 @@ const (
 	maxIdempotencyKey     = 64
 	idempotencyTTL        = 10 * time.Minute
 	maxIdempotencyEntries = 100_000
-	// evictionSample is the number of entries from which a full cache learns who has the most.
+	// evictionSample is the number of entries that a full cache samples to find the consumer with the most entries.
 	evictionSample = 32
 )
 
-// createResult is what a retry of a create gets again.
+// createResult is the cached result that a retried create request receives.
 type createResult struct {
 	room wire.RoomID // the new room
 	at   time.Time   // when the lobby was created; zero for another room
@@ -31,7 +31,7 @@ type createResult struct {
 // keyedCreate is a create request that has an Idempotency-Key. The fields up to done are constant.
 type keyedCreate struct {
 	key         [sha256.Size]byte  // the hash of app, user and Idempotency-Key
-	requestHash [sha256.Size]byte  // a retry must have the same
+	requestHash [sha256.Size]byte  // a retry must have the same hash
 	consumer    ratelimit.Consumer // whom the entry counts against
 	startedAt   time.Time          // the entry expires idempotencyTTL later, once it is done
 	done        chan struct{}      // closed when the fields below are set; until then only the first request uses them
@@ -75,6 +75,7 @@ func (c *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consu
 	if err != nil {
 		return createResult{}, false, err
 	}
+
 	if !first {
 		select {
 		case <-create.done:
@@ -83,7 +84,8 @@ func (c *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consu
 			return createResult{}, true, ctx.Err()
 		}
 	}
-	create.err = problemInternal // stays if run panics
+
+	create.err = problemInternal // this error remains if run panics
 	defer func() {
 		if create.err != nil {
 			c.forget(create)
@@ -107,19 +109,22 @@ func (c *idempotencyCache) findOrAdd(consumer ratelimit.Consumer, key, request [
 		}
 		return create, false, nil
 	}
+
 	if c.order.Len() >= c.max {
 		evicted := c.evict()
 		if !evicted {
 			return nil, false, problemBusy
 		}
 	}
+
 	create = &keyedCreate{key: key, requestHash: request, consumer: consumer, startedAt: now, done: make(chan struct{})}
 	c.shares.Add(consumer, 1)
 	c.byKey[key] = c.order.PushBack(create)
 	return create, true, nil
 }
 
-// evict removes the oldest finished entry that ranks as high as any of a random sample, and reports whether there was one.
+// evict removes one finished entry, and reports whether it found one. It takes the highest rank among the consumers of a random sample,
+// and removes the oldest entry whose consumer ranks at least as high.
 func (c *idempotencyCache) evict() bool {
 	var highest ratelimit.Rank
 	sampled := 0
@@ -133,6 +138,7 @@ func (c *idempotencyCache) evict() bool {
 			break
 		}
 	}
+
 	for e := c.order.Front(); e != nil; e = e.Next() {
 		if create := e.Value.(*keyedCreate); !highest.Above(c.shares.Rank(create.consumer, 1)) && chans.IsClosed(create.done) {
 			c.remove(e)

@@ -38,10 +38,12 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if refused {
 		return problemOverloaded
 	}
+
 	q := auth.LoginRequest{App: app.String(), Method: r.PathValue("method"), Config: a.deps.Apps.Login(app)}
 	if !q.Config.Enabled(q.Method) {
 		return problemDisabled
 	}
+
 	body, err := readBody(w, r, loginLimit, nil)
 	if err != nil {
 		return err
@@ -50,6 +52,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if err != nil {
 		return err
 	}
+
 	if q.Method == auth.TypeNickname {
 		if len(in.Nickname) > auth.MaxNickname {
 			return problemNickname
@@ -58,6 +61,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	}
 	q.IDToken = in.IDToken
 	q.Nonce = in.Nonce
+
 	id, err := a.deps.Providers.Login(r.Context(), q)
 	if err != nil {
 		return err
@@ -68,7 +72,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 
 // handleRenew exchanges a guest's token for a new one of the same user. A nickname in the body renames the user.
 //
-// A client gives up its user after problemNotRenewable or problemDisabled, so no passing failure may cause those.
+// A client discards its identity after problemNotRenewable or problemDisabled, so a temporary failure must never cause either.
 func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	if err := a.chargeLogin(r); err != nil {
 		return err
@@ -77,6 +81,7 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if err != nil {
 		return err
 	}
+
 	body, err := readBody(w, r, loginLimit, nil)
 	if err != nil {
 		return err
@@ -85,6 +90,7 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if err != nil {
 		return err
 	}
+
 	if len(in.Nickname) > auth.MaxNickname || !utf8.ValidString(in.Nickname) {
 		return problemNickname
 	}
@@ -92,6 +98,7 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 		id.Type = auth.TypeNickname
 		id.Name = in.Nickname
 	}
+
 	if config := a.deps.Apps.Login(app); !config.Enabled(id.Type) {
 		return problemDisabled
 	}
@@ -124,12 +131,14 @@ func (a *API) writeToken(w http.ResponseWriter, app wire.AppID, id auth.Identity
 	if err != nil {
 		return err
 	}
+
 	if id.Type != auth.TypeAnonymous {
 		stored := a.deps.Logins.Put(app.String(), id)
 		if !stored {
 			a.counters.LoginsNotStored.Add(1)
 		}
 	}
+
 	writeJSON(w, http.StatusOK, struct {
 		Token string `json:"token"`
 	}{token})
@@ -176,6 +185,7 @@ func (a *API) handleAppUser(w http.ResponseWriter, r *http.Request, app wire.App
 			return err
 		}
 	}
+
 	config := a.deps.Apps.Login(app)
 	find := func(id string) (auth.Identity, bool) { return a.deps.Logins.Get(app.String(), id) }
 	return a.writeUser(w, r.PathValue("id"), config.NameSeparator(), find)

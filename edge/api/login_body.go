@@ -42,8 +42,8 @@ func parseLoginJSON(body []byte) (loginBody, error) {
 	return in, nil
 }
 
-// mangledField matches the name of a form's field that has one of our fields with punctuation beside it. Nearly any text is
-// a valid form, so JSON or a form within quotes would otherwise pass as a field that is unknown.
+// mangledField matches a form field's name that consists of one of our field names with adjacent punctuation. Nearly any text is a
+// valid form, so JSON, or a form within quotes, would otherwise be accepted as an unknown field.
 var mangledField = regexp.MustCompile(`(?i)[^\w.\[-](nickname|idToken|nonce|renewable)|(nickname|idToken|nonce|renewable)[^\w.\]-]`)
 
 // parseLoginForm ignores unknown fields and the case of names, as JSON does.
@@ -52,6 +52,7 @@ func parseLoginForm(body string) (loginBody, error) {
 	if text, _ := url.QueryUnescape(body); strings.HasPrefix(text, "{") && json.Valid([]byte(text)) {
 		return parseLoginJSON([]byte(text))
 	}
+
 	form, err := url.ParseQuery(body)
 	if err != nil {
 		return loginBody{}, problemLoginBody
@@ -63,6 +64,7 @@ func parseLoginForm(body string) (loginBody, error) {
 		}
 		fields[strings.ToLower(name)] = form.Get(name)
 	}
+
 	in := loginBody{Nickname: fields.Get("nickname"), IDToken: fields.Get("idToken"), Nonce: fields.Get("nonce")}
 	if _, present := fields["renewable"]; present {
 		in.Renewable, err = parseFormBool(fields.Get("renewable"))

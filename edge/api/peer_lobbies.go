@@ -65,9 +65,11 @@ func (r *peerLobbies) cachedFetch(q LobbyQuery) []Lobby {
 	if time.Now().Before(known.expires) {
 		return known.list
 	}
+
 	got, _, _ := r.fetches.Do(q.App.String()+q.Region, func() (any, error) {
 		list := newestLobbies(r.fetch(q), MaxPeerLobbies)
 		now := time.Now()
+
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		maps.DeleteFunc(r.cache, func(_ LobbyQuery, l cachedLobbies) bool { return now.After(l.expires) })

@@ -124,7 +124,7 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	writeProblem(w, p)
 }
 
-// problemOf returns what a client learns of err, or nil if err is unexpected.
+// problemOf returns the error response for err, or nil if err is unexpected.
 func problemOf(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
@@ -132,6 +132,7 @@ func problemOf(err error) *problem {
 	if refusal, ok := errors.AsType[RefusedError](err); ok {
 		return refusal.problem()
 	}
+
 	switch {
 	case errors.Is(err, ErrNoBackend):
 		return problemNoBackend

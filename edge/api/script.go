@@ -41,6 +41,7 @@ func (m module) serve(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Cache-Control", "no-cache")
 	h.Set("ETag", m.etag)
 	h.Set("Vary", "Accept-Encoding")
+
 	text := m.text
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		h.Set("Content-Encoding", "gzip")

@@ -34,6 +34,7 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 	if a, _ := p.Table.App(hash); !inUse && a.Listed {
 		owner, inUse = hash, true // an app's first secret stays reserved after its removal
 	}
+
 	switch {
 	case len(secret) > maxSecretLength:
 		return fmt.Errorf("app secret must be at most %d bytes, got %d", maxSecretLength, len(secret))

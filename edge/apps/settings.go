@@ -35,7 +35,8 @@ func (p Policy) combine(own placement.AppSettings) Settings {
 	return s
 }
 
-// maxBody falls back to an explicit --max-message, with which operators of older releases have limited bodies.
+// maxBody returns the size limit of a request body, and the flag that has set it. Without --max-body it falls back to an explicit
+// --max-message, because operators of older releases have limited bodies with that flag.
 func (p Policy) maxBody(own placement.AppSettings) (limit int64, flag string) {
 	switch {
 	case own.MaxBody != 0:

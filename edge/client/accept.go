@@ -20,12 +20,12 @@ import (
 // This file accepts connections. When the clients of a failed node arrive at once, they wait in the kernel until a slot is free.
 
 const (
-	// maxKernelWait is the wait in the kernel after which the server takes the newest connections first. In their order, each client
-	// might get its turn just as it gives up, and so would a health check.
+	// maxKernelWait is the time in the kernel's accept queue after which the server takes the newest connections first. In order of
+	// arrival, each client might get its turn just as it gives up, and so would a health check.
 	maxKernelWait = 500 * time.Millisecond
-	// maxOverdue is the number of connections that wait in the server meanwhile. It equals the kernel's default.
+	// maxOverdue is the maximum number of overdue connections that wait in the server. It equals the kernel's default backlog.
 	maxOverdue = 4096
-	// giveUpAfter is the wait after which a client that has closed its end is taken to have left.
+	// giveUpAfter is the waiting time after which a client that has closed its end is assumed to have left.
 	giveUpAfter = 3 * time.Second
 )
 
@@ -72,6 +72,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })
 	defer stop()
 	defer func() { _ = ln.Close() }()
+
 	start := func(nc net.Conn) {
 		p := s.newPrelude(nc)
 		if p != nil {
@@ -81,6 +82,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 	overdue := overdueConns{arrived: make(chan struct{}, 1), onDrop: s.noteBacklogDrop}
 	stopOverdue := overdue.serve(ctx, start)
 	defer stopOverdue()
+
 	for wait := time.Duration(0); ; {
 		nc, err := ln.Accept()
 		switch {
@@ -98,6 +100,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 			chans.Sleep(ctx, wait)
 			continue
 		}
+
 		wait = 0
 		isOverdue := overdue.take(nc)
 		if !isOverdue {
@@ -151,16 +154,16 @@ func (s *Server) noteBacklogDrop() {
 	s.shedWarning.Warn("closed a connection that had waited too long to be accepted; add nodes or processors")
 }
 
-// overdueConns keeps the connections of a listener that has fallen behind. They have no goroutine.
+// overdueConns holds the accepted connections of a listener that has fallen behind. These connections have no goroutine yet.
 type overdueConns struct {
 	arrived chan struct{} // wakes the goroutine of serve
-	onDrop  func()        // is called for each connection that is closed unserved, except at the stop
+	onDrop  func()        // is called for each connection that is closed unserved, except during shutdown
 
 	mu    sync.Mutex
 	conns []net.Conn // oldest first, at most maxOverdue; guarded by mu
 }
 
-// take keeps nc if it has waited for long, or if others still do.
+// take queues nc if it has waited at least maxKernelWait, or if other connections are still queued. It reports whether it has queued nc.
 func (o *overdueConns) take(nc net.Conn) bool {
 	waited := tcpInfoOf(nc).LastDataSent
 	o.mu.Lock()
@@ -168,6 +171,7 @@ func (o *overdueConns) take(nc net.Conn) bool {
 	if len(o.conns) == 0 && waited < maxKernelWait {
 		return false
 	}
+
 	if len(o.conns) == maxOverdue {
 		_ = o.conns[0].Close()
 		o.conns = o.conns[1:]
@@ -178,7 +182,7 @@ func (o *overdueConns) take(nc net.Conn) bool {
 	return true
 }
 
-// takeNewest returns nil if no connection waits.
+// takeNewest removes and returns the newest connection, or nil if none waits.
 func (o *overdueConns) takeNewest() net.Conn {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -192,7 +196,8 @@ func (o *overdueConns) takeNewest() net.Conn {
 	return nc
 }
 
-// serve passes the connections to start, in a new goroutine. stop waits for that, and closes the remaining ones.
+// serve starts a goroutine that passes the queued connections to start, newest first. stop waits for that goroutine, and closes the
+// remaining connections.
 func (o *overdueConns) serve(ctx context.Context, start func(net.Conn)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup
@@ -209,6 +214,7 @@ func (o *overdueConns) serve(ctx context.Context, start func(net.Conn)) (stop fu
 			}
 		}
 	})
+
 	return func() {
 		cancel()
 		serving.Wait()
@@ -222,7 +228,7 @@ func (o *overdueConns) serve(ctx context.Context, start func(net.Conn)) (stop fu
 	}
 }
 
-// tcpInfoOf returns zeros if the kernel has no figures for nc.
+// tcpInfoOf returns the kernel's TCP statistics for nc, or zeros if there are none.
 func tcpInfoOf(nc net.Conn) (info pipe.TCPInfo) {
 	if tc, ok := nc.(*net.TCPConn); ok {
 		info, _ = pipe.TCPInfoOf(tc)

@@ -27,7 +27,8 @@ type agentOut struct {
 
 var _ Ender = agentOut{}
 
-// Close and Kick leave the client as the cause once it has sent its close frame.
+// Close closes the connection. If the client has already sent its close frame, the client remains the recorded cause. The same holds
+// for Kick.
 func (o agentOut) Close(code wire.Code, reason string) {
 	if o.t.awaitsClose.Load() {
 		o.finishLeaving()
@@ -86,7 +87,7 @@ func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason})
 			return t.passClose(in.payload)
 		}
-	case t.unmarked: // the backend takes no control messages
+	case t.unmarked: // the backend does not accept control messages
 		return false
 	case in.op == ws.OpPong && len(in.payload) == 0 && t.ownPings.Load() > 0:
 		t.ownPings.Add(-1)
@@ -112,6 +113,7 @@ func (t *agentWS) appendClose(b []byte, code wire.Code, reason string) []byte {
 			return b
 		}
 	}
+
 	if exact := t.exactClose.Load(); exact != nil {
 		code = exact.code
 		reason = exact.reason
@@ -145,9 +147,11 @@ func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 			return false
 		}
 	}
+
 	if text || t.unmarked {
 		return t.c.forward(payload)
 	}
+
 	marked := append(append(memory.TakeBuffer(len(payload)+1), payload...), wire.BinaryMarker)
 	defer memory.ReturnBuffer(marked)
 	if size := cap(marked); size > sessionBufferSize { // forward can block, so large copies count against the memory budget
@@ -164,6 +168,7 @@ func (t *agentWS) appendMessage(b, payload []byte, m *memory.Shared, unreliable 
 		}
 		return appendMessage(b, ws.OpCode(kind), control)
 	}
+
 	op := ws.OpText
 	if t.unmarked && !utf8.Valid(payload) {
 		op = ws.OpBinary
@@ -177,8 +182,8 @@ func (t *agentWS) appendMessage(b, payload []byte, m *memory.Shared, unreliable 
 // closeWait is how long the server behind an agent has to answer a client's close frame.
 const closeWait = 5 * time.Second
 
-// passClose handles a valid close frame. It reports whether the reply waits until the server has closed, so that the server's last
-// messages come first.
+// passClose passes a client's valid close frame on to the agent. It reports whether the node's reply is postponed until the server has
+// closed, so that the server's last messages reach the client first.
 func (t *agentWS) passClose(payload []byte) bool {
 	c := t.c
 	c.leaveCode = closeReplyCode(payload)

@@ -26,15 +26,15 @@ type client struct {
 	w             *pipe.Writer
 	session       entrance.Session   // nil until Router.Join has succeeded, and so for a rejected client
 	transportName string             // for example "websocket"
-	addr          netip.Addr         // the address whose place the connection uses, until teardown
+	addr          netip.Addr         // the address that the connection is counted against, until teardown
 	app           wire.AppID         // zero until the URL, the first frame or the token has named it
-	places        entrance.AppPlaces // of app; teardown releases them if there is a session
+	places        entrance.AppPlaces // held in the app's limits; teardown releases them if there is a session
 	expiry        *tokenExpiry       // nil for legacy clients without a cookie, whose sessions outlast their tokens
 	resume        func()             // runReader, which would otherwise be allocated each time that the reader parks
-	maxMessage    int32              // the size limit of a message, in bytes; the app's once the client is admitted
+	maxMessage    int32              // the size limit of a message, in bytes; the app's limit once the client is admitted
 	rateLimited   bool               // throttle applies
 
-	// Owned by the reader. The order of the fields avoids padding, because each idle client has them.
+	// Owned by the reader. The fields are ordered to avoid padding, which would cost memory for every idle client.
 	sessionNeedsFlush bool              // messages to the backend are waiting for Session.TakeUnflushed
 	repliesNeedFlush  bool              // replies to the client are waiting for Flush
 	hs                *handshake        // nil once the client has joined
@@ -56,7 +56,7 @@ type client struct {
 	sentGoAway atomic.Bool                  // the server has asked the client to connect to another node
 	closed     atomic.Pointer[closeDetails] // from the first call to Close, under the lock of w; nil while the connection is open
 	live       liveness                     // the pings, and the round trip that they measure
-	measured   measured                     // the traffic that the recorder already has
+	measured   measured                     // the traffic that has already been passed to the recorder
 }
 
 // closeDetails records why the server closed a connection. It does not change once it is in client.closed.
@@ -104,7 +104,7 @@ func (c *client) rejectMessage(code wire.Code, limit int) {
 	c.Close(code, fmt.Sprintf("Message exceeds the limit of %d bytes; %s", limit, advice))
 }
 
-// refuse closes the connection with a refusal of the admission.
+// refuse closes the connection with the code and reason of a refused admission.
 func (c *client) refuse(why *entrance.Refusal) { c.Close(why.Code, why.Reason) }
 
 func (c *client) rejectToken(err error) { c.refuse(entrance.RefuseToken(err)) }
@@ -140,16 +140,18 @@ func (c *client) close(details *closeDetails) {
 		c.w.Release(b)
 		return
 	}
+
 	if c.transport.defersClose() {
 		c.w.Release(b)
 		c.Flush()
 		return
 	}
+
 	c.w.Release(c.transport.appendClose(b, details.code, details.reason))
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// endSession leaves the session and closes the connection. It is the last thing that the last reader does.
+// endSession leaves the session and closes the connection. The client's reader calls it as its final step.
 func (c *client) endSession() {
 	c.pc.LeaveLoop()
 	if c.leaveCode != 0 {
@@ -188,6 +190,7 @@ func (c *client) teardown() {
 	if closed := c.closed.Load(); closed != nil && closed.code == wire.CodeTooBig && closed.label != labelClient {
 		c.srv.warnOfSize(c.app, closed.reason)
 	}
+
 	for c.closed.Load() != nil {
 		c.Flush() // Flush also enforces MaxDelay, so a slow client cannot block teardown
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
@@ -196,6 +199,7 @@ func (c *client) teardown() {
 			break // the connection has ended, or the server is stopping
 		}
 	}
+
 	label := c.closeReasonLabel()
 	_ = c.pc.Close()
 	c.rd.Close()

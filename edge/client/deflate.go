@@ -18,7 +18,8 @@ import (
 
 // This file applies permessage-deflate to the messages of a WebSocket that has negotiated it.
 
-// minDeflateSize is the size of the smallest message that is compressed. Without the earlier messages, less gains little.
+// minDeflateSize is the size of the smallest message that is compressed. Each message is compressed without the context of earlier ones,
+// so a smaller message would gain little.
 const minDeflateSize = 256
 
 // deflates reports whether to compress a message. s may be nil.
@@ -55,8 +56,8 @@ func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *memory.Shar
 	return b
 }
 
-// appendDeflatedLater leaves the compression of a large message to the Writer, because the caller is the reader of a tunnel or link,
-// for which other rooms wait.
+// appendDeflatedLater leaves the compression of a large message to the Writer. The caller is the reader of a tunnel or link, and other
+// rooms would have to wait while it compresses.
 func (s *webSocket) appendDeflatedLater(b []byte, frame deflate.Frame, m *memory.Shared) []byte {
 	frame.Yields = true
 	encode := func([]byte) []byte { return s.appendPiece(nil, &frame) }
@@ -80,6 +81,7 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 	c := s.c
 	out := inflated{conn: c.pc}
 	err := new(deflate.Inflater).Inflate(&out, in.payload, limit)
+
 	ok := false
 	switch {
 	case errors.Is(err, deflate.ErrTooBig):
@@ -91,9 +93,10 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 	case err == nil: // after any other error, the memory budget has closed the connection
 		ok = handle(in.op == ws.OpText, out.content)
 	}
+
 	gained := len(out.content) - len(in.payload)
 	out.release()
-	if ok && c.rateLimited && gained > 0 { // not once for each read, which can inflate to a thousand times its size
+	if ok && c.rateLimited && gained > 0 { // charge each message, because a single read can inflate to a thousand times its size
 		wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), gained)
 		if wait > 0 {
 			c.flushAfterRead(gained)
@@ -105,7 +108,7 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 
 // inflated collects a message, and counts it against the memory budget while it grows.
 type inflated struct {
-	conn    *pipe.Conn // pays for content
+	conn    *pipe.Conn // content is charged to this connection
 	content []byte     // pooled
 	charged int        // 0 while content is small
 }
@@ -116,6 +119,7 @@ func (m *inflated) Write(p []byte) (int, error) {
 	if size <= sessionBufferSize {
 		return len(p), nil
 	}
+
 	m.conn.LeaveLoop()
 	m.conn.Charge(size - m.charged)
 	m.charged = size

@@ -25,7 +25,7 @@
 //	prelude        prelude.go, http.go, proxy.go    the PROXY header, the address, TLS and the first request
 //	upgradeRouter  upgrade.go, tunnel.go            chooses the protocol of a WebSocket
 //	handshake      handshake.go                     gets the client admitted, and joins its room
-//	client         client.go, read.go, write.go     what all protocols share, and the way of a message
+//	client         client.go, read.go, write.go     what all protocols share, and the path of a message
 //
 // A handshake gets help from hathoraJoin (hathora.go), which reads the first messages of revisions A to D, and from pendingSocket
 // (socket.go), which waits for a backend to accept an upgrade. A client has these parts:

@@ -21,10 +21,11 @@ const (
 )
 
 // leavesSafely reports whether a client keeps its connection after GoAway until another node has accepted it. The SDKs that offer
-// FeatureWaiting do. Others hang up at once, and would have no node if the quorum is lost.
+// FeatureWaiting do. Other clients disconnect at once, and would be left without a node if the quorum is lost.
 func leavesSafely(c *client) bool { return c.transport.hasFeature(wire.FeatureWaiting) }
 
-// AskToLeave sends GoAway to the matching rooms' clients that leave safely, unless they already have one. It closes no connection.
+// AskToLeave sends GoAway to those clients of the matching rooms that leave safely (see leavesSafely), unless they have already got one.
+// It closes no connection.
 func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	for _, c := range s.wheel.all() {
 		if leavesSafely(c) && !c.sentGoAway.Load() && matches(c.app, c.expiry.room) {
@@ -44,6 +45,7 @@ func (s *Server) SendAway(matches func(wire.AppID, wire.RoomID) bool) {
 			c.Close(wire.CodeGoingAway, "")
 		}
 	}
+
 	for _, stream := range s.requests.Streams() {
 		if matches(stream.Room()) {
 			stream.SendAway()
@@ -51,7 +53,7 @@ func (s *Server) SendAway(matches func(wire.AppID, wire.RoomID) bool) {
 	}
 }
 
-// Clients returns the number of joined clients with and without an SDK. An upload, a download or a stream counts as one without.
+// Clients returns the number of joined clients with and without an SDK. Each upload, download or stream counts as a client without an SDK.
 func (s *Server) Clients() (withSDK, withoutSDK int) {
 	for _, c := range s.wheel.all() {
 		if c.transport.isNative() {
@@ -71,12 +73,14 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	all = all[:min(limit, len(all))]
+
 	var streams []request.Stream
 	if force {
 		streams = s.requests.Streams()
 		s.requests.LimitTransfers()
 		streams = streams[:min(limit-len(all), len(streams))]
 	}
+
 	for i := range redirectBatches {
 		for _, stream := range batch(streams, i) {
 			stream.SendAway()
@@ -88,6 +92,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 				c.Close(wire.CodeGoingAway, "")
 			}
 		}
+
 		if len(all)+len(streams) == 0 || spread <= 0 {
 			continue
 		}
@@ -96,6 +101,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 			return ctx.Err()
 		}
 	}
+
 	if !force {
 		return nil
 	}
@@ -109,7 +115,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 	return nil
 }
 
-// batch counts from the end, so that the first batch is never empty.
+// batch returns batch number i of all. It counts from the end of the slice, so that the first batch is never empty.
 func batch[T any](all []T, i int) []T {
 	return all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches]
 }
@@ -132,7 +138,7 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	return nil
 }
 
-// AwaitResponses gives the requests that the router has ended up to Config.Linger to answer, before Run closes their connections.
+// AwaitResponses waits up to Config.Linger for the responses to requests that the router has ended, before Run closes their connections.
 func (s *Server) AwaitResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Linger)
 	defer cancel()
@@ -160,7 +166,7 @@ func (s *Server) owesResponses() bool {
 
 func (s *Server) isDraining() bool { return s.deps.Draining != nil && s.deps.Draining() }
 
-// sendHTTP2Away tells the clients of all HTTP/2 connections to take their next request elsewhere.
+// sendHTTP2Away sends GOAWAY on all HTTP/2 connections, so that their clients send the next request to another node.
 func (s *Server) sendHTTP2Away() {
 	for _, p := range s.conns.lent() {
 		p.http.Load().GoAway()

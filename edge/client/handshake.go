@@ -24,7 +24,7 @@ type handshake struct {
 	request   entrance.JoinRequest // request.Out is nil until the client has asked to join
 	revision  string               // the protocol's label in the metrics; set with request
 	socket    *pendingSocket       // nil unless the backend has to accept the upgrade
-	loginTime time.Duration        // what login took; 0 without it
+	loginTime time.Duration        // how long the method login took; 0 if it was not called
 
 	// onMessage handles a legacy WebSocket's messages until the client asks to join, and reports whether it needs another. It is nil if
 	// no such message can arrive.
@@ -65,6 +65,7 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 		}
 		need, ok = c.handleBuffered()
 	}
+
 	hs.srv.conns.halfOpen.Remove(hs.prelude)
 	if c.closed.Load() == nil {
 		joined = hs.startSession(ctx)
@@ -72,6 +73,7 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 	if joined {
 		return true
 	}
+
 	hs.countFailure(c.closeReasonLabel())
 	hs.handedOver = true
 	hs.pc.ReleaseSlot()
@@ -89,6 +91,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 			return false
 		}
 	}
+
 	consumer := s.apps.ConsumerOf(&hs.request)
 	var full string
 	c.places, full = s.apps.Acquire(c.app, consumer)
@@ -101,18 +104,21 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 			s.apps.Release(c.app, c.places)
 		}
 	}()
+
 	c.sessionID = rand.Uint64()
 	c.joinedAt = time.Now().UnixNano()
 	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
 	c.pc.SetConsumer(consumer)
+
 	join := s.deps.Router.Join
 	if hs.socket != nil {
 		join = hs.socket.joinRoom
-		c.pc.ReleaseSlot() // it waits for the backend without calling Waiting
+		c.pc.ReleaseSlot() // joinRoom waits for the backend without calling Waiting, which would release the slot
 	}
 	if c.live.keepAliveOnly {
 		c.pc.KeepAlive(s.cfg.Ping, 3)
 	}
+
 	c.pc.EnterLoop(s.deps.Loops) // before the router lets other goroutines write
 	session, refusal := join(ctx, hs.request)
 	c.pc.ReleaseSlot()
@@ -125,6 +131,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 		c.close(details)
 		return false
 	}
+
 	c.session = session
 	c.hs = nil
 	_ = c.pc.SetReadDeadline(time.Time{})
@@ -133,6 +140,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	hs.handedOver = true
 	hs.reportRTT(hs.request.RTT)
 	hs.recordJoin()
+
 	s.conns.promote(hs.prelude, c, &s.wheel)
 	c.startMeasuring()
 	c.resume = c.runReader
@@ -150,7 +158,7 @@ func (hs *handshake) recordJoin() {
 	})
 }
 
-// refuseNewcomer closes the client if the node is overloaded, and reports whether it has.
+// refuseNewcomer closes the client if the node is overloaded, and reports whether it has done so.
 func (hs *handshake) refuseNewcomer() bool {
 	refuses := hs.srv.deps.Load.RefusesNewcomer()
 	if !refuses {
@@ -190,6 +198,7 @@ func (hs *handshake) admit(claims entrance.Claims, loginErr error) (_ entrance.A
 		c.rejectToken(loginErr)
 		return entrance.Admission{}, false
 	}
+
 	c.app = claims.App
 	c.user = claims.User
 	c.name = claims.Name
@@ -209,6 +218,7 @@ func (hs *handshake) requestRoom(admitted entrance.Admission, room entrance.Room
 	if c.room == "" { // a native client has already named its room
 		c.room = room.ID().String()
 	}
+
 	join, refusal := admitted.Join(room, hs.addr, c.transportName)
 	if refusal != nil {
 		c.refuse(refusal)
@@ -226,11 +236,13 @@ func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom s
 		hs.c.refuse(refusal)
 		return
 	}
+
 	name, err := url.PathUnescape(strings.TrimSuffix(escapedRoom, "/")) // Socket.IO appends a slash to its path
 	if err != nil {
 		hs.c.Close(wire.CodeBadRoomID, "The room name has an invalid escape; encode the name with encodeURIComponent")
 		return
 	}
+
 	room, refusal := admitted.FindRoom(name)
 	if refusal != nil {
 		hs.c.refuse(refusal)
@@ -252,6 +264,7 @@ func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance
 	if admitted.Login != nil {
 		c.expiry = &tokenExpiry{login: admitted.Login}
 	}
+
 	join.Transport = wire.AgentTransport
 	join.RTT = hs.pc.RTT()
 	join.Out = out
@@ -269,6 +282,7 @@ func (hs *handshake) createRoom(ctx context.Context, admitted entrance.Admission
 	if refused {
 		return 0, false
 	}
+
 	hs.srv.conns.halfOpen.Remove(hs.prelude)
 	hs.c.Waiting()
 	create := entrance.CreateRequest{App: admitted.App, User: admitted.User, Data: data, Addr: hs.addr, Server: admitted.Server}

@@ -25,6 +25,7 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 	if !resolved {
 		return
 	}
+
 	// An HTTP proxy serves many clients, so it is exempt from ConnsPerIP. Its WebSocket clients are counted later, by their
 	// forwarded addresses.
 	withinLimit := p.srv.addresses.IsProxy(p.sourceAddr)
@@ -37,6 +38,7 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 		}
 		return
 	}
+
 	negotiated := p.negotiateTLS(p.srv.httpTLS, p.srv.cfg.PlainHTTP)
 	if !negotiated {
 		if p.rd != nil {
@@ -44,6 +46,7 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 		}
 		return
 	}
+
 	raw := p.readHead()
 	if raw == nil {
 		return
@@ -52,6 +55,7 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 		p.passToHTTP(ctx, true)
 		return
 	}
+
 	u := upgradeRouter{prelude: p, raw: raw}
 	isUpgrade := u.head.ParseUpgrade(raw)
 	if !isUpgrade {
@@ -77,6 +81,7 @@ func (p *prelude) readHead() []byte {
 		start := len(b) - len(bytes.TrimLeft(b, "\r\n"))
 		n := http1.HeadEnd(b[start:max(start, min(len(b), http1.MaxHead))], seen-start)
 		seen = len(b)
+
 		var reason string
 		problem := gateway.BadRequest("")
 		switch {
@@ -105,6 +110,7 @@ func (p *prelude) readHead() []byte {
 		default:
 			continue
 		}
+
 		p.countFailure(reason)
 		p.reject(problem)
 		return nil
@@ -127,7 +133,7 @@ func appendProblem(dst []byte, p *gateway.Problem) []byte {
 	return http1.AppendRefusal(dst, p.Status, header, body)
 }
 
-// passToHTTP lends the connection, including the bytes already read, to the server for requests.
+// passToHTTP lends the connection, including the bytes already read, to the HTTP server of package request.
 func (p *prelude) passToHTTP(ctx context.Context, isHTTP2 bool) {
 	s := p.srv
 	p.pc.ReleaseSlot()
@@ -135,6 +141,7 @@ func (p *prelude) passToHTTP(ctx context.Context, isHTTP2 bool) {
 	c := s.requests.NewConn(ctx, request.Accepted{
 		Pipe: p.pc, Stream: p.nc, Source: p.sourceAddr, Buffered: bytes.Clone(p.rd.Buffered()), IsHTTP2: isHTTP2, Lender: p,
 	})
+
 	s.conns.halfOpen.Remove(p)
 	p.reportRTT(p.pc.RTT())
 	p.pc.SetLimits(s.pipeOptions(max(s.cfg.WriteTimeout, s.cfg.RequestTimeout))) // the window bounds a paused download
@@ -157,6 +164,7 @@ func (p *prelude) TakeBack(ctx context.Context, head, rest []byte) bool {
 	if !added {
 		return false
 	}
+
 	next.rd = pipe.NewReader(next.nc, handshakeBufferSize)
 	next.rd.Unread(rest)
 	next.rd.Unread(head)

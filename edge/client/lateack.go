@@ -11,24 +11,24 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file lets an acknowledgement travel with the next message to its client, which saves a write for each input of a game.
+// This file delays an acknowledgement so that it travels with the next message to its client, which saves a write for each game input.
 
 const (
 	// An acknowledgement waits for at most ackSteps steps.
 	ackStep  = 10 * time.Millisecond
 	ackSteps = 5
-	// Acknowledgements leave at once when they cover ackBytes of messages, so that the client's buffer cannot fill up. A message counts as
-	// ackOverhead bytes more than its payload.
+	// Acknowledgements are sent at once when they cover ackBytes of messages, so that the client's buffer cannot fill up. Each message
+	// counts as its payload plus ackOverhead bytes.
 	ackBytes    = 16 << 10
 	ackOverhead = 64
 )
 
-// lateAck is a native client's state of the acknowledgements that may wait.
+// lateAck is the state of a native client's delayed acknowledgements.
 type lateAck struct {
 	written atomic.Uint64 // the last message whose acknowledgement has been flushed
 	awaited atomic.Uint64 // the last message that the client has named in a heartbeat
-	largest atomic.Uint32 // at least the size of each message after written
-	dueStep atomic.Uint32 // when the oldest unwritten acknowledgement must leave, or 0
+	largest atomic.Uint32 // an upper bound on the size of each message after written
+	dueStep atomic.Uint32 // the step at which the oldest unwritten acknowledgement must be sent, or 0
 	queued  atomic.Bool   // the client is in the ackQueue
 }
 
@@ -39,7 +39,7 @@ func (a *lateAck) noteMessage(seq uint64, size int) {
 	}
 }
 
-// noteFlush must precede each write to the client, whose last queued acknowledgement is acked.
+// noteFlush must precede each write to the client. acked is the sequence number in the last queued acknowledgement.
 func (a *lateAck) noteFlush(acked uint64) {
 	if a.written.Load() != acked {
 		a.written.Store(acked)
@@ -70,7 +70,7 @@ type ackQueue struct {
 	wake chan struct{} // tells run that clients is no longer empty
 
 	mu      sync.Mutex
-	clients []*native // those that have been added since the last step; guarded by mu
+	clients []*native // the clients added since the last step; guarded by mu
 }
 
 func (q *ackQueue) add(n *native) {
@@ -87,7 +87,7 @@ func (q *ackQueue) add(n *native) {
 	q.clients = append(q.clients, n)
 }
 
-// run writes the acknowledgements that no message has taken along, until ctx ends.
+// run flushes the acknowledgements that no outgoing message has carried in time, until ctx ends.
 func (q *ackQueue) run(ctx context.Context) {
 	var waiting []*native
 	for chans.Wait(ctx, q.wake) {
@@ -107,11 +107,12 @@ func (q *ackQueue) advance(clients []*native) (waiting []*native) {
 	clear(q.clients)
 	q.clients = q.clients[:0]
 	q.mu.Unlock()
+
 	step := q.step.Add(1)
 	return slices.DeleteFunc(clients, func(n *native) bool { return !n.flushAckIfDue(step) })
 }
 
-// flushAckIfDue reports whether the client stays in the queue.
+// flushAckIfDue flushes the client if its acknowledgement is due at step. It reports whether the client stays in the queue.
 func (n *native) flushAckIfDue(step uint32) (stays bool) {
 	defer n.c.closeOnPanic()
 	a := &n.lateAck
@@ -120,6 +121,7 @@ func (n *native) flushAckIfDue(step uint32) (stays bool) {
 	} else if due != 0 {
 		n.c.Flush()
 	}
+
 	a.queued.Store(false)
 	if a.dueStep.Load() == 0 {
 		return false

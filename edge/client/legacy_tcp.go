@@ -41,6 +41,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 	if t.c.hs != nil {
 		return t.readHandshake(b)
 	}
+
 	for {
 		body, n, err := hathora.SplitFrame(b[used:], int(t.c.maxMessage)+5)
 		if err != nil {
@@ -51,6 +52,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 			size, _ := hathora.FrameSize(b[used:])
 			return used, max(size, 4), true
 		}
+
 		used += n
 		t.c.throttle.Frames++
 		kind, payload, err := hathora.DecodeClientFrame(body)
@@ -58,6 +60,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 			t.c.Close(wire.CodeProtocol, "")
 			return used, 0, false
 		}
+
 		if kind != hathora.ClientData {
 			continue
 		}
@@ -78,6 +81,7 @@ func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 	case n == 0:
 		return 0, len(b) + 1, true
 	}
+
 	t.c.app, err = wire.ParseAppID(string(h.App))
 	if err != nil {
 		t.c.Close(wire.CodeBadToken, "")
@@ -134,7 +138,7 @@ func (t *legacyTCP) endPause() {
 	}
 }
 
-// defersClose leaves the close to endPause.
+// defersClose reports whether delayed frames are waiting, in which case endPause closes the connection.
 func (t *legacyTCP) defersClose() bool { return len(t.delayed) > 0 }
 
 func (t *legacyTCP) releaseDelayed() {

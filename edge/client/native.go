@@ -20,7 +20,7 @@ type native struct {
 	ws             *webSocket            // nil unless the client uses a WebSocket
 	writeDatagram  func(datagram []byte) // nil if the transport has no datagrams
 	flushDatagrams func()                // nil unless writeDatagram only queues
-	hello          wire.Hello            // the node's own until Connect, and then what both ends have
+	hello          wire.Hello            // the node's own hello until Connect, and then the negotiated one
 	resumed        bool                  // Connect had the flag wire.Resumed
 
 	// Owned by the reader.
@@ -64,6 +64,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	if err == nil && used == 0 {
 		return 0, len(b) + 1, true
 	}
+
 	if err == nil && f.Type != wire.Connect {
 		if f.Type == wire.Register {
 			n.c.hs.reportWrongPort()
@@ -73,9 +74,11 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	if err == nil {
 		err = body.Decode(f.Payload)
 	}
+
 	ours := wire.OurHello()
 	ours.Features |= wire.FeatureNodes | wire.FeatureWaiting | wire.FeatureLateAcks
 	answer, mismatch := ours.Negotiate(hello)
+
 	switch {
 	case errors.Is(err, wire.ErrVersion) || err == nil && mismatch != nil:
 		n.c.Close(wire.CodeVersion, "")
@@ -108,18 +111,22 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 		}
 		c.app = body.App
 	}
+
 	admitted, ok := hs.authenticate(body.Token)
 	if !ok {
 		return
 	}
+
 	n.resumed = resumed
 	n.expectedSeq = max(body.Next, 1)
 	if resumed {
 		n.sent = body.Seen
 	}
+
 	room, _ := admitted.FindRoom(c.room) // Decode has validated the name
 	c.expiry = newTokenExpiry(admitted.Expires, room.ID())
 	hs.requestRoom(admitted, room, "native")
+
 	r := &hs.request
 	r.Native = true
 	r.Client = body.Client
@@ -173,8 +180,8 @@ func (n *native) release() {
 	}
 }
 
-// answerHeartbeat returns the reply to a native client's heartbeat. A draining node calls no session movable, so that no client
-// settles there.
+// answerHeartbeat returns the reply to a native client's heartbeat. A draining node never reports a session as movable, so that no client
+// moves to that node.
 func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
 	reply := wire.Frame{Type: wire.HeartbeatAck, Seq: heartbeat.Seq}
 	if heartbeat.Size != wire.Movable || n.c.srv.isDraining() {
@@ -203,8 +210,9 @@ func (n *native) refreshToken(token []byte) bool {
 // leaveWait is how long a client may still send after its GoAway.
 const leaveWait = time.Second
 
-// handleGoAway notes that the client is about to leave. A page on WebTransport announces its end in this way, because its browser
-// sends no close code, and may not end the connection at all. The page's other listeners may still send a final message.
+// handleGoAway notes that the client is about to leave, and ends the session after leaveWait. A page on WebTransport announces that it is
+// closing in this way, because its browser sends no close code, and may not end the connection at all. The delay lets the page's other
+// listeners send a final message.
 func (n *native) handleGoAway(code wire.Code) {
 	c := n.c
 	if code == wire.CodeGoingAway && c.leaveCode == 0 {

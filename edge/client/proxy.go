@@ -30,6 +30,7 @@ func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	if !strings.HasPrefix(string(b), proxySignature1) {
 		return netip.Addr{}, errNoProxyHeader
 	}
+
 	for b[len(b)-1] != '\n' {
 		if len(b) == cap(b) {
 			return netip.Addr{}, errNoProxyHeader
@@ -39,6 +40,7 @@ func readProxyHeader(r io.Reader) (netip.Addr, error) {
 			return netip.Addr{}, err
 		}
 	}
+
 	line, ok := strings.CutSuffix(string(b), "\r\n")
 	fields := strings.Split(line, " ")
 	switch {
@@ -67,6 +69,7 @@ func readProxyHeaderV2(r io.Reader) (addr netip.Addr, err error) {
 	if _, err := io.ReadFull(r, b[:4]); err != nil {
 		return addr, err
 	}
+
 	const local, proxied = 0x20, 0x21
 	size := 0
 	left := int64(binary.BigEndian.Uint16(b[2:]))
@@ -81,6 +84,7 @@ func readProxyHeaderV2(r io.Reader) (addr netip.Addr, err error) {
 	if left < int64(2*size+4) && size > 0 { // the header must have two addresses and two ports
 		return addr, errNoProxyHeader
 	}
+
 	if _, err := io.ReadFull(r, b[4:4+size]); err != nil {
 		return addr, err
 	}

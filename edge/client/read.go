@@ -20,7 +20,7 @@ import (
 // readsPerTurn is the number of reads after which a client leaves its loop, so that it cannot keep the others waiting.
 const readsPerTurn = 4
 
-// runReader is the reader of a client that has joined. It runs in a goroutine of its own, or in a loop. There, a reader that finds no
+// runReader is the reader of a client that has joined. It runs in a goroutine of its own, or in a loop. In a loop, a reader that finds no
 // input parks its connection and returns, so that a quiet client has no goroutine.
 func (c *client) runReader() {
 	isParked := false // the next reader may already run, so this cannot be a field
@@ -33,6 +33,7 @@ func (c *client) runReader() {
 			c.endSession()
 		}
 	}()
+
 	err := c.readInput()
 	for errors.Is(err, pipe.ErrWouldBlock) {
 		isParked = c.rd.Park(c.resume)
@@ -51,6 +52,7 @@ func (c *client) readInput() (err error) {
 		if !ok {
 			return nil
 		}
+
 		c.live.noteWaiting()
 		if c.pc.InLoop() {
 			_, err = c.rd.TryFill(need)
@@ -60,6 +62,7 @@ func (c *client) readInput() (err error) {
 		if err != nil {
 			return err
 		}
+
 		c.live.noteInput()
 		c.live.noteBusy()
 		if reads == readsPerTurn || len(c.rd.Buffered()) > sessionBufferSize {
@@ -74,11 +77,13 @@ func (c *client) handleBuffered() (need int, ok bool) {
 	if c.closed.Load() != nil {
 		return 0, false
 	}
+
 	used, need, ok := c.transport.read(c.rd.Buffered())
 	c.rd.Discard(used)
 	c.handled = 0
 	c.chargePartial()
 	c.flushAfterRead(used)
+
 	if c.rateLimited && used > 0 {
 		wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), used)
 		if wait > 0 {
@@ -117,6 +122,7 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 			return used, more, true
 		}
 		used += n
+
 		if in.op.IsControl() {
 			postponed := s.c.transport.observeControl(in)
 			if postponed {
@@ -160,6 +166,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	if len(b) < 2 {
 		return in, 0, 2, 0
 	}
+
 	op := ws.OpCode(b[0] & 0x0f)
 	fin := b[0]&0x80 != 0
 	size := int(b[1] & 0x7f)
@@ -175,6 +182,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	if reserved != 0 || b[1]&0x80 == 0 || !f.opAllowed(op, fin, size) {
 		return in, 0, 0, wire.CodeProtocol
 	}
+
 	switch size {
 	case 126:
 		headSize = 8
@@ -194,6 +202,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 		}
 		size = int(long)
 	}
+
 	if !op.IsControl() && len(f.part)+size > limit {
 		return in, 0, 0, wire.CodeTooBig
 	}
@@ -201,6 +210,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	if len(b) < n {
 		return in, 0, n, 0
 	}
+
 	payload := b[headSize:n:n]
 	ws.Cipher(payload, [4]byte(b[headSize-4:headSize]), 0)
 	in, code = f.assemble(op, fin, payload)
@@ -239,6 +249,7 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 		op = f.op
 		payload = f.part
 	}
+
 	if op == ws.OpText && !f.compressed && !utf8.Valid(payload) {
 		return wsMessage{}, wire.CodeBadData
 	}
@@ -257,6 +268,7 @@ func (n *native) handleMessage(text bool, payload []byte) bool {
 		n.c.Close(wire.CodeUnsupported, "Native frames must be sent as binary messages")
 		return false
 	}
+
 	joins := n.c.hs != nil
 	used, _, ok := n.readFrames(payload)
 	rest := payload[used:]
@@ -275,6 +287,7 @@ func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 	if n.c.hs != nil {
 		return n.readConnect(b)
 	}
+
 	var f wire.Frame
 	for {
 		size, err := f.DecodeFirst(b[used:])
@@ -289,6 +302,7 @@ func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 			n.c.Close(wire.CodeProtocol, err.Error())
 			return used, 0, false
 		}
+
 		used += size
 		ok = n.handleFrame(&f)
 		if !ok {
@@ -305,6 +319,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		c.Close(wire.CodeProtocol, "Channel must be 0")
 		return false
 	}
+
 	switch f.Type {
 	case wire.Data:
 		return n.handleData(f)
@@ -316,7 +331,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 			c.session.AckNow(f.Index)
 		}
 	case wire.HeartbeatAck:
-		if f.Seq == 0 { // the number of appendPing
+		if f.Seq == 0 { // the pings of appendPing have the number 0
 			c.handlePong()
 		}
 		if !c.sentGoAway.Load() { // the client's next node may still ask for these messages
@@ -359,6 +374,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 		}
 		return true
 	}
+
 	next := n.repeatFrom.Swap(0)
 	if next != 0 {
 		n.expectedSeq = next
@@ -366,6 +382,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 		n.repeatSent = true
 		n.releasePart()
 	}
+
 	switch {
 	case f.Seq < n.expectedSeq:
 		n.queueReply(wire.Frame{Type: wire.Ack, Seq: n.acked.Load()})
@@ -377,6 +394,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 		}
 		return true
 	}
+
 	n.repeatSent = false
 	payload, code := n.assemble(f, int(n.c.maxMessage))
 	if code != 0 {
@@ -389,6 +407,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 	if payload == nil {
 		return true
 	}
+
 	n.lateAck.noteMessage(n.expectedSeq, len(payload))
 	n.expectedSeq++
 	ok := n.c.forward(payload)
@@ -404,6 +423,7 @@ func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 	if first != (n.messageSize == 0) {
 		return nil, wire.CodeProtocol
 	}
+
 	if first {
 		if int(f.Size) > max || len(f.Payload) > max {
 			return nil, wire.CodeTooBig
@@ -414,6 +434,7 @@ func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 		n.messageSize = f.Size
 		n.part = memory.TakeBuffer(len(f.Payload))
 	}
+
 	whole := len(n.part) + len(f.Payload)
 	if whole > int(n.messageSize) || last != (whole == int(n.messageSize)) || len(f.Payload) == 0 {
 		return nil, wire.CodeProtocol
@@ -461,7 +482,7 @@ func (c *client) flushAfterRead(size int) {
 	}
 }
 
-// flushAfterTurn lets the clients of a loop's turn share one write to the backend. toBackend may be nil.
+// flushAfterTurn flushes toBackend after the loop's turn, so that all clients of that turn share one write. toBackend may be nil.
 func (c *client) flushAfterTurn(toBackend entrance.Flusher, size int) {
 	if toBackend != nil {
 		c.pc.FlushAfterTurn(toBackend, size)
@@ -485,9 +506,10 @@ func (c *client) chargePartial() {
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.Throttled.Add(1)
 	hadSlot := c.pc.ReleaseSlot()
-	if hadSlot { // a client within its handshake
+	if hadSlot { // only a client within its handshake has a slot
 		defer c.pc.TakeSlot(c.srv.deps.Slots)
 	}
+
 	for ; wait > 0 && c.closed.Load() == nil; wait -= time.Second {
 		if c.hs == nil { // reading ahead would clear the deadline of the handshake
 			c.Waiting()

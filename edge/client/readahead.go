@@ -19,7 +19,7 @@ const (
 	readAheadMargin = 64 << 10
 	// pongInterval is the time between unsolicited pongs.
 	pongInterval = time.Second
-	// answerDelay is how long a native client's input waits for a sign of life. It limits the writes, and spares short waits any.
+	// answerDelay is the time between a native client's input and the sign of life. It limits the writes, and a shorter wait needs none.
 	answerDelay = 500 * time.Millisecond
 )
 
@@ -42,10 +42,10 @@ type readAhead struct {
 	lastPong     time.Time    // when the last pong was due, or else when the reader was first blocked
 
 	answer    *time.Timer // sends the sign of life; nil before the first one
-	answerDue atomic.Bool // that timer runs
+	answerDue atomic.Bool // the timer answer is running
 
 	timer         *time.Timer   // starts the goroutine; nil while the readAhead is stopped
-	stopping, end chan struct{} // closed by the reader and by the goroutine
+	stopping, end chan struct{} // the reader closes stopping, and the goroutine closes end
 }
 
 func (c *client) Waiting() {
@@ -54,10 +54,12 @@ func (c *client) Waiting() {
 	if c.expiry != nil {
 		c.expiry.readerWaited.Store(true)
 	}
+
 	joinedNative := c.transport.isNative() && c.hs == nil
 	if !c.transport.isWebSocket() && !joinedNative {
 		return
 	}
+
 	if c.ahead == nil {
 		c.ahead = newReadAhead(c)
 	}
@@ -93,6 +95,7 @@ func (a *readAhead) run() {
 		}
 		a.scanned += a.answerPings(b[a.scanned:])
 	}
+
 	for !a.c.live.keepAliveOnly {
 		a.answerSoon()
 		select {
@@ -120,6 +123,7 @@ func (a *readAhead) answerPings(b []byte) (whole int) {
 	if !a.c.transport.isWebSocket() {
 		return len(b)
 	}
+
 	answered := false
 	for {
 		frame := b[whole:]
@@ -128,6 +132,7 @@ func (a *readAhead) answerPings(b []byte) (whole int) {
 		if len(frame) < headSize || size > uint64(len(frame)-headSize) {
 			break
 		}
+
 		if frame[0] == 0x80|byte(ws.OpPing) && frame[1]&0x80 != 0 && headSize == shortHeadSize {
 			payload := frame[headSize:][:size]
 			ws.Cipher(payload, [4]byte(frame[2:]), 0)
@@ -137,6 +142,7 @@ func (a *readAhead) answerPings(b []byte) (whole int) {
 		}
 		whole += headSize + int(size)
 	}
+
 	if answered {
 		a.c.Flush()
 	}
@@ -162,7 +168,7 @@ func frameSize(b []byte) (headSize int, size uint64) {
 	return shortHeadSize + 8, binary.BigEndian.Uint64(b[2:])
 }
 
-// answerSoon sends a native client a sign of life. Unlike a heartbeat, that causes no reply.
+// answerSoon sends a native client a sign of life after answerDelay. Unlike a heartbeat, that frame causes no reply.
 func (a *readAhead) answerSoon() {
 	if !a.joinedNative {
 		return
@@ -212,6 +218,7 @@ func (a *readAhead) resume(need int) {
 		a.close()
 		return
 	}
+
 	n := min(a.scanned, max(need-len(rd.Buffered()), sessionBufferSize))
 	rd.Append(queued[:n])
 	a.queue.Discard(n)

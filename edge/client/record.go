@@ -37,7 +37,7 @@ type Measurement struct {
 // minRTTChange keeps the jitter of fast connections from counting as a change.
 const minRTTChange = 20 * time.Millisecond
 
-// measured has the totals that the recorder already has. The sweep and the reader share it.
+// measured has the traffic totals that have already been passed to the recorder. The sweep and the reader share it.
 type measured struct {
 	mu    sync.Mutex
 	stats pipe.Stats // guarded by mu; its RTT is the last one that counted as changed
@@ -48,6 +48,7 @@ func (c *client) measure() pipe.Stats {
 	if !c.srv.cfg.MeasureTraffic {
 		return pipe.Stats{}
 	}
+
 	c.measured.mu.Lock()
 	defer c.measured.mu.Unlock()
 	now := c.pc.Stats()
@@ -55,6 +56,7 @@ func (c *client) measure() pipe.Stats {
 	if now == (pipe.Stats{}) { // a closed socket has no statistics
 		return *last
 	}
+
 	now.RTT = c.live.roundTripOr(now.RTT)
 	m := Measurement{SessionInfo: c.infoWithRTT(now.RTT), Traffic: pipe.Stats{
 		RTT: now.RTT, BytesIn: advance(&last.BytesIn, now.BytesIn), BytesOut: advance(&last.BytesOut, now.BytesOut),
@@ -64,11 +66,13 @@ func (c *client) measure() pipe.Stats {
 	if m.RTTChanged {
 		last.RTT = now.RTT
 	}
+
 	c.srv.deps.Recorder.Measured(m)
 	return now
 }
 
-// advance raises *last to now, and returns the difference. QUIC lowers its count if a packet was only late.
+// advance raises *last to now, and returns the increase. It never lowers *last, although QUIC lowers its count of lost packets if a
+// packet was only late.
 func advance(last *uint64, now uint64) uint64 {
 	added := max(now, *last) - *last
 	*last += added
@@ -77,8 +81,8 @@ func advance(last *uint64, now uint64) uint64 {
 
 // identity has the parts of SessionInfo that the handshake sets. It is read-only once Router.Join has been called.
 type identity struct {
-	sessionID        uint64 // random; 0 until the client has its places
-	joinedAt         int64  // when it got them, in Unix nanoseconds
+	sessionID        uint64 // random; 0 until the client has passed its app's limits
+	joinedAt         int64  // when it passed them, in Unix nanoseconds
 	room, user, name string // each is empty until the client has named it
 	clientTag        uint32 // the start of an SDK client's ID; 0 for other clients
 }
@@ -156,6 +160,7 @@ func (c *client) cause() Cause {
 	if c.leftAsAsked() {
 		return Cause{wire.CodeGoingAway, "The client left a draining node", FaultNone, ""}
 	}
+
 	switch c.closeReasonLabel() {
 	case labelSlow:
 		return Cause{wire.CodeSlow, wire.CodeSlow.Reason(), FaultClient, wire.CodeSlow.Advice()}
@@ -164,6 +169,7 @@ func (c *client) cause() Cause {
 	case labelGone:
 		return Cause{wire.CodeAbnormal, "Connection lost without a close code", FaultNetwork, adviceNetwork}
 	}
+
 	closed := c.closed.Load()
 	code := closed.code
 	reason := strings.Clone(wire.ClipReason(closed.reason))
@@ -185,6 +191,7 @@ func (c *client) recordDisconnect() {
 	if label := c.closeReasonLabel(); rejected && (label == "silent" || label == "bad_request" || label == labelClient) {
 		return
 	}
+
 	d := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Time: time.Now(), Rejected: rejected}
 	closed := c.closed.Load()
 	d.ByBackend = closed != nil && closed.kicked && !c.leftAsAsked()

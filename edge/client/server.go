@@ -26,7 +26,7 @@ type Server struct {
 	created time.Time     // the origin of the times in liveness
 	httpTLS *tls.Config   // for the HTTP port; nil if TLS is disabled
 	tcpTLS  *tls.Config   // for the TCP port; nil if TLS is disabled
-	sites   gateway.Sites // tells the upgrades for rooms from the others
+	sites   gateway.Sites // distinguishes the upgrades for rooms from other upgrades
 
 	// The sessions share these with the requests.
 	admitter  entrance.Admitter
@@ -35,7 +35,7 @@ type Server struct {
 	counters  metrics.Clients     // HalfOpen and Sockets are current only during Collect
 
 	conns    connSet         // all connections, from their accept to their close
-	requests *request.Server // serves the connections whose request is no upgrade
+	requests *request.Server // serves the connections whose request is not an upgrade
 	wheel    timingWheel     // the clients that have joined, until their reader ends
 	probes   probeQueue      // the clients whose round trip is measured soon
 	acks     ackQueue        // the clients whose acknowledgement may be waiting
@@ -56,6 +56,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
+
 	s := &Server{cfg: cfg, deps: d, created: time.Now()}
 	s.acks.wake = make(chan struct{}, 1)
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix, ClusterHost: d.ClusterHost}
@@ -64,6 +65,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	s.addresses = entrance.NewAddresses(entrance.AddressConfig{ProxyFrom: cfg.ProxyFrom, ConnsPerIP: cfg.ConnsPerIP, ExemptLoopback: cfg.ExemptLoopback}, d.Log)
 	s.sizeWarning = loglimit.New(s.deps.Log, 5*time.Second)
 	s.shedWarning = loglimit.New(s.deps.Log, loglimit.Interval)
+
 	if d.TLS != nil {
 		// Dynamic record sizing would split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()
@@ -71,11 +73,12 @@ func New(cfg Config, d Deps) (*Server, error) {
 		s.httpTLS = s.tcpTLS.Clone()
 		s.httpTLS.NextProtos = []string{"h2", "http/1.1"}
 	}
+
 	s.requests = s.newRequestServer()
 	return s, nil
 }
 
-// Apps returns the limits of the apps, for whatever else counts as a request.
+// Apps returns the per-app limits, so that other parts of the node can count their requests against them.
 func (s *Server) Apps() *entrance.AppLimits { return &s.apps }
 
 // newRequestServer returns the server for HTTP requests, which shares the admission and the limits with the sessions.
@@ -99,9 +102,11 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.httpTLS != nil && request.HasHTTP2Holes(runtime.Version()) {
 		s.deps.Log.Warn("this build's Go has security holes in its HTTP/2 server; build the node with Go 1.27.2 or later", "go", runtime.Version())
 	}
+
 	s.conns.Go(s.requests.Run)
 	s.conns.Go(func() { s.probes.run(ctx, s.deps.Load) })
 	s.conns.Go(func() { s.acks.run(ctx) })
+
 	wasDraining := false
 	for chans.Sleep(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
@@ -112,6 +117,7 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		wasDraining = isDraining
 	}
+
 	s.shutdown()
 	s.requests.Close()
 	overdue := time.AfterFunc(min(s.cfg.Linger, maxGoAwayTime), s.closeHTTPConns)
@@ -120,7 +126,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// shutdown rejects new connections, and closes the existing ones or asks their clients to.
+// shutdown rejects new connections. It closes the existing ones, or asks their clients to close them.
 func (s *Server) shutdown() {
 	s.conns.stop()
 	for _, c := range s.wheel.all() {
@@ -144,7 +150,7 @@ func (s *Server) LogPanic(r any) {
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
 
-// settingsOf returns an app's settings. Without Deps.Settings, its size limit for messages applies to everything.
+// settingsOf returns an app's settings. Without Deps.Settings, the app's message size limit also applies to bodies and agent messages.
 func (s *Server) settingsOf(app wire.AppID) entrance.AppSettings {
 	if s.deps.Settings != nil {
 		return s.deps.Settings(app)

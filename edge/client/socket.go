@@ -27,7 +27,7 @@ type pendingSocket struct {
 	key        string           // Sec-WebSocket-Key
 	extensions string           // Sec-WebSocket-Extensions
 	atAgent    bool             // the client came to /agent/, where errors are close codes
-	offer      string           // its first subprotocol there; empty elsewhere
+	offer      string           // the first subprotocol that a client at /agent/ offers; empty elsewhere
 
 	head    []byte // the wire.RequestHead of each attempt; set before the join
 	refusal []byte // the response to the client, if no close code determines it
@@ -53,6 +53,7 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain entrance.JoinRequest
 	case f.Answer() != nil:
 		p.refusal = appendProblem(nil, f.Answer())
 	}
+
 	if f.Why.Code == wire.CodeUnhandled || f.Why.Code == wire.CodeNoRequests {
 		return nil, &entrance.Refusal{Code: wire.CodeTryLater, Reason: f.Message()}
 	}
@@ -81,11 +82,13 @@ func (p *pendingSocket) attempt(ctx context.Context, join entrance.JoinRequest) 
 		answer.end(nil)
 		return nil, p.upgrade.NoChannel(why)
 	}
+
 	chans.Wait(ctx, answer.decided)
 	accepted := answer.end(nil)
 	if accepted {
 		return session, nil
 	}
+
 	session.Leave(false)
 	if answer.refusal != nil {
 		p.refusal = answer.refusal
@@ -94,20 +97,22 @@ func (p *pendingSocket) attempt(ctx context.Context, join entrance.JoinRequest) 
 	return nil, p.upgrade.Ended(answer.why)
 }
 
-// switchProtocols queues the response that completes an upgrade which the backend has accepted. headers are the backend's, as the
-// client may see them.
+// switchProtocols queues the response that completes an upgrade which the backend has accepted. headers are the backend's response
+// headers, already filtered for the client.
 func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte) {
 	settings := p.t.c.srv.settingsOf(p.t.c.app)
 	var extension string
 	if settings.Compression || flags&wire.ResponseDeflate != 0 {
 		extension = deflate.Accept(p.extensions)
 	}
+
 	p.t.c.queue(func(b []byte) []byte {
 		p.t.unswitched = false
 		p.t.unmarked = !p.atAgent && flags&wire.ResponseMarked == 0
 		if !p.t.unmarked {
 			p.t.maxAgentMessage = int32(settings.MaxAgentMessage)
 		}
+
 		b = http1.AppendSwitch(memory.Grow(b, len(headers)+request.HeadSpace), p.key)
 		if extension != "" {
 			p.t.decoder.deflate = true
@@ -128,6 +133,7 @@ func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 			cancel()
 		}
 	})
+
 	return func() {
 		prevented := timer.Stop()
 		if !prevented {
@@ -138,8 +144,8 @@ func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 	}
 }
 
-// appendRefusal appends what a client gets whose connection is closed before its upgrade. At /agent/, a close frame follows,
-// which a client reads only if it has got one of its subprotocols.
+// appendRefusal appends the HTTP response for a client whose connection is closed before its upgrade has completed. At /agent/, that is an
+// upgrade with the first offered subprotocol, because a client reads the close frame that follows only if it got one of its subprotocols.
 func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) []byte {
 	switch {
 	case p.atAgent:
@@ -175,7 +181,7 @@ func (a *upgradeAnswer) end(why *entrance.Refusal) (accepted bool) {
 	return a.decide(func() { a.why = why })
 }
 
-// read takes the backend's first message. It completes an upgrade at once, because the next message is for the WebSocket.
+// read handles the backend's first message. It completes an accepted upgrade at once, because the next message is for the WebSocket.
 func (a *upgradeAnswer) read(message []byte) {
 	p := a.socket
 	header := http.Header{}
@@ -205,7 +211,7 @@ func refusalOfStatus(status int) *entrance.Refusal {
 	return why
 }
 
-// socketOut is the Out of one attempt at an upgrade. Until the backend has accepted it, all goes to the answer.
+// socketOut is the Out of one attempt at an upgrade. Until the backend accepts the upgrade, messages and closes go to the upgradeAnswer.
 type socketOut struct {
 	agentOut
 	pending atomic.Pointer[upgradeAnswer] // nil once the backend has accepted the upgrade

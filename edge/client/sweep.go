@@ -40,6 +40,7 @@ func (w *timingWheel) remove(c *client) {
 	if c.wheelIndex < 0 {
 		return
 	}
+
 	slot := int(c.wheelIndex) % wheelSlots
 	i := int(c.wheelIndex) / wheelSlots
 	list := w.slots[slot]
@@ -114,6 +115,7 @@ func (c *client) check(now time.Time) {
 		c.session.Sweep()
 		c.measure()
 	}
+
 	wasMidMessage := c.midMessage.Swap(false)
 	if wasMidMessage {
 		_ = c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
@@ -121,6 +123,7 @@ func (c *client) check(now time.Time) {
 	if c.pc.Pending() > 0 {
 		c.Flush() // disconnects a slow client even without new messages
 	}
+
 	step := c.live.sweep(c.pc.Pending() > 0)
 	if step == doPing {
 		c.srv.counters.Pings.Add(1)
@@ -188,6 +191,7 @@ func (c *client) checkExpiry(now time.Time) {
 		}
 		return
 	}
+
 	expires := c.expiry.expires.Load()
 	left := expires - now.UnixMilli()
 	waited := c.expiry.readerWaited.Swap(false)

@@ -34,11 +34,13 @@ func (u *upgradeRouter) serveTunnel() {
 		u.countFailure("tunnel")
 		u.rejectHTTP(status, code, message)
 	}
+
 	tunnels := u.srv.deps.Tunnels
 	remote := u.pc.RemoteAddr()
 	if u.addr != u.peerAddr() {
 		remote = net.TCPAddrFromAddrPort(netip.AddrPortFrom(u.addr, 0))
 	}
+
 	switch {
 	case tunnels == nil:
 		reject(http.StatusForbidden, "forbidden", "Tunnels on the client port are disabled; start the node with --client-port-tunnels on.")
@@ -61,6 +63,7 @@ func (u *upgradeRouter) passToTunnels(remote net.Addr) {
 	if !ok {
 		return
 	}
+
 	input := io.MultiReader(bytes.NewReader(bytes.Clone(u.rd.Buffered()[len(u.raw):])), u.nc)
 	u.pc.ReleaseSlot()
 	u.srv.conns.halfOpen.Remove(u.prelude)
@@ -70,7 +73,8 @@ func (u *upgradeRouter) passToTunnels(remote net.Addr) {
 	u.srv.connClosed(u.addr)
 }
 
-// protectsSecret reports whether each hop that the node knows of has TLS, or comes from Config.PlainFrom.
+// protectsSecret reports whether the app's secret is safe on this connection: each hop that the node knows of must use TLS, or come from
+// Config.PlainFrom.
 func (u *upgradeRouter) protectsSecret() bool {
 	plainFrom := u.srv.cfg.PlainFrom
 	scheme := forwardedScheme(&u.head)
@@ -80,7 +84,7 @@ func (u *upgradeRouter) protectsSecret() bool {
 	return u.nc != net.Conn(u.pc) || ratelimit.Contains(plainFrom, u.peerAddr())
 }
 
-// tunnelConn has the backend's own address, even behind a trusted proxy.
+// tunnelConn is a tunnel's stream whose RemoteAddr is the backend's own address, even behind a trusted proxy.
 type tunnelConn struct {
 	*websocket.Stream
 	remote net.Addr

@@ -100,7 +100,8 @@ func (s *webSocket) handleClose(payload []byte) {
 	s.c.closeWithLabel(code, "", labelClient)
 }
 
-// reject is like client.rejectMessage, for a WebSocket message. That of a native client has frames, to which the app's limit applies.
+// reject is like client.rejectMessage, for a WebSocket message. A native client's WebSocket message has a fixed size limit, because the
+// app's limit applies to the frames inside it.
 func (s *webSocket) reject(code wire.Code, limit int) {
 	if s.c.transport.isNative() && code == wire.CodeTooBig {
 		s.c.Close(code, fmt.Sprintf("WebSocket message exceeds the fixed limit of %d bytes; put fewer frames in each", limit))

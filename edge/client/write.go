@@ -47,8 +47,8 @@ func (c *client) deliver(payload []byte, m *memory.Shared, unreliable bool) {
 	c.w.Release(b)
 }
 
-// offerUnreliable sends an unreliable message as a datagram, drops it, or leaves it to the stream. queued is the size of the Writer's
-// buffer, whose lock the caller holds.
+// offerUnreliable sends an unreliable message as a datagram, drops it, or returns true if it should go on the stream. queued is the size
+// of the Writer's buffer. The caller holds the Writer's lock.
 func (c *client) offerUnreliable(payload []byte, queued int) (usesStream bool) {
 	sent := c.transport.sendDatagram(payload)
 	if sent {
@@ -58,6 +58,7 @@ func (c *client) offerUnreliable(payload []byte, queued int) (usesStream bool) {
 	if lost {
 		return false
 	}
+
 	dropped := queued+c.pc.Pending() > unreliableDropThreshold
 	if !dropped {
 		dropped = c.wouldBeStale(len(payload))
@@ -83,12 +84,14 @@ func (n *native) appendMessage(b, payload []byte, m *memory.Shared, unreliable b
 		f.Flags = wire.More
 		f.Size = uint32(len(payload))
 	}
+
 	for {
 		part := payload[:min(len(payload), wire.MaxFragment)]
 		payload = payload[len(part):]
 		if len(payload) == 0 {
 			f.Flags &^= wire.More
 		}
+
 		switch {
 		case n.ws.deflates(part) && n.helloSent:
 			b = n.ws.appendDeflatedNative(b, f, part, m)
@@ -98,6 +101,7 @@ func (n *native) appendMessage(b, payload []byte, m *memory.Shared, unreliable b
 		default:
 			b = n.c.w.Append(n.appendFramePrefix(b, &f, len(part)), part, m)
 		}
+
 		if len(payload) == 0 {
 			return b
 		}
@@ -130,12 +134,14 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 		n.helloSent = true
 		b = wire.AppendHello(b, n.hello)
 	}
+
 	at := len(b)
 	b = wire.AppendFrame(b, f)
 	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4+extra))
 	if n.ws == nil {
 		return b
 	}
+
 	// Fill in the four bytes reserved for the WebSocket header. A short message has a two-byte header, so shift its payload
 	// to close the gap.
 	size := len(b) - start - 4 + extra

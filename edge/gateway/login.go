@@ -16,10 +16,10 @@ import (
 
 // This file has the login at a room's own host. The cookie holds the token itself, so every node can check it, and none stores it.
 
-// loginCookie has a prefix with which browsers let no other host set it.
+// loginCookie is the name of the login cookie. Because of its prefix __Host-, browsers let no other host set it.
 const loginCookie = "__Host-trunkline"
 
-// maxCookieToken is what browsers store of a cookie's name and value, less the name.
+// maxCookieToken is the size of the largest token that fits into the cookie. Browsers store 4096 bytes of a cookie's name and value.
 const maxCookieToken = 4096 - len(loginCookie+"=")
 
 // These are the refusals of a browser at a room's host.
@@ -36,7 +36,8 @@ var (
 	tooLargeForCookie = BadRequest(fmt.Sprintf("The token exceeds the %d bytes that fit into a cookie. Put less data in it.", maxCookieToken))
 )
 
-// takeLogin is takeToken for a room's host. The server may have a parameter and an Authorization of its own there, which it keeps.
+// takeLogin is the counterpart of takeToken for a room's host. There, the room's server may use a token parameter or an Authorization
+// header of its own, so takeLogin takes only tokens that are meant for the node.
 func (c *Call) takeLogin() *Problem {
 	header := c.request.Header
 	page := visit{c.request, c.From.Secure}
@@ -51,6 +52,7 @@ func (c *Call) takeLogin() *Problem {
 	mayBeFramed := len(c.Route.FrameAncestors) > 0
 	c.inNamedFrame = page.opensFrame() && page.comesFrom(c.Route.FrameAncestors)
 	isForeign := page.isForeign() && !c.inNamedFrame
+
 	switch {
 	case c.TokenInURL && (page.followsLink() || c.inNamedFrame):
 		c.Link = &Link{
@@ -79,8 +81,8 @@ func (c *Call) takeLogin() *Problem {
 	return nil
 }
 
-// hasTwoLogins reports whether a browser has both cookies of a link. It keeps them after the route has lost its frame ancestors, and
-// the next link must replace both.
+// hasTwoLogins reports whether a browser has both the ordinary and the partitioned login cookie. It keeps both after the route has lost its
+// frame ancestors, and the next link must then replace both.
 func hasTwoLogins(header http.Header) bool {
 	return strings.Count(list(header, "Cookie"), loginCookie+"=") > 1
 }
@@ -91,6 +93,7 @@ func isNodeToken(text string) bool {
 	if len(parts) < 3 {
 		return false
 	}
+
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
 	var claims struct {
 		Audience jwt.ClaimStrings `json:"aud"`
@@ -98,20 +101,21 @@ func isNodeToken(text string) bool {
 	if err != nil || json.Unmarshal(payload, &claims) != nil {
 		return false
 	}
+
 	return slices.ContainsFunc(claims.Audience, func(audience string) bool {
 		_, err := wire.ParseAppID(audience)
 		return err == nil
 	})
 }
 
-// hasNodeToken reports whether a URL has such a JWT as a parameter.
+// hasNodeToken reports whether a URL's query has a JWT for an app.
 func hasNodeToken(url string) bool {
 	_, query, _ := strings.Cut(url, "?")
 	return slices.ContainsFunc(strings.FieldsFunc(query, func(c rune) bool { return strings.ContainsRune("?&;=#", c) }), isNodeToken)
 }
 
-// loginOf returns the value of the login cookie. It takes only the exact name, because older browsers let other hosts set the name
-// in another case.
+// loginOf returns the value of the login cookie. It matches the name case-sensitively, because older browsers let other hosts set a cookie
+// whose name differs only in case.
 func loginOf(cookieHeaders []string) (token string) {
 	for _, line := range cookieHeaders {
 		for pair := range strings.SplitSeq(line, ";") {
@@ -124,8 +128,8 @@ func loginOf(cookieHeaders []string) (token string) {
 	return token
 }
 
-// isLoginCookie reports whether anyone could read the login cookie in one pair of a Cookie header, or in a Set-Cookie header. Some
-// programs join such headers with commas, and a browser sends the value of a cookie without a name as if it were a pair.
+// isLoginCookie reports whether any program could parse text as the login cookie. text is one pair of a Cookie header, or a Set-Cookie
+// header. Some programs join such headers with commas, and a browser sends the value of a nameless cookie as if it were a pair.
 func isLoginCookie(text string) bool {
 	for part := range strings.SplitSeq(text, ",") {
 		pair, _, _ := strings.Cut(part, ";")
@@ -147,7 +151,7 @@ type Link struct {
 	inFrame       bool // see Call.inNamedFrame
 }
 
-// Exchange returns the response to a link whose token is valid for exactly its room, for the given time.
+// Exchange returns the redirect that sets the login cookie for lifetime. The link's token must be valid for exactly the link's room.
 func (l *Link) Exchange(lifetime time.Duration) *Problem {
 	switch {
 	case !l.isSecure:
@@ -160,9 +164,9 @@ func (l *Link) Exchange(lifetime time.Duration) *Problem {
 	return &Problem{Status: http.StatusSeeOther, Code: "logged_in", Message: "You are logged in.", Header: header}
 }
 
-// cookies returns the values of Set-Cookie. In a frame on another site, a browser takes only the partitioned cookie, and sends it only
-// under that site. Elsewhere it takes both, so they never differ. The ordinary cookie comes last, because it then replaces the other in
-// a browser that knows no partitions.
+// cookies returns the values of Set-Cookie. In a frame on another site, a browser accepts only the partitioned cookie, and sends it only
+// under that site. Elsewhere it accepts both cookies, so they never differ. The ordinary cookie comes last, so that it replaces the
+// partitioned one in a browser that does not support partitions.
 func (l *Link) cookies(lifetime time.Duration) []string {
 	ordinary := http.Cookie{
 		Name: loginCookie, Value: l.token, Path: "/", MaxAge: max(1, int(lifetime/time.Second)), Secure: true, HttpOnly: true,

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// RegionHeader names the home of a room that has none yet.
+// RegionHeader is the request header that names the home region for a room that has no home yet.
 const RegionHeader = "Trunkline-Region"
 
 var badRegion = &Problem{Status: http.StatusBadRequest, Code: "bad_region", Message: "The region must be at most 64 bytes of printable text."}

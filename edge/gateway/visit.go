@@ -13,8 +13,8 @@ type visit struct {
 	secure bool // the node knows that the client uses TLS
 }
 
-// followsLink reports whether a token in the URL is meant for the cookie. A page that loads the URL as an image or by a script must
-// not replace the user's login unseen. A client that does not say why it asks may be an old browser, unless it sends an Origin.
+// followsLink reports whether a token in the URL should be exchanged for the login cookie. A page that loads the URL as an image or from a
+// script must not silently replace the user's login. A client without Sec-Fetch headers may be an old browser, unless it sends an Origin.
 func (v visit) followsLink() bool {
 	if v.Method != http.MethodGet || IsUpgrade(v.Request) {
 		return false
@@ -25,8 +25,8 @@ func (v visit) followsLink() bool {
 
 func (v visit) navigates() bool { return v.Header.Get("Sec-Fetch-Mode") == "navigate" }
 
-// keepsSecureCookies also recognizes TLS that has ended at an unknown proxy, because browsers send Sec-Fetch-Site only to URLs that
-// they consider secure.
+// keepsSecureCookies reports whether the browser will accept a Secure cookie. It also recognizes TLS that an unknown proxy has terminated,
+// because browsers send Sec-Fetch-Site only to URLs that they consider secure.
 func (v visit) keepsSecureCookies() bool {
 	return v.secure || v.Header["Sec-Fetch-Site"] != nil || strings.HasSuffix(hostroute.HostOf(v.Host), ".localhost")
 }
@@ -44,7 +44,7 @@ func (v visit) isForeign() bool {
 	return site != "" && site != "same-origin" && site != "none" && !v.opensTab()
 }
 
-// isOwnOrigin accepts https on a plain connection, which may come from a proxy.
+// isOwnOrigin reports whether origin is the request's own host. It accepts https on a plain connection, which may come from a proxy.
 func (v visit) isOwnOrigin(origin string) bool {
 	scheme, host, _ := strings.Cut(origin, "://")
 	switch scheme {
@@ -56,8 +56,8 @@ func (v visit) isOwnOrigin(origin string) bool {
 	return false
 }
 
-// opensTab reports whether the user will see the response as a page of its own. A navigation that the room's service worker passes
-// on has the destination "empty", and one that a page only prefetches has Sec-Purpose.
+// opensTab reports whether the user will see the response as a top-level page. A navigation that the room's service worker forwards
+// has the destination "empty", and a prefetch has the header Sec-Purpose.
 func (v visit) opensTab() bool {
 	destination := v.Header.Get("Sec-Fetch-Dest")
 	isPage := destination == "document" || destination == "empty"

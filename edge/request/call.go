@@ -19,11 +19,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// HeadSpace is more than the node adds to the head of a request or a response.
+// HeadSpace is an upper bound on the bytes that the node adds to the head of a request or a response.
 const HeadSpace = 2 << 10
 
-// call is what an HTTP request and an upgrade for a room have in common: an admission, and attempts whose verdicts come from a state
-// machine. One goroutine owns it, and any may call stop.
+// call is what an HTTP request and an upgrade for a room have in common: the admission, and the attempts to reach the backend. The state
+// machine in fate decides whether an attempt is repeated. One goroutine owns a call, but any goroutine may call stop.
 type call struct {
 	gateway.Call               // zero until admit
 	srv          *Server       // never nil
@@ -35,7 +35,7 @@ type call struct {
 	consumer   ratelimit.Consumer   // whom the call counts against
 	login      *Login               // nil without a cookie
 
-	flags  wire.RequestFlags // those that the admission has decided, for each attempt's head
+	flags  wire.RequestFlags // set by the admission, and added to the head of each attempt
 	places places            // zero again after release
 
 	fate    delivery.Request                // the router shares it during an attempt
@@ -60,11 +60,13 @@ func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.Toke
 	if p != nil {
 		return p
 	}
+
 	if site.Route == nil {
 		if refusal := c.srv.deps.Admitter.CheckSharedPath(&claims); refusal != nil {
 			return problemOfAdmission(refusal)
 		}
 	}
+
 	if site.Route != nil {
 		c.flags |= wire.RequestOwnHost
 	}
@@ -74,13 +76,14 @@ func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.Toke
 	if claims.Server {
 		c.flags |= wire.RequestServer
 	}
+
 	if c.TokenInCookie || c.Link != nil {
 		return c.enterAsBrowser(claims)
 	}
 	return c.enterRoom(claims)
 }
 
-// enterAsBrowser is like enterRoom for a cookie. It answers a link, which thus never reaches the room.
+// enterAsBrowser is like enterRoom for a browser with a login cookie or a link. The node answers a link itself, so no room sees it.
 func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
 	if p := checkBrowserClaims(&claims); p != nil {
 		return p
@@ -88,6 +91,7 @@ func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
 	if p := c.enterRoom(claims); p != nil {
 		return p
 	}
+
 	if c.Link != nil {
 		return c.Link.Exchange(time.Until(claims.Expires))
 	}
@@ -95,7 +99,7 @@ func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
 	return nil
 }
 
-// authorize returns the claims of the call's token, or only the app if its server checks logins.
+// authorize returns the claims of the call's token. If the app's own server checks logins, the claims have only the app.
 func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p *gateway.Problem) {
 	var err error
 	switch {
@@ -108,12 +112,14 @@ func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p
 	default:
 		claims, err = c.srv.deps.Admitter.VerifyCached(tokens, c.Token)
 	}
+
 	if err == nil && c.Route != nil {
 		err = claims.CheckApp(c.Route.App)
 	}
 	if err == nil {
 		return claims, nil
 	}
+
 	refusal := entrance.RefuseToken(err)
 	if refusal.Code == wire.CodeTryLater {
 		return claims, gateway.Unavailable("not_ready", "The node cannot verify the token yet. Try again.")
@@ -141,12 +147,14 @@ func (c *call) enterRoom(claims entrance.Claims) *gateway.Problem {
 	if refusal != nil {
 		return problemOfAdmission(refusal)
 	}
+
 	if len(c.BackendVersion) > wire.MaxVersionText {
 		if uses := c.srv.deps.UsesVersions; uses != nil && uses(claims.App, room.ID()) {
 			return gateway.LongVersion
 		}
 		c.BackendVersion = "" // the parameter is the app's own
 	}
+
 	join.Fate = &c.fate
 	join.BackendVersion = c.BackendVersion
 	join.VersionInQuery = c.VersionInQuery
@@ -185,7 +193,8 @@ type places struct {
 	room ratelimit.Place    // in openRequests.perRoom
 }
 
-// acquireRoom is all that an upgrade needs, because it counts against its address and app as any WebSocket does.
+// acquireRoom counts the call against its room's limit. An upgrade needs no other place, because it counts against its address and its
+// app as any WebSocket does.
 func (c *call) acquireRoom() *gateway.Problem {
 	s := c.srv
 	if s.requests.refusing.Load() {
@@ -220,11 +229,11 @@ var (
 // Failure describes an attempt that has given the client no complete response.
 type Failure struct {
 	Why     *entrance.Refusal // the cause as a close code; never nil
-	verdict delivery.Verdict  // what follows
+	verdict delivery.Verdict  // what the state machine has decided for the call
 	problem *gateway.Problem  // the cause as a response; nil if the client has left, or the backend has declined an upgrade
 }
 
-// Message returns the cause in the words of the node's response. Answer must not be nil.
+// Message returns the message of the node's response. The caller must have checked that Answer is not nil.
 func (f *Failure) Message() string { return f.problem.Message }
 
 // Answer returns the node's response, or nil if the client has left or the backend has responded.
@@ -235,7 +244,7 @@ func (f *Failure) Answer() *gateway.Problem {
 	return f.problem
 }
 
-// forward calls attempt until that succeeds, or its verdict is not to repeat it.
+// forward calls attempt, with backoff, until an attempt succeeds or its verdict is not delivery.Repeat.
 func (c *call) forward(attempt func() *Failure) *Failure {
 	for pause := time.Duration(0); ; pause = backoff.Next(pause, minRepeatPause, maxRepeatPause) {
 		f := attempt()
@@ -270,7 +279,7 @@ func (c *call) noChannel(why *entrance.Refusal) *Failure {
 // giveUp ends a call whose context has ended.
 func (c *call) giveUp() *Failure { return c.explain(c.fate.GiveUp(), refusalGone) }
 
-// explain adds the cause to a verdict. The end of the call's context takes precedence over why.
+// explain builds the Failure for a verdict. If the call was stopped or its context has ended, that cause takes precedence over why.
 func (c *call) explain(verdict delivery.Verdict, why *entrance.Refusal) *Failure {
 	f := &Failure{verdict: verdict, Why: why}
 	switch stopped := c.stopped.Load(); {
@@ -287,7 +296,7 @@ func (c *call) explain(verdict delivery.Verdict, why *entrance.Refusal) *Failure
 	return f
 }
 
-// stop ends the call for a reason of the node. Any goroutine may call it.
+// stop ends the call on the node's initiative, with p as the response. Any goroutine may call it.
 func (c *call) stop(p *gateway.Problem) {
 	c.stopped.CompareAndSwap(nil, p)
 	c.cancel()

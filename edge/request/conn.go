@@ -32,10 +32,10 @@ type Accepted struct {
 	Lender   Lender
 }
 
-// Lender is the party that has accepted a connection. It gets exactly one of the two calls, unless TakeBack fails.
+// Lender is the party that has accepted a connection. Exactly one of its methods is called, except that Closed follows a failed TakeBack.
 type Lender interface {
-	// TakeBack resumes a connection whose next request is an upgrade. The input is head, then rest, then that of the stream. ctx is that of
-	// NewConn. If TakeBack returns false, the connection is closed.
+	// TakeBack resumes a connection whose next request is an upgrade. The connection's input is head, then rest, and then the stream.
+	// ctx is the context that was passed to NewConn. If TakeBack returns false, the connection is closed.
 	TakeBack(ctx context.Context, head, rest []byte) bool
 	// Closed is called when the connection has ended.
 	Closed()
@@ -62,8 +62,8 @@ type Conn struct {
 	// Shared by the connection's requests.
 	tokens     entrance.TokenCache // the last valid token
 	pace       pace                // unused if the client is exempt, or a proxy in HTTP/2
-	requests   atomic.Int32        // those for rooms and files that are open
-	placeInUse atomic.Bool         // a request has the connection's own place among those of its address
+	requests   atomic.Int32        // the number of open requests for rooms and files
+	placeInUse atomic.Bool         // a request is using the connection's own place in the per-address limit
 	activity   atomic.Int32        // one of the constants below
 	readAhead  atomic.Bool         // input has followed the current request, so net/http would not notice that the client leaves
 }
@@ -85,8 +85,8 @@ func (s *Server) NewConn(ctx context.Context, a Accepted) *Conn {
 // isFromProxy reports whether an HTTP proxy sends the requests of its clients on the connection.
 func (c *Conn) isFromProxy() bool { return c.srv.deps.Addresses.IsProxy(c.source) }
 
-// The values of Conn.activity. In HTTP/2, the handler of a canceled stream may start when the connection is idle again, so only
-// an active connection begins to respond.
+// The values of Conn.activity. In HTTP/2, the handler of a canceled stream may start when the connection is idle again, so the state
+// changes to connResponding only from connActive.
 const (
 	connIdle       = iota
 	connActive     // net/http has an open request
@@ -138,6 +138,7 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 		c.buffered = nil
 		n, err = c.Conn.Read(p)
 	}
+
 	switch {
 	case c.phase == awaitingRequest:
 		return copy(p, bytes.TrimLeft(p[:n], "\r\n")), err
@@ -162,6 +163,7 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 	if err != nil || pc.Pending() == 0 {
 		return n, err
 	}
+
 	pc.OnDrained(func() { chans.Wake(c.drained) })
 	defer pc.OnDrained(nil)
 	for pc.Pending() > 0 && pc.Err() == nil {
@@ -170,8 +172,8 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 	return n, pc.Err()
 }
 
-// writeDeadline returns the time by which an HTTP/2 stream must take its next message. The streams share the connection, so on a
-// slow one each waits for all others.
+// writeDeadline returns the deadline for the next write to an HTTP/2 stream. It grows with the number of open requests, because the
+// streams share the connection, and on a slow connection each stream waits for all the others.
 func (c *Conn) writeDeadline() time.Time {
 	return time.Now().Add(c.srv.cfg.RequestTimeout * time.Duration(max(c.requests.Load(), 1)))
 }
@@ -181,7 +183,7 @@ func (c *Conn) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.source, 0))
 }
 
-// maxDiscardTime is how long a client may go on with a refused upload. Many read their response only afterwards.
+// maxDiscardTime is how long a client may keep sending a refused upload. Many clients read the response only after the upload.
 const maxDiscardTime = 10 * time.Second
 
 // CloseWrite ends the output. The connection closes at most maxDiscardTime after the client has received all of it.
@@ -253,7 +255,7 @@ func encodeRequest(r *http.Request, rest *bufio.Reader) []byte {
 	return append(b.Bytes(), pipelined...)
 }
 
-// addrPlace is a request's place among those of its address. The zero value is none.
+// addrPlace is a request's place in the per-address limit. The zero value holds no place.
 type addrPlace struct {
 	conn *Conn      // nil if the client is exempt
 	addr netip.Addr // invalid if the request uses the place of its connection
@@ -272,6 +274,7 @@ func (c *Conn) acquireAddr(client netip.Addr) (addrPlace, *gateway.Problem) {
 			return addrPlace{conn: c}, nil
 		}
 	}
+
 	acquired := s.deps.Addresses.Acquire(client)
 	if acquired {
 		return addrPlace{c, client}, nil
@@ -305,7 +308,7 @@ func (c *Conn) requestPace() *pace {
 	return &c.pace
 }
 
-// charge returns how long the client must wait after these requests and bytes.
+// charge counts the requests and bytes against the rate limits, and returns how long the client must wait.
 func (p *pace) charge(s *Server, requests, bytes int) time.Duration {
 	if p == nil {
 		return 0

@@ -10,11 +10,11 @@
 //	call.go      call          the admission and the attempts, which a request and an upgrade have in common
 //	request.go   request       one request for a room, from its head to the end of its response
 //	upgrade.go   Upgrade       the call of a WebSocket whose backend has yet to accept it
-//	login.go     Login         a browser's cookie at a room's host, with which its connections end
+//	login.go     Login         a browser's cookie at a room's host, whose expiry ends the browser's connections
 //	body.go      body          reads a request's body, and keeps a copy for the next attempt
 //	upload.go    upload        sends a body that streams
 //	inbox.go     inbox         queues the backend's messages for the handler
-//	response.go  response      writes them to the client
+//	response.go  response      writes those messages to the client
 //	download.go  download      a response from Deps.Files
 //	open.go      openRequests  the requests that count against their room, or that a drain has to end
 //

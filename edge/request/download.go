@@ -17,8 +17,8 @@ type Files interface {
 	Serves(*http.Request) bool
 }
 
-// isForFiles reports whether Deps.Files takes a request. It may take one for a room only on the shared host and without a token, where
-// the request could only be refused.
+// isForFiles reports whether Deps.Files serves a request. It may serve a request for a room only if that is on the shared host and has no
+// token, because the node could only refuse such a request.
 func (s *Server) isForFiles(r *http.Request, site gateway.Site, forRoom bool) bool {
 	if s.deps.Files == nil || site.Route != nil {
 		return false
@@ -48,16 +48,19 @@ func serveFile(c *Conn, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer place.release()
+
 	c.activity.CompareAndSwap(connActive, connResponding)
 	c.requests.Add(1)
 	defer c.requests.Add(-1)
+
 	hasBody := r.ContentLength != 0
-	if hasBody { // net/http would wait for it without a limit
+	if hasBody { // net/http would wait for the body without a time limit
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(entrance.HandshakeTimeout))
 	}
 	if hasBody || s.deps.Draining() {
 		w.Header().Set("Connection", "close")
 	}
+
 	if wait := c.requestPace().charge(s, 1, len(r.RequestURI)); wait > 0 {
 		chans.Sleep(r.Context(), wait)
 	}
@@ -66,7 +69,7 @@ func serveFile(c *Conn, w http.ResponseWriter, r *http.Request) {
 
 func (d download) Write(part []byte) (int, error) {
 	d.awaitTurn()
-	if d.conn.IsHTTP2() { // the connection's own limit would miss a stream that stands still
+	if d.conn.IsHTTP2() { // the connection's write timeout would not detect a single stalled stream
 		_ = http.NewResponseController(d.ResponseWriter).SetWriteDeadline(d.conn.writeDeadline())
 	}
 	return d.ResponseWriter.Write(part)

@@ -23,14 +23,14 @@ const (
 	maxStreams   = 250
 )
 
-// http2Server serves one connection. Each has a server of its own, because net/http sends GOAWAY only when a server shuts down for
-// good, and a drain can be canceled.
+// http2Server serves one HTTP/2 connection. Each connection has its own http.Server, because net/http sends GOAWAY only when a server
+// shuts down permanently, whereas a drain can be canceled.
 //
 // Up to Go 1.26, it runs the HTTP/2 code of x/net, whose version go.mod decides, instead of the copy in the standard library. From Go 1.27
 // on, x/net calls the standard library.
 type http2Server struct {
 	server  *http.Server       // has one connection
-	started sync.Once          // done once the end of leaving shuts the server down
+	started sync.Once          // arranges, once, that the server shuts down when leaving ends
 	leaving context.Context    // ends when the client should get GOAWAY
 	goAway  context.CancelFunc // ends leaving
 }
@@ -85,13 +85,15 @@ var problemMisdirected = &gateway.Problem{
 }
 
 // isMisdirected reports whether a browser has reused the connection for another server, which has the node's address and certificate
-// (RFC 9113 §9.1.1). Status 421 makes it open a new connection, which a load balancer can route by its name. An HTTP proxy sends
-// all hosts over one connection on purpose, and would pass that status on. Other clients name another host on purpose too.
+// (RFC 9113 §9.1.1). Status 421 makes the browser open a new connection, which a load balancer can route by its server name.
 func (c *Conn) isMisdirected(r *http.Request) bool {
 	mayBeOtherSite := c.srv.deps.MayBeOtherSite
 	if c.http2 == nil || mayBeOtherSite == nil || c.tlsState.ServerName == "" {
 		return false
 	}
+
+	// Only a browser's direct request counts. An HTTP proxy sends all hosts over one connection on purpose, and would pass the status on.
+	// Clients other than browsers also name another host on purpose.
 	isForwarded := r.Header["X-Forwarded-For"] != nil || r.Header["Forwarded"] != nil
 	isFromBrowser := r.Header["Sec-Fetch-Site"] != nil
 	return isFromBrowser && !isForwarded && hostroute.HostOf(r.Host) != hostroute.HostOf(c.tlsState.ServerName) && mayBeOtherSite(r.Host)

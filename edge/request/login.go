@@ -8,15 +8,15 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 )
 
-// Login is the cookie with which a browser has entered a room's host. A WebSocket or a long request ends with it. Its fields never
-// change.
+// Login is the cookie with which a browser has entered a room's host. When the login ends, so does its WebSocket or long request. Its
+// fields never change.
 type Login struct {
 	admitter *entrance.Admitter
 	token    string
 	expires  time.Time
 }
 
-// HasEnded reports whether the token has expired or has lost its signing key. The room enforces bans.
+// HasEnded reports whether the token has expired or its signing key was removed. It ignores bans, which the room enforces.
 func (l *Login) HasEnded(now time.Time) bool {
 	if !now.Before(l.expires) {
 		return true
@@ -25,7 +25,7 @@ func (l *Login) HasEnded(now time.Time) bool {
 	return err != nil && !errors.Is(err, entrance.ErrKeysOutdated)
 }
 
-// checkBrowserClaims refuses a valid token that no cookie may hold. The leeway for clocks does not prolong a login.
+// checkBrowserClaims refuses a valid token that must not be used as a login cookie. The leeway for clock skew does not extend a login.
 func checkBrowserClaims(claims *entrance.Claims) *gateway.Problem {
 	switch {
 	case claims.Room == "" || claims.Server:

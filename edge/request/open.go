@@ -26,13 +26,14 @@ type openRequests struct {
 	long map[*request]struct{} // uploads, downloads and streams, which Config.RequestTimeout does not bound; guarded by mu
 }
 
-// addLong may be called repeatedly, by the request's handler.
+// addLong registers r as an upload, a download or a stream, and enables TCP keepalive. The request's handler may call it repeatedly.
 func (o *openRequests) addLong(r *request) {
 	if r.isLong {
 		return
 	}
 	r.isLong = true
 	r.conn.pc.KeepAlive(r.srv.cfg.KeepAlive, 3)
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.long == nil {
@@ -55,7 +56,7 @@ func (o *openRequests) allLong() []*request {
 	return slices.Collect(maps.Keys(o.long))
 }
 
-// Sweep ends the long requests whose client has left behind unread input, or whose login has ended.
+// Sweep ends each long request whose login has ended, or whose client has disconnected while unread input hides that from net/http.
 func (s *Server) Sweep() {
 	now := time.Now()
 	for _, r := range s.requests.allLong() {
@@ -97,7 +98,7 @@ func (s *Server) Streams() (streams []Stream) {
 	return streams
 }
 
-// LimitTransfers starts Config.FinishWithin for all uploads and downloads.
+// LimitTransfers gives all open uploads and downloads Config.FinishWithin to finish.
 func (s *Server) LimitTransfers() {
 	for _, r := range s.requests.allLong() {
 		if !r.endless.Load() {

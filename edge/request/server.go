@@ -30,7 +30,7 @@ type Config struct {
 	Rates entrance.Rates
 	// RequestTimeout is how long a request or an upgrade waits for the head of its response. It is positive.
 	RequestTimeout time.Duration
-	// FinishWithin is how long an upload or a download may continue once it has been sent away.
+	// FinishWithin is how long an upload or a download may continue once a drain has asked its client to leave.
 	FinishWithin time.Duration
 	// KeepAlive is the interval of TCP's probes during an upload, a download or a stream.
 	KeepAlive time.Duration
@@ -47,13 +47,13 @@ type Router interface {
 type Tasks interface {
 	// Begin counts the calling goroutine until Done. It returns false, and counts nothing, once the node is stopping.
 	Begin() bool
-	// Done ends what Begin has counted.
+	// Done ends the counting that Begin has started.
 	Done()
-	// Go runs f in a goroutine that counts. The caller must count itself.
+	// Go runs f in a counted goroutine. The calling goroutine must already be counted.
 	Go(f func())
 }
 
-// Deps has the dependencies of a Server. Only those that say so may be nil, and no function may block.
+// Deps has the dependencies of a Server. A field may be nil only if its comment says so, and no function may block.
 type Deps struct {
 	Router    Router
 	Handler   http.Handler // serves all requests except upgrades and those for rooms or Files
@@ -68,9 +68,9 @@ type Deps struct {
 	Log       *slog.Logger
 	Counters  *metrics.Clients
 
-	// Settings returns what applies to an app besides its policy.
+	// Settings returns the settings of an app that its policy does not cover.
 	Settings func(wire.AppID) entrance.AppSettings
-	// Draining reports whether clients should take their next request to another node.
+	// Draining reports whether clients should send their next request to another node.
 	Draining func() bool
 	// LogPanic counts and logs a recovered panic.
 	LogPanic func(recovered any)
@@ -78,7 +78,7 @@ type Deps struct {
 	WarnOfSize func(app wire.AppID, reason string)
 	// MayBeOtherSite, if set, reports whether a Host header may name another server that has the node's certificate.
 	MayBeOtherSite func(header string) bool
-	// UsesVersions, if set, reports whether the query parameter backendVersion counts in a request to a room.
+	// UsesVersions, if set, reports whether the query parameter backendVersion selects the backend for a request to a room.
 	UsesVersions func(wire.AppID, wire.RoomID) bool
 	// OnRequest, if set, is called for each request to a room of a known app, when its response begins or its client has left.
 	OnRequest func(app wire.AppID, statusClass string, waited time.Duration)
@@ -102,7 +102,7 @@ func New(cfg Config, d Deps) *Server {
 	return s
 }
 
-// Run takes the connections in HTTP/1.1 from Serve, until Close.
+// Run serves the HTTP/1.1 connections that are passed to Serve, until Close is called.
 func (s *Server) Run() {
 	_ = s.http1.Serve(s.http1Conns) // the listener fails only when the server closes it
 }
@@ -110,7 +110,7 @@ func (s *Server) Run() {
 // Close ends Run, and closes the connections in HTTP/1.1.
 func (s *Server) Close() { _ = s.http1.Close() }
 
-// Serve returns as soon as net/http has the connection, which it will close.
+// Serve hands c to net/http, which will close it. It returns as soon as net/http has taken the connection.
 func (s *Server) Serve(c *Conn) {
 	if c.http2 != nil {
 		_ = c.http2.server.Serve(&singleListener{c})
@@ -150,10 +150,11 @@ func (s *Server) newHTTPServer(isHTTP2 bool) *http.Server {
 	var protocols http.Protocols
 	protocols.SetHTTP1(!isHTTP2)
 	protocols.SetUnencryptedHTTP2(isHTTP2) // a Conn hides its TLS
+
 	return &http.Server{
 		Handler:                      http.HandlerFunc(s.serveRequest),
 		Protocols:                    &protocols,
-		DisableGeneralOptionsHandler: true, // it has no deadlines
+		DisableGeneralOptionsHandler: true, // net/http's handler for "OPTIONS *" sets no deadlines
 		ReadHeaderTimeout:            entrance.HandshakeTimeout,
 		IdleTimeout:                  IdleTimeout,
 		MaxHeaderBytes:               maxParsedHead,
@@ -180,6 +181,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.deps.Tasks.Done()
 	defer s.abortOnPanic()
+
 	c := r.Context().Value(connKey{}).(*Conn)
 	if p := gateway.CheckSize(r); p != nil {
 		s.deps.Counters.Failed.Add("head_too_big", 1)
@@ -195,6 +197,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, r, problemMisdirected)
 		return
 	}
+
 	if r.Method == http.MethodOptions && r.RequestURI == "*" { // some load balancers check a server's health with it
 		limitAnswerTime(w)
 		w.Header().Set("Content-Length", "0")
@@ -204,6 +207,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 		c.takeBack(w, r)
 		return
 	}
+
 	path, query := gateway.Target(r)
 	site, forRoom := s.deps.Sites.Find(r.Host, path, query)
 	switch {
@@ -244,6 +248,7 @@ func (s *Server) serveAPI(c *Conn, w http.ResponseWriter, r *http.Request) {
 	if s.deps.Addresses.IsProxy(ratelimit.Addr(c.pc.RemoteAddr())) { // an HTTP proxy may also report the client's address in a PROXY header
 		r = forwarded.WithOrigin(r)
 	}
+
 	size := r.ContentLength
 	if size < 0 {
 		size = maxAPIBody
@@ -253,7 +258,7 @@ func (s *Server) serveAPI(c *Conn, w http.ResponseWriter, r *http.Request) {
 	s.deps.Handler.ServeHTTP(w, r)
 }
 
-// limitAnswerTime frees the handler and the connection of a client that neither ends its request nor reads the node's own answer.
+// limitAnswerTime sets deadlines for the node's own response, so a client that neither ends its request nor reads cannot hold a handler.
 func limitAnswerTime(w http.ResponseWriter) {
 	controller := http.NewResponseController(w)
 	_ = controller.SetReadDeadline(time.Now().Add(entrance.HandshakeTimeout))

@@ -32,7 +32,8 @@ type Admitted struct {
 	Login      *Login               // nil unless a cookie has admitted the client
 }
 
-// Admit admits the upgrade like a request, and counts it against its room. A client that its caller has admitted skips this.
+// Admit admits the upgrade like a request, and counts it against its room. The caller skips Admit if it has already admitted the client
+// in another way.
 func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gateway.Problem) {
 	p := u.admit(site, from, new(entrance.TokenCache))
 	if p == nil {
@@ -44,8 +45,8 @@ func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gatewa
 	return Admitted{Join: u.join, MaxMessage: u.maxMessage, Head: u.encodeHead(0, nil), Login: u.login}, nil
 }
 
-// Run calls attempt as often as the state machine says, within Config.RequestTimeout. An attempt returns nil if the backend has
-// accepted the upgrade, and otherwise the result of NoChannel, Declined or Ended. Meanwhile, watch calls cancel if the client leaves.
+// Run calls attempt as often as the state machine says, within Config.RequestTimeout. An attempt returns nil if the backend has accepted
+// the upgrade, and otherwise the result of NoChannel, Declined or Ended. Meanwhile, watch must call cancel if the client leaves.
 func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(context.Context, *delivery.Request) *Failure) *Failure {
 	defer u.release()
 	timeout := time.AfterFunc(u.srv.cfg.RequestTimeout, u.timeOut)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// isNavigation reports whether a missing path is one of a single-page app's own, and not an asset. Programs that name no type, such
-// as those that preview links, get the page for a path without an extension.
+// isNavigation reports whether a path without a file is a route of a single-page app, and not a missing asset. A program that asks for no
+// particular type, such as a link previewer, gets the page if the path has no extension.
 func isNavigation(r *http.Request, target string) bool {
 	accept := r.Header.Get("Accept")
 	switch {
@@ -22,7 +22,7 @@ func isNavigation(r *http.Request, target string) bool {
 	return (accept == "" || accept == "*/*") && r.Header.Get("Sec-Fetch-Dest") == "" && path.Ext(target) == ""
 }
 
-// asksForPage reports whether a request comes from a browser's address bar or from a link. Over plain HTTP, only Accept shows that.
+// asksForPage reports whether a request comes from a browser's address bar or from a link. Over plain HTTP, only Accept reveals that.
 func asksForPage(r *http.Request) bool {
 	accept := r.Header.Get("Accept")
 	isFromJava := accepts(accept, "image/gif") // by default, Java's HttpURLConnection asks for HTML and GIF
@@ -32,13 +32,13 @@ func asksForPage(r *http.Request) bool {
 // isBrowser reports whether a request comes from a browser. Over plain HTTP, only User-Agent shows that.
 func isBrowser(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "Mozilla/") }
 
-// encoding is a compression, with the suffix of the files that have it.
+// encoding is a content encoding, together with the suffix of the files that are compressed with it.
 type encoding struct{ name, suffix string }
 
-// encodings has the best first.
+// encodings lists the supported encodings, best first.
 var encodings = []encoding{{"br", ".br"}, {"gzip", ".gz"}}
 
-// withoutSuffix returns the name of what a file in that encoding contains.
+// withoutSuffix removes the suffix of the named encoding from a file's name.
 func withoutSuffix(name, encodingName string) string {
 	for _, e := range encodings {
 		if e.name == encodingName {
@@ -48,7 +48,8 @@ func withoutSuffix(name, encodingName string) string {
 	return name
 }
 
-// acceptedEncodings returns the best first. A range always refers to the original, so that a download can resume.
+// acceptedEncodings returns the encodings that the client accepts, best first. It returns none for a range request, because a range must
+// always refer to the original file, so that a download can resume.
 func acceptedEncodings(r *http.Request) (accepted []encoding) {
 	if r.Header.Get("Range") != "" {
 		return nil

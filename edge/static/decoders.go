@@ -17,8 +17,8 @@ const maxDecoders = 8
 // errDamaged marks a file that cannot be decompressed.
 var errDamaged = errors.New("damaged")
 
-// decoders decompresses files for the browsers that cannot. Over plain HTTP, they accept Brotli only from localhost, so a phone could
-// otherwise not load a Unity build from a developer's computer. It is safe for concurrent use.
+// decoders decompresses files for browsers that do not accept their encoding. Over plain HTTP, browsers accept Brotli only from localhost,
+// so a phone could otherwise not load a Unity build from a developer's computer. It is safe for concurrent use.
 type decoders struct {
 	running chan struct{} // has one element for each file that is being decompressed
 }
@@ -27,8 +27,8 @@ func newDecoders() decoders { return decoders{make(chan struct{}, maxDecoders)} 
 
 func canDecode(encoding string) bool { return encoding == "br" || encoding == "gzip" }
 
-// serve sends the whole content of a file, without a length, and waits if too many are being sent. The response has its other headers
-// already. After an error, the response is incomplete.
+// serve sends the whole decompressed content of a file, without a Content-Length. It waits while maxDecoders other files are being sent.
+// The caller has already set the other headers. After an error, the response is incomplete.
 func (d decoders) serve(w http.ResponseWriter, r *http.Request, f *file, encoding string) error {
 	if etag := w.Header().Get("ETag"); etag != "" {
 		etag = strings.TrimSuffix(etag, `"`) + `-decoded"`
@@ -66,7 +66,7 @@ func decode(compressed io.Reader, encoding string) (io.Reader, error) {
 	return gzip.NewReader(compressed)
 }
 
-// markingReader marks its errors with errDamaged, which tells them from those of a client that has left.
+// markingReader wraps its read errors in errDamaged, to distinguish them from the write errors of a client that has left.
 type markingReader struct{ content io.Reader }
 
 func (m markingReader) Read(part []byte) (int, error) {

@@ -13,31 +13,31 @@ import (
 const (
 	// maxHashed is the size of the largest file whose first request waits for a hash of its content.
 	maxHashed = 1 << 30
-	// maxRehashed is the size of the largest file that each request may hash for itself.
+	// maxRehashed is the size of the largest file that is hashed again for every request, as long as its stamp has not settled.
 	maxRehashed = 32 << 20
 	maxETags    = 16384
-	// clockStep is the coarsest resolution of a file's times. Within it, a file can change again and keep its stamp.
+	// clockStep is the coarsest resolution of file timestamps. Within that time, a file can change again and keep its stamp.
 	clockStep = 2 * time.Second
 )
 
-// stamp differs between any two contents of a file, even if a build has set their size and modification time.
+// stamp identifies one version of a file. It changes with the content, even if a build has kept the size and the modification time.
 type stamp struct {
 	device, inode  uint64
 	size, modified int64
-	changed        int64 // Unix time in nanoseconds, which no program can set; 0 if the system lacks it, and then also device and inode
+	changed        int64 // ctime in Unix nanoseconds, which no program can set; if the system lacks it, it is 0, as are device and inode
 }
 
 func (s stamp) isSettled() bool {
 	return s.changed != 0 && time.Since(time.Unix(0, s.changed)) > clockStep
 }
 
-// etags has the ETags of the files that were served. Up to maxHashed, they depend only on the content, so all nodes agree, and a new
-// build invalidates only what it has changed. The zero value is ready, and safe for concurrent use.
+// etags caches the ETags of the files that were served. For files up to maxHashed, an ETag depends only on the content, so all nodes agree,
+// and a new build invalidates only the files that it has changed. The zero value is ready, and safe for concurrent use.
 type etags struct {
 	hashing singleflight.Group
 
 	mu    sync.Mutex
-	known map[stamp]string // no stamp that has yet to settle, and at most maxETags; guarded by mu
+	known map[stamp]string // has no stamp that may still settle, and at most maxETags entries; guarded by mu
 }
 
 func (e *etags) of(f *file) (string, error) {
@@ -71,7 +71,7 @@ func (e *etags) lookUpOrHash(f *file, s stamp) (string, error) {
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.known == nil || len(e.known) == maxETags { // most belong to earlier builds
+	if e.known == nil || len(e.known) == maxETags { // when the cache is full, most entries belong to earlier builds
 		e.known = map[stamp]string{}
 	}
 	e.known[s] = etag

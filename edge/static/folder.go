@@ -21,7 +21,7 @@ const (
 	indexFile = "index.html"
 	// wellKnown is the one hidden folder that is meant for the public (RFC 8615).
 	wellKnown = "/.well-known/"
-	// maxLinks is more links than os.Root follows for one name.
+	// maxLinks exceeds the number of symbolic links that os.Root follows for one name.
 	maxLinks = 64
 )
 
@@ -95,7 +95,7 @@ func resolve(path string) string {
 	}
 }
 
-// folder is the site as one request sees it. It stays the same build if a link to it is switched meanwhile.
+// folder is the site as one request sees it. It keeps referring to the same build, even if a link to the folder is switched meanwhile.
 type folder struct{ root *os.Root }
 
 func openFolder(dir string) (folder, error) {
@@ -111,7 +111,8 @@ func (d folder) has(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// spell returns a name as the folder spells it. macOS stores "é" as two code points, where a page has one, and Linux tells them apart.
+// spell returns name in the Unicode normalization form that the folder uses. macOS stores "é" as two code points where a page has one,
+// and Linux treats the two forms as different names.
 func (d folder) spell(name string) string {
 	if norm.NFC.IsNormalString(name) && norm.NFD.IsNormalString(name) {
 		return name
@@ -141,7 +142,7 @@ func (d folder) leadsToHidden(name string) bool {
 
 		target, err := d.root.Readlink(next)
 		switch {
-		case err != nil: // next is no link
+		case err != nil: // next is not a link
 			resolved = next
 		case links == maxLinks:
 			return true
@@ -163,7 +164,7 @@ type file struct {
 // content returns a reader with its own position.
 func (f *file) content() *io.SectionReader { return io.NewSectionReader(f, 0, f.info.Size()) }
 
-// open is like openAny for a file that the public may read.
+// open is like openAny, but returns errForbidden if the name leads to a hidden file.
 func (d folder) open(name string) (*file, error) {
 	opened, err := d.openAny(name)
 	if err != nil {
@@ -176,7 +177,8 @@ func (d folder) open(name string) (*file, error) {
 	return opened, nil
 }
 
-// openAny returns fs.ErrNotExist for anything but a regular file. Any error besides that and errForbidden may pass.
+// openAny opens a regular file, even a hidden one, and returns fs.ErrNotExist for any other kind of file. Errors other than fs.ErrNotExist
+// and errForbidden may be temporary.
 func (d folder) openAny(name string) (*file, error) {
 	opened, err := d.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO would wait for its writer
 	if err != nil {
@@ -204,8 +206,8 @@ func classify(err error) error {
 	return err
 }
 
-// openEncoded returns the first compressed copy that exists, or else the original. An older copy belongs to an earlier build. Only
-// seconds count, because some compressors copy no more of the original's time.
+// openEncoded returns the first current compressed copy of a file and its encoding, or else the original. A copy that is older than the
+// original belongs to an earlier build. Times are compared in whole seconds, because some compressors copy only the original's seconds.
 func (d folder) openEncoded(original *file, accepted []encoding) (*file, string) {
 	for _, e := range accepted {
 		encoded, err := d.open(original.name + e.suffix)

@@ -26,7 +26,7 @@ func (w *response) serveContent(r *http.Request, f *file, encoding string) {
 	http.ServeContent(w, r, "", time.Time{}, f.content())
 }
 
-// WriteHeader adds Content-Encoding only now, because http.ServeContent would otherwise omit the length.
+// WriteHeader completes the headers, and counts the response. Content-Encoding is set only here, or http.ServeContent would omit the length.
 func (w *response) WriteHeader(status int) {
 	header := w.Header()
 	if (status == http.StatusOK || status == http.StatusPartialContent) && w.encoding != "" {

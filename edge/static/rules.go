@@ -14,7 +14,7 @@ import (
 // placeholder matches a name such as ":id", in a rule's path or in a header's value.
 var placeholder = regexp.MustCompile(`:[A-Za-z]\w*`)
 
-// rules are the blocks of a file _headers, in its order. They never change once parsed.
+// rules are the blocks of a _headers file, in the file's order. They never change once parsed.
 type rules []*rule
 
 // rule has the headers for the requests that match its pattern.
@@ -28,7 +28,7 @@ type rule struct {
 // field is a header with a canonical name. Its value may have placeholders.
 type field struct{ name, value string }
 
-// match combines the rules for a request as Cloudflare Pages does: the values of a header add up, unless a later rule removes it.
+// match combines the rules for a request as Cloudflare Pages does: the values of a header accumulate, unless a later rule removes it.
 // The headers in forFile describe the requested file, and would be wrong for an error, a redirect or the fallback page.
 func (all rules) match(host, target string) (forPath, forFile overrides) {
 	if len(all) == 0 {
@@ -83,7 +83,7 @@ func describesFile(name string) bool {
 	return setsLifetime(name) || slices.Contains([]string{"Content-Type", "Content-Encoding", "Content-Disposition", "Etag", "Last-Modified"}, name)
 }
 
-// overrides has the values that replace the node's own, by canonical name. A header without values is removed.
+// overrides has the header values that replace the node's defaults, by canonical name. A header without values is removed.
 type overrides map[string][]string
 
 func (o overrides) add(name, value string) {
@@ -104,8 +104,8 @@ func (o overrides) applyTo(header http.Header) {
 	}
 }
 
-// forFallback returns what applies to the page that stands in for a missing file. No rule can make a cache keep that page for longer,
-// because the file may come with the next build.
+// forFallback returns the overrides for the fallback page that is sent in place of a missing file. Only no-store is kept: no rule may make
+// a cache keep that page longer, because the next build may add the file.
 func (o overrides) forFallback() overrides {
 	if accepts(strings.Join(o["Cache-Control"], ","), "no-store") {
 		return overrides{"Cache-Control": {"no-store"}}

@@ -16,7 +16,7 @@ import (
 const (
 	// rulesName is the file in which a site sets its headers, in the format of Netlify and Cloudflare Pages.
 	rulesName = "_headers"
-	// misnamedRules is what Notepad and TextEdit make of that name.
+	// misnamedRules is the name under which Notepad and TextEdit save that file.
 	misnamedRules = rulesName + ".txt"
 	maxRulesSize  = 1 << 20
 )
@@ -53,7 +53,7 @@ type rulesFile struct {
 	rules  rules       // parsed from source; guarded by mu
 }
 
-// of returns the rules of a request's build, and logs their problems when they have changed. Its errors may pass.
+// of returns the rules of a request's build, and logs their problems when the rules have changed. Its errors may be temporary.
 func (f *rulesFile) of(dir folder) (rules, error) {
 	f.mu.Lock()
 	known, knownRules := f.source.settled, f.rules
@@ -80,14 +80,14 @@ func (f *rulesFile) of(dir folder) (rules, error) {
 	return f.rules, nil
 }
 
-// rulesSource is what a build has under rulesName. The zero value stands for no file.
+// rulesSource is the unparsed _headers file of a build. The zero value means that there is no such file.
 type rulesSource struct {
 	content  []byte
 	unusable error // why there is no content, or nil
 	settled  stamp // zero unless the file's stamp had settled
 }
 
-// readRules leaves the content out if the file has the known stamp. Its errors may pass.
+// readRules reads a build's _headers file. It omits the content if the file still has the known stamp. Its errors may be temporary.
 func readRules(dir folder, known stamp) (source rulesSource, err error) {
 	f, err := dir.openAny(rulesName)
 	switch {
@@ -118,7 +118,7 @@ func readRules(dir folder, known stamp) (source rulesSource, err error) {
 	return source, err
 }
 
-// parse returns the valid rules, and problems that name the file in dir.
+// parse returns the valid rules and the problems. Each problem begins with the path of the _headers file in dir.
 func (s rulesSource) parse(dir string) (valid rules, problems []error) {
 	text, err := usertext.Clean(s.content)
 	switch {

@@ -23,7 +23,7 @@ const (
 	maxProblems = 20
 )
 
-// framingHeaders tell a client where a response ends, or what becomes of its connection.
+// framingHeaders tell a client where a response ends, or what happens to the connection afterwards.
 var framingHeaders = []string{
 	"Connection", "Content-Length", "Content-Range", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
@@ -44,11 +44,11 @@ var (
 // rulesParser reads the lines of a file _headers.
 type rulesParser struct {
 	rules     rules
-	current   *rule // takes the next header; nil before the first path, and not among the rules after a bad one
+	current   *rule // receives the next header; nil before the first path, and a throwaway rule after an invalid path
 	afterPath bool  // the previous line was a path
 }
 
-// parseRules returns the rules of a clean text without its bad lines, and an error with the number of each of those.
+// parseRules parses the result of usertext.Clean. It skips bad lines, and returns an error with the line number for up to maxProblems.
 func parseRules(text string) (rules, []error) {
 	var p rulesParser
 	var problems []error
@@ -75,7 +75,7 @@ func (p *rulesParser) parseLine(line string) error {
 		}
 		return err
 	case mistypedPath.MatchString(line):
-		p.current = &rule{} // or the previous path would get the headers that follow
+		p.current = &rule{} // otherwise the previous path would get the headers that follow
 		return errors.New("expected a path that begins with /, or a header as in 'Name: value'")
 	case p.current == nil:
 		return errors.New("a header needs a path in a line above it, such as /*")
@@ -119,7 +119,7 @@ func checkText(line string) error {
 	return nil
 }
 
-// splitAddress returns the parts of a rule's first line. The host is empty unless that is a URL.
+// splitAddress returns the host and the path in a rule's first line. The host is empty unless the line is a URL.
 func splitAddress(line string) (host, target string, err error) {
 	if strings.HasPrefix(line, "/") {
 		return "", line, nil
@@ -133,7 +133,7 @@ func splitAddress(line string) (host, target string, err error) {
 	return host, "/" + target, nil
 }
 
-// translate returns the regular expression for a host or a path, given those for a splat and for a placeholder.
+// translate returns the regular expression for a host or a path. forSplat is the expression for "*", and forPlaceholder for ":name".
 func translate(text, forSplat, forPlaceholder string) string {
 	var pattern strings.Builder
 	done := 0

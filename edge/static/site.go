@@ -76,8 +76,8 @@ func (s *Site) match(r *http.Request) (target string, isShared, ok bool) {
 	return target, isShared, ok
 }
 
-// hasAnswer reports whether the site has a page for a browser's navigation, or else a file with an extension. So the programs that call
-// the node at a shared path keep getting its answers.
+// hasAnswer reports whether the site should answer at a shared path: with a page for a browser's navigation, or else with a file that has
+// an extension. Programs that call the node's API at such a path therefore keep getting the node's responses.
 func (s *Site) hasAnswer(r *http.Request, target string) bool {
 	name, ok := nameOf(target)
 	if !ok || !asksForPage(r) && path.Ext(target) == "" {
@@ -102,6 +102,7 @@ func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	w := &response{ResponseWriter: plain, count: s.cfg.Count}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	target, _, _ := s.match(r)
+
 	dir, err := openFolder(s.cfg.Dir)
 	if err != nil {
 		s.warnings.Warn("cannot open --static, so the site answers with status 503", "err", err)
@@ -109,6 +110,7 @@ func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer dir.close()
+
 	err = s.serve(w, r, dir, target)
 	switch {
 	case err == nil:
@@ -124,7 +126,7 @@ func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve has written nothing if it fails.
+// serve answers with the file for target, a redirect or the fallback page. If it fails, it has written nothing.
 func (s *Site) serve(w *response, r *http.Request, dir folder, target string) error {
 	if target == "" {
 		redirectToFolder(w, r)
@@ -158,7 +160,7 @@ func (s *Site) serve(w *response, r *http.Request, dir folder, target string) er
 	return err
 }
 
-// serveFile sends a file, or its compressed copy. It has set no header if it fails.
+// serveFile sends a file, or its compressed copy. If it fails, it has set no header.
 func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, custom overrides) error {
 	original, err := dir.open(name)
 	if err != nil {
@@ -211,7 +213,7 @@ func describe(r *http.Request, dir folder, f *file, custom overrides) (mediaType
 	return mediaType, encoding
 }
 
-// serveDecoded ends the connection if the file turns out to be damaged, so that the browser keeps no part of it.
+// serveDecoded sends a file decompressed. If that fails, it aborts the response, so that the browser keeps no part of the file.
 func (s *Site) serveDecoded(w *response, r *http.Request, f *file, encoding string) {
 	err := s.decoders.serve(w, r, f, encoding)
 	if errors.Is(err, errDamaged) {
@@ -222,7 +224,8 @@ func (s *Site) serveDecoded(w *response, r *http.Request, f *file, encoding stri
 	}
 }
 
-// redirectToFolder adds a slash, on which the page's relative links depend. The location is relative too, so it keeps a proxy's prefix.
+// redirectToFolder redirects to the same path with a trailing slash, on which the page's relative links depend. The location is relative
+// too, so it keeps a proxy's prefix.
 func redirectToFolder(w http.ResponseWriter, r *http.Request) {
 	location := "./" + url.PathEscape(path.Base(r.URL.Path)) + "/?" + r.URL.RawQuery
 	w.Header().Set("Location", strings.TrimSuffix(location, "?"))

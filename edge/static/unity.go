@@ -15,14 +15,14 @@ const (
 	unityFolder = "Build"
 	// fallbackSuffix ends the names of a build with "Decompression Fallback", whose loader can decompress them too, though slowly.
 	fallbackSuffix = ".unityweb"
-	// maxMarkerEnd is how far into such a file its marker can reach. In gzip, the marker follows the file's name.
+	// maxMarkerEnd is the offset by which the marker in such a file has ended. In gzip, the marker follows the file's name.
 	maxMarkerEnd = 512
 )
 
 var (
 	// unityName matches the compressed files of a build. With "Name Files As Hashes", some versions leave only the last extension.
 	unityName = regexp.MustCompile(`(\.(data|wasm|mem|symbols\.json|(framework|worker|asm)\.js)|^[0-9a-f]{32}\.(js|json))\.(br|gz)$`)
-	// unityScript matches the scripts that show a folder to have a build.
+	// unityScript matches the names of the scripts that identify a folder as a Unity build.
 	unityScript = regexp.MustCompile(`\.(loader\.js|framework\.js(\.br|\.gz)?)$`)
 )
 
@@ -51,7 +51,8 @@ func describeUnity(r *http.Request, dir folder, f *file) (mediaType, encoding st
 	}
 }
 
-// hasUnityBuild tells Unity's game.wasm.gz from that of other engines, whose pages often fetch and decompress it themselves.
+// hasUnityBuild reports whether subfolder contains a Unity build. That distinguishes Unity's game.wasm.gz from the same file of another
+// engine, whose page often fetches and decompresses the file itself.
 func hasUnityBuild(dir folder, subfolder string) bool {
 	if path.Base(subfolder) == unityFolder {
 		return true

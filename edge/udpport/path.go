@@ -8,17 +8,17 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// path is a client's address together with the node's address that the client has called. Answers must come from the latter,
-// because clients and NATs drop packets from any other. As a net.Addr, it is the client's address.
+// path is a client's address together with the node's address to which the client sends. Replies must come from that same address of the
+// node, because clients and NATs drop packets from any other. As a net.Addr, a path is the client's address.
 type path struct {
 	*net.UDPAddr
 	source []byte // the control message that sets a packet's source; nil leaves the choice to the kernel
 }
 
-// controlSize holds the packet information of IPv4 and of IPv6 together.
+// controlSize is a buffer size that holds the packet information of IPv4 and of IPv6 together.
 const controlSize = 128
 
-// reportDestinations makes the kernel add the destination to each packet that a socket on all addresses receives.
+// reportDestinations makes the kernel report the destination address of each received packet, if the socket listens on all addresses.
 func reportDestinations(socket *net.UDPConn) {
 	if !socket.LocalAddr().(*net.UDPAddr).IP.IsUnspecified() {
 		return
@@ -29,7 +29,7 @@ func reportDestinations(socket *net.UDPConn) {
 	}
 }
 
-// sourceCache converts the control message of a received packet to that of its answers. It remembers the last result,
+// sourceCache converts the control message of a received packet to the control message for the replies. It remembers the last result,
 // because most packets have the same destination.
 type sourceCache struct{ received, source []byte }
 
