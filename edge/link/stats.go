@@ -60,7 +60,7 @@ func (l *Links) Peers() []Peer {
 			s.addStatsTo(&out[i])
 		}
 	}
-	return slices.DeleteFunc(out, func(p Peer) bool { return p == Peer{Lease: p.Lease} }) // omits peers whose links are still being opened ahead
+	return slices.DeleteFunc(out, func(p Peer) bool { return p == Peer{Lease: p.Lease} }) // omits peers whose links are only opening ahead
 }
 
 // Unreachable returns the peers that this node has failed to reach for at least d. It ignores accepted links, because only

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// maxHandledBytes limits one room's list, so that its JSON fits in one call between nodes.
+	// maxHandledBytes limits one room's list of handled messages, so that its JSON fits in one call between nodes.
 	maxHandledBytes = 128 << 10
-	// handledOverhead is the size that an entry counts for, in addition to its user ID.
+	// handledOverhead is the size that is charged for an entry, in addition to its user ID.
 	handledOverhead = 32
 	// maxHandoverBytes limits the lists that a node keeps for one app.
 	maxHandoverBytes = 16 << 20
@@ -41,7 +41,7 @@ type Handover struct {
 	ProbesStore bool `json:",omitempty"`
 	// Tried lists the backends that have failed to load or commit the room.
 	Tried []wire.BackendID `json:",omitempty"`
-	// Unproven means that the row was confirmed only for the transfer. Any client can make up a room, so a refusal removes it.
+	// Unproven means that the row was confirmed only for the transfer. Any client can invent a room ID, so a refusal removes the row.
 	Unproven bool `json:",omitempty"`
 	// ReturnTo is the backend that gets the room back if To refuses it, or 0.
 	ReturnTo wire.BackendID `json:",omitempty"`
@@ -50,7 +50,7 @@ type Handover struct {
 // handledList keeps the newest entries that fit in maxHandledBytes.
 type handledList struct {
 	entries []tunnel.Handled // oldest first
-	bytes   int              // what the entries count for
+	bytes   int              // the size charged for the entries
 }
 
 func (l *handledList) add(h tunnel.Handled) {
@@ -62,8 +62,8 @@ func (l *handledList) add(h tunnel.Handled) {
 	}
 }
 
-// AcceptHandover keeps a list until the room's first session opens on the backend q.To. It fails unless that backend has a
-// tunnel to this node and the required store.
+// AcceptHandover keeps a room's list of handled messages until the room's first session opens on the backend q.To. It fails unless that
+// backend has a tunnel to this node and the required store.
 func (mv *mover) AcceptHandover(q Handover) error {
 	t := mv.backends.Tunnel(q.To)
 	switch {
@@ -74,10 +74,12 @@ func (mv *mover) AcceptHandover(q Handover) error {
 	case q.Store != 0 && t.store != q.Store:
 		return fmt.Errorf("backend %d has another store, so %w", q.To, ErrOtherStore)
 	}
+
 	_, remembered := mv.tried.add(q.Key, q.Tried...)
-	if !remembered { // the room could circle
+	if !remembered { // without that record, the room could move between backends forever
 		return errTooManyTried
 	}
+
 	mv.arrivals.expect(arrivalKey{q.Key, q.To}, q.Unproven && !q.Probe, q.ReturnTo)
 	if len(q.Handled) > 0 {
 		mv.handovers.put(q)
@@ -92,6 +94,7 @@ func (mv *mover) sendHandover(h *HostedRoom) {
 		return
 	}
 	h.handedOver = true
+
 	list := mv.handovers.take(h.room.Key, h.backend.id)
 	if !tunnel.SupportsMoves(h.tunnel.Conn) {
 		return
@@ -131,6 +134,7 @@ func (s *handovers) put(q Handover) {
 	for _, h := range q.Handled {
 		kept.add(h)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rooms.Take(q.Key)

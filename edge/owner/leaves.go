@@ -37,7 +37,7 @@ type Leaves struct {
 type ledger struct {
 	rooms   map[wire.RoomID]map[leaveKey]*Leave // has no empty entry
 	loading map[wire.RoomID]bool                // rooms whose notifications stay queued
-	count   int                                 // of the notifications in rooms; at most maxLeaves
+	count   int                                 // the number of notifications in rooms; at most maxLeaves
 }
 
 type leaveKey struct {
@@ -72,11 +72,13 @@ func (l *ledger) remove(id wire.RoomID, key leaveKey) {
 func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo TunnelID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	l := q.ledgerOf(p)
 	key := leaveKey{s.User, s.Conn}
 	if l.rooms[s.Room][key] != nil || l.count >= maxLeaves {
 		return
 	}
+
 	if l.rooms[s.Room] == nil {
 		l.rooms[s.Room] = make(map[leaveKey]*Leave)
 	}
@@ -123,6 +125,7 @@ func (q *Leaves) filter(p Process, onlyRoom *wire.RoomID, keep func(*Leave) bool
 	if l == nil {
 		return
 	}
+
 	rooms := l.rooms
 	if onlyRoom != nil {
 		rooms = map[wire.RoomID]map[leaveKey]*Leave{*onlyRoom: l.rooms[*onlyRoom]}
@@ -156,6 +159,7 @@ func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
 	if !ok {
 		return
 	}
+
 	if t := q.backends.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
 		queued := q.queueOn(t, onlyRoom)
 		if queued {
@@ -168,8 +172,8 @@ func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
 	}
 }
 
-// queueOn queues the pending notifications on a tunnel of this node, and reports whether there were any. It holds q.mu
-// meanwhile, so that they cannot arrive after the user's next join. The caller must flush the tunnel.
+// queueOn queues the pending notifications on a tunnel of this node, and reports whether there were any. It holds q.mu while it does so,
+// so that a notification cannot arrive after the user's next join. The caller must flush the tunnel.
 func (q *Leaves) queueOn(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
 	if t.defersLeaves.Load() {
 		return false
@@ -206,6 +210,7 @@ func (q *Leaves) sweep() {
 		}
 	}
 	q.mu.Unlock()
+
 	now := time.Now()
 	for i, p := range pending {
 		entry, live := lookupProcess(q.env.Table, p)
@@ -213,7 +218,8 @@ func (q *Leaves) sweep() {
 			q.MarkUnsent(p, nil) // the link may end before it delivers the notifications
 		}
 		q.Send(p, nil)
-		useful := live || !q.protocolOf(p).Traits().Sessions && i < maxLedgers // such a backend may return with its users
+		// A backend that tracks users instead of sessions may return with those users, even after it is gone.
+		useful := live || !q.protocolOf(p).Traits().Sessions && i < maxLedgers
 		q.filter(p, nil, func(lv *Leave) bool { return useful && now.Sub(lv.Since) < leaveTTL })
 	}
 }

@@ -65,7 +65,7 @@ func (r *registrar) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.C
 	}
 }
 
-// securing returns a connection that meets the requirements for TLS, or else the reason for a refusal.
+// securing is a function that returns a connection which meets the requirements for TLS, or else the reason for a refusal.
 type securing func(context.Context) (_ net.Conn, refusal string)
 
 func (r *registrar) accept(nc net.Conn, tlsConfig *tls.Config) {
@@ -108,6 +108,7 @@ func (r *registrar) startConn(nc net.Conn, secure securing) {
 		r.refuse(nc, refusedLimit)
 		return
 	}
+
 	open := &r.env.Stats.TunnelConns
 	open.Add(1)
 	r.env.Go(func(ctx context.Context) {
@@ -125,13 +126,14 @@ func (r *registrar) startConn(nc net.Conn, secure securing) {
 	})
 }
 
-// addUnregistered reports whether nc has got a place. When Config.MaxTunnels is reached, it evicts another unregistered
-// connection, so that idle connections cannot lock backends out.
+// addUnregistered admits a connection that has not registered yet, and reports whether there was space for it. When Config.MaxTunnels is
+// reached, it evicts another unregistered connection, so that idle connections cannot lock backends out.
 func (r *registrar) addUnregistered(nc net.Conn) bool {
 	if r.env.Stats.TunnelConns.Load() < int64(r.env.Config.MaxTunnels) {
 		r.unregistered.Add(nc, r.env.Config.MaxTunnels)
 		return true
 	}
+
 	evicted, ok := r.unregistered.Add(nc, 0)
 	if !ok {
 		r.unregistered.Remove(nc)
@@ -150,6 +152,7 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 		raw.Close()
 		refusal = tunnel.ReasonPanic
 	})
+
 	began := time.Now()
 	secured, refusal := secure(ctx)
 	handshakeTime := time.Since(began)
@@ -157,7 +160,8 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 		raw.Close()
 		return nil, nil, refusal
 	}
-	permit := lease.Permit{Node: r.env.Lease} // until the backend has proved its app
+
+	permit := lease.Permit{Node: r.env.Lease} // not exempt from the lease until the backend has proved its app
 	cfg := r.env.Tunnel
 	cfg.Region = r.env.Config.Region
 	cfg.NodeLease = lease.Permit{Node: r.env.Lease, Waived: func() bool { return permit.Exempt() }}
@@ -166,10 +170,12 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 		_, refusal := r.authenticate(reg)
 		return refusal == ""
 	}
+
 	reg, conn, err := tunnel.Accept(ctx, secured, cfg)
 	if err != nil {
 		return nil, nil, tunnel.ReasonOf(err)
 	}
+
 	_, isTLS := secured.(*tls.Conn)
 	reg.IsNear = isTLS && handshakeTime < nearHandshake
 	if app, refusal := r.authenticate(reg); refusal == "" {
@@ -183,6 +189,7 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 func (r *registrar) negotiateTLS(ctx context.Context, conn *pipe.Conn, tlsConfig *tls.Config) (_ net.Conn, refusal string) {
 	conn.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	defer conn.SetReadDeadline(time.Time{})
+
 	first, err := conn.PeekByte()
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):

@@ -61,6 +61,7 @@ func (s *HostedSession) Send(seq uint64, payload []byte, unreliable bool) {
 			}
 		}
 	}
+
 	if s.info.Kind.IsRequest() {
 		s.toBackend.Acked(seq) // the body is never resent, so it never counts as in flight in a crash
 	}
@@ -76,7 +77,7 @@ func (s *HostedSession) Ack(seq uint64) {
 	}
 }
 
-// Repeat implements room.Channel. Without a tunnel it does nothing, because the next channel starts with the backend's count.
+// Repeat implements room.Channel. Without a tunnel it does nothing, because the next channel starts with the backend's sequence number.
 func (s *HostedSession) Repeat(first uint64) {
 	if h := s.hosted; s.state == sessionOpen {
 		h.downlink.Repeat(s.info, first)
@@ -90,10 +91,12 @@ func (t *Tunnel) Acked(channel uint32, seq uint64) {
 	if s == nil {
 		return
 	}
+
 	if s.info.Kind == tunnel.StreamedRequest { // the acknowledgement only opens the body's window
 		s.client.Acked(&t.batch, seq)
 		return
 	}
+
 	action, isNew := s.toBackend.Acked(seq)
 	if action == delivery.Send {
 		if isNew {
@@ -110,12 +113,14 @@ func (t *Tunnel) ToSession(channel uint32, _ uint64, payload []byte, unreliable 
 		t.env.Stats.DroppedNoSession.Add(1)
 		return
 	}
+
 	if t.provesRoom(s) {
 		s.hosted.confirmRow()
 	}
 	if s.info.Kind.IsRequest() && !unreliable {
 		s.response.observe(payload)
 	}
+
 	s.client.Deliver(&t.batch, payload, unreliable)
 	t.batch.RecordDelivery(payload, 1)
 }
@@ -127,6 +132,7 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 		return
 	}
 	defer h.room.Unlock()
+
 	found := false
 	for _, a := range h.audiences {
 		found = a.ToUser(&t.batch, user, payload) || found
@@ -135,6 +141,7 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 		found = h.room.ToUser(&t.batch, user, payload) || found
 	}
 	h.driver.Heard(found)
+
 	if !found {
 		t.env.Stats.DroppedNoSession.Add(1)
 		return
@@ -150,12 +157,14 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 		return
 	}
 	defer h.room.Unlock()
+
 	var excluded Client
 	if except != 0 && len(h.audiences) > 0 {
 		if s := t.channels.Get(except); s != nil {
 			excluded = s.client
 		}
 	}
+
 	n := 0
 	for _, a := range h.audiences {
 		n += a.ToAll(&t.batch, excluded, payload, unreliable)
@@ -163,6 +172,7 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 	if h.local {
 		n += h.room.ToAll(&t.batch, except, payload, unreliable)
 	}
+
 	t.env.Stats.Broadcasts.Add(1)
 	t.batch.RecordDelivery(payload, n)
 }
@@ -185,6 +195,7 @@ func (t *Tunnel) lockRoom(id wire.RoomID, epoch wire.Epoch) *HostedRoom {
 		t.env.Stats.DroppedStaleEpoch.Add(1)
 		return nil
 	}
+
 	h.confirmRow()
 	h.room.Lock()
 	if h.tunnel != t {
@@ -206,6 +217,7 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 		}
 		return
 	}
+
 	t.env.Stats.DroppedNoSession.Add(1)
 	if row.Tentative {
 		t.owner.ConfirmRow(t.key(id), row.Epoch)
@@ -225,7 +237,7 @@ func (s *HostedSession) AckNow(seq uint64) {
 	}
 }
 
-// KeepRoundTrip records the client's round trip, which follows each later Open of the session. It needs no lock.
+// KeepRoundTrip records the client's round trip, which is sent to the backend after each later Open of the session. It needs no lock.
 func (s *HostedSession) KeepRoundTrip(micros uint32) { s.roundTrip.Store(micros) }
 
 // RoundTrip implements room.Channel.

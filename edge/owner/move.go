@@ -58,7 +58,7 @@ type MoveRequest struct {
 	// Force takes the room from a backend that fails to save it, as DiscardState does, and lets ctx cancel the move at any step.
 	// Such a move does not wait for requests.
 	Force bool
-	// CutsNothing gives up the move with ErrRequestsOpen if a request or a stream outlasts the stop time.
+	// CutsNothing makes the move fail with ErrRequestsOpen if a request or a stream outlasts the stop time.
 	CutsNothing bool `json:",omitempty"`
 	// Trial brings the room back if the target refuses it.
 	Trial bool `json:",omitempty"`
@@ -77,7 +77,7 @@ type mover struct {
 	hostedRoom func(*room.Room, wire.BackendID, wire.Epoch) *HostedRoom // creates it if necessary; nil for another assignment
 
 	// These fields have their own locks, and their entries expire.
-	handovers *handovers       // what the previous backends of rooms have handled, until the next one has got it
+	handovers *handovers       // the handled messages from each room's previous backend, until the next backend has them
 	arrivals  *arrivals        // whether the rooms that have moved here were loaded
 	tried     *triedBackends   // the backends on which a room has failed
 	failures  *handlerFailures // how often in a row the handlers of a room have failed
@@ -103,10 +103,10 @@ type move struct {
 	saveFailed chan struct{}     // signaled when a forced move need not wait for the backend
 
 	// The room's lock guards these fields. Once the move is decided, its own goroutine may read state, err and handled without it.
-	state   moveState   // only advance changes it; HostedRoom.move names the move until it is moveEnded
+	state   moveState   // only advance changes it; HostedRoom.move points to the move until it is moveEnded
 	err     error       // why the move was canceled, or nil
 	handled handledList // grows only while the state awaits the backend
-	refusal *refusal    // the backend has failed to load the room, which the clients learn if the move fails; otherwise nil
+	refusal *refusal    // the backend's refusal to load the room, or nil; the clients get it if the move fails
 	loaded  bool        // the backend has loaded the room during the move, so it may have handled requests
 }
 
@@ -120,7 +120,7 @@ func (m *move) advance(event moveEvent) bool {
 	return true
 }
 
-// beginMove builds every move. The room must be locked, and have a tunnel and no move.
+// beginMove creates the room's move, and is the only place that does. The room must be locked, and have a tunnel and no move.
 func (h *HostedRoom) beginMove(first moveState, forced bool) *move {
 	m := &move{tunnel: h.tunnel, forced: forced, state: first, decided: make(chan struct{}), saveFailed: make(chan struct{}, 1)}
 	h.move = m
@@ -189,7 +189,7 @@ func (mv *mover) count(cause string, err error) {
 	}
 }
 
-// AwaitQuickRequests precedes a move that is in no hurry. It waits until the requests that a room has open now have ended, and delays
+// AwaitQuickRequests is called before a move that is not urgent. It waits until the room's currently open requests have ended, and delays
 // no other request meanwhile. It returns ErrRequestsOpen if one of them is slow or a stream.
 func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	t := mv.backends.Tunnel(mv.rooms.Row(key).Backend)
@@ -200,6 +200,7 @@ func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	if h == nil {
 		return nil
 	}
+
 	ended := h.requests().awaitQuick(ctx)
 	if !ended {
 		return ErrRequestsOpen
@@ -229,9 +230,11 @@ func (mv *mover) checkAfterWait(ctx context.Context, q MoveRequest, wait request
 		}
 		return false, ErrOvertaken
 	}
+
 	if h := wait.source.backend.hostedRoom(q.ID); q.CutsNothing && h != nil && len(h.requests().cutByMove()) > 0 {
 		return false, ErrRequestsOpen
 	}
+
 	err = ctx.Err()
 	if err == nil && time.Since(wait.began) > quickRequests { // the target may have failed meanwhile
 		err = try(mv.env, checkTarget)
@@ -246,6 +249,7 @@ func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, id wire.Roo
 	if h == nil {
 		return func() {}
 	}
+
 	requests := h.requests()
 	wasMoving := h.isMoving()
 	requests.finish(ctx, source.stopper.stopTime())
@@ -263,6 +267,7 @@ func (mv *mover) start(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom,
 		if h == nil {
 			return
 		}
+
 		switch {
 		case h.move != nil || r.Frozen():
 			err = errMoving
@@ -294,23 +299,26 @@ func (mv *mover) currentRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) 
 	return h
 }
 
-// run calls the steps of a move that has begun. If they fail before the backend has released the room, it continues there. If they
-// fail later, run commits an ordinary release, and any backend may load the room.
+// run calls the steps of a move that has begun. If they fail before the backend has released the room, the room continues on that
+// backend. If they fail later, run commits an ordinary release, and any backend may load the room.
 func (mv *mover) run(h *HostedRoom, m *move, steps func() error) error {
 	unfreeze := func() {
 		h.room.Unfreeze(nil)
 		m.advance(transferEnded)
 		h.endMove()
 	}
+
 	err := try(mv.env, steps)
 	if err == nil {
 		h.room.Update(unfreeze)
 		return nil
 	}
+
 	h.abortMove(m, err)
 	if m.state != moveReleased {
 		return err
 	}
+
 	mv.env.Go(func(ctx context.Context) { // the release also fences the transfer, and may have to wait for a quorum
 		defer h.room.Update(unfreeze)
 		m.tunnel.releaser.commit(ctx, h.room.ID, h.epoch)
@@ -326,6 +334,7 @@ func (mv *mover) awaitPeers(ctx context.Context, h *HostedRoom, m *move) {
 		}
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, forcedDrainTimeout)
 	defer cancel()
 	for _, peerIsDone := range m.drained {
@@ -345,8 +354,8 @@ func (mv *mover) awaitOrCancel(ctx context.Context, h *HostedRoom, m *move, done
 	}
 }
 
-// saveContext returns the context for the save and the transfer, which ends when the node stops. SaveRoom cannot be taken back, so an
-// operator who leaves ends only a move with MoveRequest.Force.
+// saveContext returns the context for the save and the transfer, which ends when the node stops. SaveRoom cannot be taken back, so the
+// operator's cancellation of ctx ends the move only with MoveRequest.Force.
 func (mv *mover) saveContext(ctx context.Context, force bool) (context.Context, context.CancelFunc) {
 	if !force {
 		ctx = context.WithoutCancel(ctx)
@@ -370,6 +379,7 @@ func (mv *mover) save(ctx context.Context, h *HostedRoom, m *move) error {
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	})
+
 	if m.forced {
 		mv.awaitOrForceRelease(ctx, h, m)
 	}
@@ -402,8 +412,10 @@ func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
 	if !isForcing {
 		return
 	}
+
 	t := m.tunnel
 	t.Disown(h.room.ID, h.epoch)
+
 	ctx, cancel := context.WithTimeout(ctx, forceTimeout)
 	defer cancel()
 	if err := t.Conn.Probe(ctx); err != nil {
@@ -411,6 +423,7 @@ func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
 		h.abortMove(m, errDetached)
 		return
 	}
+
 	h.room.Update(func() {
 		if m.state.isDecided() {
 			return
@@ -434,12 +447,14 @@ func (mv *mover) reassign(ctx context.Context, h *HostedRoom, m *move, handover 
 	if len(handover.Handled) == 0 { // the backend may never have loaded the room
 		handover.Handled = mv.handovers.take(key, h.backend.id)
 	}
+
 	if err := handOver(ctx, handover); err != nil {
 		return err
 	}
 	if err := mv.env.Placer.Transfer(ctx, key.App, key.ID, h.epoch, m.tunnel.Gen, handover.To); err != nil {
 		return err
 	}
+
 	m.tunnel.Conn.Downlink(key.ID, h.epoch).Released()
 	m.tunnel.Conn.Flush()
 	return nil
@@ -477,6 +492,7 @@ func (h *HostedRoom) endMove() {
 	if h.ended.Load() || h.Stale(h.owner.rooms.Row(h.room.Key)) { // the peers get NOT_OWNER, and their messages must wait for it
 		return
 	}
+
 	for _, a := range audiences {
 		a.Resume()
 	}
@@ -538,6 +554,7 @@ func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
 	if h := t.backend.hostedRoom(id); h != nil {
 		h.room.Update(func() { asked = h.saveSentOn == t }) // that move may have timed out
 	}
+
 	t.endSave(id, epoch, func(h *HostedRoom) {
 		if h.move.forced {
 			chans.Wake(h.move.saveFailed)

@@ -72,6 +72,7 @@ func (n nativeTunnel) Ended(string) bool {
 	if t.env.Stopping.Load() || t.superseded.Load() {
 		return false
 	}
+
 	t.env.CallWithRecover(func() { t.byTrace.report(orderly) })
 	if !orderly {
 		t.env.CallWithRecover(func() { t.byAcks.report(t.byTrace.isOn(), t.inFlight) })

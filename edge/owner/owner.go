@@ -7,7 +7,7 @@
 // A node has one of each of these parts:
 //   - backendSet (backend_set.go) has the backends that have attached.
 //   - registrar (listen.go, register.go) accepts tunnels within their limits (tunnel_limits.go), and chooses their region (region.go).
-//   - graceKeeper (graces.go) ends a backend that does not return. A silent one first waits for replacementSearch (silence.go).
+//   - graceKeeper (graces.go) ends a backend that does not return. For a silent one, it first waits for replacementSearch (silence.go).
 //   - rowKeeper (rows.go) confirms tentative rows, and removes unused ones.
 //   - [Creations] (creations.go) lets a new room wait until its backend has accepted it (create.go).
 //   - mover (move.go) moves a room to another backend, through the states of move_state.go. It also starts a move after a failure
@@ -19,7 +19,7 @@
 //   - crashReports (crash_reports.go) tells all nodes which rooms crash their backends.
 //   - playerRegions (players_region.go) records the region of each room's players, and follower (follow.go) moves rooms there.
 //
-// Each tunnel has one of each of these, which know it only as a backendConn (backend_conn.go):
+// Each tunnel has one of each of the following parts, which see the tunnel only as a backendConn (backend_conn.go):
 //   - reminders (reminders.go) keeps the table's reminders in step with the rooms' alarms.
 //   - postRelay (posts.go) passes the rooms' posts to their targets.
 //   - fetchRelay (fetches.go) passes the rooms' HTTP requests to other rooms.
@@ -27,7 +27,7 @@
 //   - failureReports (failures.go) commits the failures of handlers.
 //   - stopper (stopper.go) prepares a planned end. Like a move, it waits for requests with a requestWaiter (request_waiter.go), by
 //     the rules of stop_time.go.
-//   - byTrace (by_trace.go) finds a room that crashes its backends. The room's suspect waits for its try in probation.go.
+//   - byTrace (by_trace.go) finds a room that crashes its backends. The room's suspect call waits for its try in probation.go.
 //   - byAcks (by_acks.go) finds a message that crashes backends which cannot be traced.
 //
 // What differs between kinds of backends lies behind [Protocol] (protocol.go, native.go).
@@ -102,7 +102,7 @@ func ProcessOf(entry *placement.Backend) Process {
 	return Process{entry.App, entry.BackendName, entry.Native, entry.Incarnation}
 }
 
-// Deps is what the router supplies to an Owner. It sets the fields before the Owner is used, and they are constant afterwards.
+// Deps is what the router supplies to an Owner. The router sets the fields before the Owner is used, and they are constant afterwards.
 type Deps struct {
 	// Remote reaches the other nodes. It is required.
 	Remote Remote
@@ -118,7 +118,7 @@ type Deps struct {
 	Follow func(context.Context, FollowRequest) error
 	// Targets, if set, lets a room leave a backend that cannot load or commit it.
 	Targets Targets
-	// StartTargets, if set together with Targets, does the same for a room whose process fails to start.
+	// StartTargets, if set together with Targets, lets a room leave a backend on which its process fails to start.
 	StartTargets StartTargets
 	// Apps counts each open post and fetch as a request of its app. It is required.
 	Apps *entrance.AppLimits
@@ -150,7 +150,7 @@ type Owner struct {
 
 	env        *env.Env       // constant
 	rooms      *room.Registry // constant
-	lastSerial atomic.Uint64  // of the newest HostedSession, or 0 before the first; it only rises
+	lastSerial atomic.Uint64  // the serial of the newest HostedSession, or 0 before the first; it only rises
 }
 
 // New returns an Owner with no backends.
@@ -174,6 +174,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	o.unstartedMover = unstartedMover{&o.mover}
 	o.waitReporter = waitReporter{env: e, rooms: rooms, backends: backends}
 	o.crashReports = crashReports{env: e, deps: deps, log: &rooms.Crashes}
+
 	o.Leaves = Leaves{env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, ledgers: make(map[Process]*ledger)}
 	o.Creations = Creations{env: e, rooms: rooms, rows: &o.rowKeeper, entries: make(map[assignment]*creation)}
 	o.Faults.init(e)
@@ -200,6 +201,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	t.backendConn = backendConn{
 		Conn: conn, Version: reg.Version, env: o.env, process: p, store: reg.Store, rowOf: o.rooms.Row, ended: make(chan struct{}),
 	}
+
 	c := &t.backendConn
 	t.reminders = reminders{conn: c}
 	t.postRelay.init(c, o.rooms, &o.Deps)
@@ -211,6 +213,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
 	t.starts = startReports{tunnel: t, mover: o.unstartedMover}
 	t.starts.isProven.Store(len(reg.KeptRooms) > 0)
+
 	t.releaser = releaser{conn: c, rooms: o.rooms, rows: &o.rowKeeper, reminders: &t.reminders, failures: &t.failures}
 	t.byAcks = byAcks{conn: c, deps: &o.Deps, log: &o.rooms.InFlight, isolator: room.NewIsolator()}
 	t.byTrace = byTrace{conn: c, reports: &o.crashReports, sessionOn: t.sessionOn}
@@ -226,6 +229,7 @@ func (o *Owner) Sweep() {
 	if !o.env.Lease.Held() {
 		o.graceKeeper.noteOutage(time.Now())
 	}
+
 	o.rowKeeper.sweep()
 	o.graceKeeper.startMissing()
 	o.follower.sweep()
@@ -234,6 +238,7 @@ func (o *Owner) Sweep() {
 	o.Leaves.sweep()
 	o.mover.sweep()
 	o.Faults.sweep()
+
 	for _, b := range o.backendSet.all() {
 		b.departed.Sweep()
 		if t := b.tunnel.Load(); t != nil {
@@ -249,10 +254,12 @@ func (o *Owner) Reconcile(id wire.BackendID) bool {
 	if live {
 		o.registrar.regions.note(&entry)
 	}
+
 	b := o.backendSet.find(id)
 	if b == nil || live && entry.Node == o.env.Node {
 		return true
 	}
+
 	if !live {
 		o.removeBackend(b)
 	} else if t := b.tunnel.Load(); t != nil && t.Gen < entry.Gen {

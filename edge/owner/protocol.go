@@ -32,7 +32,7 @@ type Traits struct {
 	Sessions bool
 	// Epochs means that the backend's frames name the room's epoch.
 	Epochs bool
-	// Heartbeats means that the backend's program answers a probe, and not only its kernel.
+	// Heartbeats means that the backend's program answers a probe, rather than only its operating system.
 	Heartbeats bool
 	// Grace is how long the backend keeps its rooms after its tunnel has ended, unless it asks for less.
 	Grace time.Duration
@@ -56,7 +56,7 @@ type Departures interface {
 	Relay(entry *placement.Backend, sessions []tunnel.Session)
 }
 
-// A Driver follows one tunnel from its registration to its end.
+// A Driver handles the protocol-specific events of one tunnel, from its registration to its end.
 type Driver interface {
 	// Confirmed is called after the registration is confirmed, before any room uses the tunnel. It may block briefly.
 	Confirmed()
@@ -83,7 +83,7 @@ type RoomDriver interface {
 	Sending()
 	// Heard is called for each message of the backend to a user. found reports whether the user has a session.
 	Heard(found bool)
-	// Answered is called when the backend closes a user.
+	// Answered is called when the backend disconnects a user.
 	Answered()
 	// Stop is called when the room stops using the tunnel, after its sessions are paused.
 	Stop()

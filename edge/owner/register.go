@@ -67,13 +67,15 @@ func (r *registrar) ServeTunnel(ctx context.Context, reg *tunnel.Registration, c
 			conn.Close(refusal)
 		}
 	}
+
 	if refusal != "" {
 		r.logRefusal(remote, refusal, "app", app.String())
 	}
 }
 
 // mayAwaitRestore reports whether a rejected backend may belong to a lost cluster whose snapshot is not restored yet: the backend has
-// registered before, and this cluster has never had an app. A backend that starts with a wrong secret fails its first registration.
+// registered before, and this cluster has never had an app. A backend that merely has a wrong secret is not mistaken for such a backend,
+// because it fails its first registration.
 func (r *registrar) mayAwaitRestore(reg *tunnel.Registration) bool {
 	isReturning := reg.Serial > 1 || reg.RoomsUnread || len(reg.KeptRooms) > 0
 	return isReturning && !reg.ExistingApp && !r.env.Table.HasHadApps()
@@ -85,6 +87,7 @@ func (r *registrar) authenticate(reg *tunnel.Registration) (app wire.AppID, refu
 	secret := string(reg.Secret)
 	hash := sha256.Sum256([]byte(secret))
 	app = wire.AppIDOf(secret)
+
 	if reg.AppID != (wire.AppID{}) && reg.AppID != app {
 		// Only an app's first secret hashes to the app's ID, so look for this secret among the additional secrets of
 		// reg.AppID.
@@ -93,12 +96,14 @@ func (r *registrar) authenticate(reg *tunnel.Registration) (app wire.AppID, refu
 		}
 		return reg.AppID, refusedMismatch
 	}
+
 	if entry, ok := table.App(app); ok && entry.Listed {
 		if entry.HasSecret(hash) {
 			return app, ""
 		}
 		return app, refusedApp // the app's first secret was removed
 	}
+
 	if listed, ok := table.AppBySecret(hash); ok { // the backend sent an additional secret without the app's ID
 		return listed, ""
 	}
@@ -152,6 +157,7 @@ func (r *registrar) register(ctx context.Context, p Process, reg *tunnel.Registr
 			q.Replace = previous.ID
 			q.ReplaceGen = previous.Gen
 		}
+
 		got, err := r.commitRegistration(ctx, p, q)
 		if inUse, ok := errors.AsType[*placement.HeldError](err); ok {
 			q.Replace = inUse.Backend
@@ -162,6 +168,7 @@ func (r *registrar) register(ctx context.Context, p Process, reg *tunnel.Registr
 			r.logFailure(p, err)
 			return refusedTable
 		}
+
 		b := r.backends.findOrAdd(got.Backend)
 		if b == nil {
 			return refusedTable
@@ -180,6 +187,7 @@ func (r *registrar) requestFor(p Process, reg *tunnel.Registration) placement.Re
 		Region: placement.FoldRegion(r.regions.choose(p, reg, previous.Region, r.env.Config.Region)),
 		Secret: placement.SecretOf(string(reg.Secret)),
 	}
+
 	for _, kept := range reg.KeptRooms {
 		q.Holds = append(q.Holds, wire.Held(kept))
 	}
@@ -224,6 +232,7 @@ func (r *registrar) replacePreviousTunnel(ctx context.Context, previous *placeme
 		err := old.Conn.Probe(ctx)
 		return err == nil
 	}
+
 	refused := r.protocolOf(p).RefusesTakeover(ctx, p, isAlive)
 	switch {
 	case refused:

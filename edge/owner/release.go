@@ -47,10 +47,12 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 		t.env.Stats.DroppedStaleEpoch.Add(1)
 		return
 	}
+
 	isForMove := t.endSave(id, epoch, (*HostedRoom).releaseForMove)
 	if isForMove {
 		return
 	}
+
 	if row.Pending {
 		t.releaser.startOnceConfirmed(id, epoch, rest)
 	} else {
@@ -72,6 +74,7 @@ func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *p
 				rl.start(id, epoch, rest)
 				return nil
 			}
+
 			select {
 			case <-changed:
 			case <-c.ended:
@@ -83,8 +86,8 @@ func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *p
 	})
 }
 
-// start freezes the room, and commits its release in the background. rest has the times that have preceded the release, or is nil.
-// The caller must not hold the room's lock.
+// start freezes the room, and commits its release in the background. rest has the times of the AlarmRest that preceded the release, or is
+// nil. The caller must not hold the room's lock.
 func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	rl.rooms.Update(rl.conn.key(id), func(r *room.Room) {
 		hasSessions := false
@@ -95,10 +98,12 @@ func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.Rest
 		if r.Frozen() {
 			return
 		}
+
 		var pinning <-chan struct{}
 		if rest != nil {
 			pinning = rl.reminders.beginRest(id, epoch)
 		}
+
 		rl.rows.freezeWhile(r, nil, func(ctx context.Context) {
 			rl.failures.await(ctx, id)
 			if hasSessions {
@@ -109,7 +114,7 @@ func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.Rest
 				rl.commit(ctx, id, epoch)
 				return
 			}
-			if pinning != nil { // the table would take that pin for one of a later load
+			if pinning != nil { // after the release, the table would mistake that pin for one of a later load
 				chans.Wait(ctx, pinning)
 			}
 			rl.commitWithReminder(ctx, id, epoch, *rest)
@@ -132,10 +137,10 @@ func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoc
 	rl.answer(id, epoch, err)
 }
 
-// settle repeats propose until no proposal can remove the row any more. One that has failed may still commit, and would then give
-// the room to a second backend if the first had loaded it again.
+// settle repeats propose until it succeeds, or until no earlier proposal can remove the row any more. A failed proposal may still commit.
+// If the backend had loaded the room again by then, that commit would give the room to a second backend.
 //
-// An app that serves without a quorum accepts that, so its room does not wait.
+// An app that serves without a quorum accepts this risk, so its room does not wait.
 func (rl *releaser) settle(ctx context.Context, id wire.RoomID, epoch wire.Epoch, propose func() error) error {
 	c := rl.conn
 	for {
@@ -143,6 +148,7 @@ func (rl *releaser) settle(ctx context.Context, id wire.RoomID, epoch wire.Epoch
 		if err == nil || errors.Is(err, placement.ErrStale) || c.env.Table.ServesWithoutQuorum(c.process.App) {
 			return err
 		}
+
 		waited := chans.Wait(ctx, time.After(releasePause))
 		if !waited {
 			return err
@@ -161,6 +167,7 @@ func (rl *releaser) answer(id wire.RoomID, epoch wire.Epoch, err error) {
 		c.Disown(id, epoch)
 		return
 	}
+
 	rl.reminders.forget(id, epoch)
 	rl.deleted.forget(id, epoch)
 	c.env.Stats.RoomsReleased.Add(1)
@@ -168,13 +175,15 @@ func (rl *releaser) answer(id wire.RoomID, epoch wire.Epoch, err error) {
 	c.Conn.Flush()
 }
 
-// reserveVersion precedes the release of a room that has sessions, as after an exception. They may require the backend's version,
-// and the node that places the room next may not be theirs. After a failure, that version is only a preference.
+// reserveVersion keeps the backend's version for a room that is released although it has sessions, as after an exception. Those sessions
+// may require the version, and the node that places the room next may not be their node. If the reservation fails, the version is only
+// a preference.
 func (rl *releaser) reserveVersion(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	c := rl.conn
 	if c.Version == "" || c.env.Table.Level() < placement.MemosLevel {
 		return
 	}
+
 	until := time.Now().Add(c.env.Config.Hold)
 	if err := try(c.env, func() error { return c.env.Placer.ReserveVersion(ctx, c.process.App, id, epoch, until) }); err != nil {
 		c.env.LogFailedProposal("reserve version", c.process.App, id, err)
@@ -188,8 +197,8 @@ func (rl *releaser) RoomDeleted(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// forgetHomeIfDeleted keeps a deleted room from leaving its home to the next room of that name. It precedes the release, and commits
-// nothing if the table would keep no home anyway.
+// forgetHomeIfDeleted clears the home of a deleted room, so that the next room of that name does not inherit it. It must precede the
+// release, and commits nothing if the table would keep no home anyway.
 func (rl *releaser) forgetHomeIfDeleted(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	c := rl.conn
 	deleted := false

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file is the owner node's part in a request. It opens each attempt on one tunnel at most, and reports with a close code how
-// far the attempt has come. The client's node decides what follows.
+// This file is the owner node's part in a request. It opens each attempt on at most one tunnel, and reports with a close code how far
+// the attempt has progressed. The client's node decides what follows.
 
 // requestClient is the Client of a request on this node. It ignores the frames that concern only sessions.
 type requestClient struct{ room.Endpoint }
@@ -43,6 +43,7 @@ func (s *HostedSession) mayOpenExchange() bool {
 		s.Kick(wire.CodeNoProxy, "")
 		return false
 	}
+
 	if !s.info.Kind.IsRequest() {
 		return true
 	}
@@ -68,14 +69,14 @@ func (s *HostedSession) AwaitBody() bool {
 // endRequest closes an open request whose tunnel has ended or has lost the room.
 func (s *HostedSession) endRequest() {
 	code := wire.CodeUndelivered
-	if s.toBackend.Next() == 1 { // the body has not passed
+	if s.toBackend.Next() == 1 { // the body was never sent, so no handler has seen the request
 		code = wire.CodeUnhandled
 	}
 	s.Kick(code, "")
 }
 
-// returnRequests closes the open requests of a room that its backend has released on c. The backend has closed all that
-// it has begun.
+// returnRequests closes the open requests of a room that its backend has released on c, and marks them as unhandled. The backend has
+// already closed every request that it had begun to handle.
 func (h *HostedRoom) returnRequests(c *backendConn) {
 	for _, s := range h.sessions {
 		if h.tunnel != nil && &h.tunnel.backendConn == c && s.info.Kind.IsRequest() && s.state == sessionOpen {
@@ -92,7 +93,7 @@ func (s *HostedSession) isFiniteRequest() bool {
 
 // responseProgress is what the node has seen of a response. Only the tunnel's reader changes it, and anyone may read it.
 type responseProgress struct {
-	begun   atomic.Bool // the final head has passed; never cleared
+	begun   atomic.Bool // the final response head has been forwarded; never cleared
 	endless atomic.Bool // that head announces a stream without an end; set before begun
 }
 
@@ -100,6 +101,7 @@ func (p *responseProgress) observe(message []byte) {
 	if p.begun.Load() || len(message) == 0 {
 		return
 	}
+
 	flags := wire.ResponseFlags(message[0])
 	if flags&(wire.ResponseWhole|wire.ResponseInterim) == 0 {
 		var head wire.ResponseHead

@@ -59,8 +59,8 @@ func (k *rowKeeper) ConfirmRow(key room.Key, epoch wire.Epoch) {
 	})
 }
 
-// freezeWhile pauses the room's sessions and joins while commit runs in the background. Afterwards, it rejects the waiting
-// joins that denial concerns, unless that is nil. The caller must hold r's lock.
+// freezeWhile pauses the room's sessions and joins while commit runs in the background. Afterwards, if denial is not nil, it rejects the
+// waiting joins to which denial applies. The caller must hold r's lock.
 func (k *rowKeeper) freezeWhile(r *room.Room, denial *room.Denial, commit func(ctx context.Context)) {
 	r.Freeze()
 	r.AfterUnlock(func() {

@@ -14,10 +14,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file decides how long a silent backend keeps its rooms. Its process may only be paused, and may have the only copy of
-// them. So the node takes the rooms only if another backend can run them, or after Config.Hold.
+// This file decides how long a silent backend keeps its rooms. Its process may only be paused, and may have the only copy of the rooms.
+// So the node takes the rooms only if another backend can run them, or after Config.Hold.
 //
-// These rules only delay the end of a backend, so they cannot give a room two backends. Its lease expires as usual.
+// These rules only delay the end of a backend, so they cannot give a room two backends. The backend's lease expires as usual.
 
 const (
 	// replacementPoll is the time between two searches for a backend that can replace a silent one.
@@ -38,15 +38,13 @@ type replacementSearch struct {
 
 // await blocks while a silent backend has rooms that no other backend can run. It returns at the end of the hold, or
 // once the backend has reattached.
-//
-// Backends on one machine pause and continue together. So if the replacement has only just appeared, the silent backend gets
-// another grace period to follow it.
 func (r *replacementSearch) await(ctx context.Context, b *backend, gen wire.Gen) {
 	e := r.env
 	since := b.silentSince.Load()
 	if since == nil {
 		return
 	}
+
 	ctx, cancel := context.WithDeadline(ctx, since.Add(e.Config.Hold))
 	defer cancel()
 	waited := false
@@ -54,14 +52,18 @@ func (r *replacementSearch) await(ctx context.Context, b *backend, gen wire.Gen)
 		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 || b.tunnel.Load() != nil {
 			return
 		}
+
 		e.Placer.Report(b.id, wire.LoadDegraded, 0) // new rooms go to other backends meanwhile
 		found := r.probeSome(ctx, b)
 		if found {
+			// Backends on one machine pause and continue together. So if the replacement has only just appeared, the silent backend gets
+			// another grace period in which to continue too.
 			if waited {
 				chans.Sleep(ctx, e.Config.Grace)
 			}
 			return
 		}
+
 		if !waited {
 			waited = true
 			b.logger().Warn("a silent backend keeps its rooms, because no other backend can run them", "hold", e.Config.Hold)
@@ -75,6 +77,7 @@ func (r *replacementSearch) probeSome(ctx context.Context, b *backend) bool {
 	if r.deps.RoomsEnd(b.App) {
 		return false
 	}
+
 	others := r.candidates(b)
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	for _, other := range others[:min(len(others), maxProbes)] {
@@ -108,16 +111,18 @@ func (r *replacementSearch) requiredVersion(b *backend) (version string) {
 	return version
 }
 
-// responds reports whether a backend answers a heartbeat. Backends on one machine often pause together. If it has no
-// heartbeats, its entry in the table suffices.
+// responds reports whether a backend answers a heartbeat. The probe is needed because backends on one machine often pause together. For a
+// backend without heartbeats, a live entry in the table suffices.
 func (r *replacementSearch) responds(ctx context.Context, id wire.BackendID) bool {
 	entry, live := r.env.LiveBackend(id)
 	if !live || !r.traitsOf(&entry).Heartbeats {
 		return live
 	}
+
 	if r.deps.Remote.IsPeer(entry.Node) {
 		return r.deps.Remote.MayRespond(ctx, &entry)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, replacementTimeout)
 	defer cancel()
 	t := r.backends.Tunnel(id)

@@ -11,7 +11,7 @@ import (
 const (
 	// quickRequests is the age from which a request counts as slow. New requests wait only for quick ones, until time runs short.
 	quickRequests = time.Second
-	// longPause and shortPause limit how long new requests wait otherwise, however long the stop time is.
+	// longPause and shortPause limit how long new requests wait for requests that are not quick, regardless of the stop time.
 	longPause  = 10 * time.Second
 	shortPause = 3 * time.Second
 	// pollWait lets a long poll deliver a response that is on its way.
@@ -35,18 +35,19 @@ type requestKind int
 const (
 	unrepeatable   requestKind = iota // its method is not safe, or its response has begun
 	repeatableGet                     // has no response yet, and may be an unknown form of long poll
-	lastBackendGet                    // the same, but no other backend could repeat it
+	lastBackendGet                    // like repeatableGet, but no other backend could repeat it
 	longPoll                          // has no response yet, and a target that wire.IsLongPoll knows
 )
 
 // openRequest is what a stop knows of a request.
 type openRequest struct {
 	kind    requestKind
-	isEarly bool      // it has begun before the stop
-	seen    time.Time // when the stop has first seen it
+	isEarly bool      // the request began before the stop
+	seen    time.Time // when the stop first saw the request
 }
 
-// hasWholeTime excludes a later GET without a response, because each long poll is followed by another.
+// hasWholeTime reports whether the stop may wait the whole stop time for the request. It does not for a GET without a response that began
+// after the stop, because that may be a long poll, and each long poll is followed by another.
 func (r openRequest) hasWholeTime() bool {
 	return r.kind == unrepeatable || r.isEarly && r.kind != longPoll
 }
@@ -67,13 +68,14 @@ func (s StopTime) step(now time.Time, open []openRequest) (step stopStep) {
 	return step
 }
 
-// step returns what r needs at the given age, when left remains of the stop time total.
+// step returns the step that r needs at the given age. total is the whole stop time, and left is what remains of it.
 func (r openRequest) step(age, left, total time.Duration) stopStep {
 	maxAge := [...]time.Duration{repeatableGet: shortPause, lastBackendGet: longPause, longPoll: pollWait}
 	reserve := min(total/2, longPause) // the time that the last new request gets
 	if r.isEarly && r.kind != repeatableGet {
 		reserve = min(total/5, shortPause) // r may never end, and new requests would wait in vain
 	}
+
 	switch {
 	case left <= 0, !r.hasWholeTime() && age >= maxAge[r.kind]:
 		return stopNow

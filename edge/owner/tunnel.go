@@ -24,9 +24,9 @@ type Tunnel struct {
 	fetchRelay  // passes the rooms' HTTP requests to other rooms
 
 	failures failureReports    // commits the failures of handlers
-	loads    roomLoads         // knows whom a refusal of a room concerns
+	loads    roomLoads         // decides to which callers a refusal of a room applies
 	starts   startReports      // moves the rooms whose processes fail to start
-	stalls   stallReports      // has the rooms that stand still
+	stalls   stallReports      // has the stalled rooms
 	activity activityQuestions // asks for the ticks and errors of rooms
 	checks   *checkRelay       // passes on the checks of a rollout
 	byTrace  byTrace           // finds a room that crashes its backends
@@ -74,10 +74,12 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 	defer t.postRelay.cancel()
 	defer t.fetchRelay.cancelAll()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
+
 	if t.owner.OnAttached != nil {
 		t.owner.OnAttached(b.id)
 	}
 	t.watchSilence()
+
 	t.Conn.Confirm(b.App, b.id, t.Gen)
 	for _, k := range kept {
 		if !KeepsRoom(placement.Row(t.row(k.Room)), b.id, k.Epoch) {
@@ -85,6 +87,7 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 		}
 		t.loads.accepted(k.Room, k.Epoch)
 	}
+
 	t.driver.Confirmed()
 	attached := b.attach(ctx, t)
 	if !attached {
@@ -94,6 +97,7 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 			t.Conn.Close(wire.CodeGoingAway.String())
 		}
 	}
+
 	t.Conn.Flush() // must follow attach, because a confirmed backend reports that it is ready for rooms
 	t.warnOfOtherStore()
 	reason = tunnel.ReasonOf(t.Conn.Run(ctx, t))
@@ -101,8 +105,8 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 
 // KeepsRoom reports whether a returning backend may continue a room that it has kept in the given epoch.
 //
-// The backend has a newer epoch than the row if the cluster has lost its table. It would then ignore the node's frames as stale.
-// It has an older epoch if it has reclaimed a free row. That copy would ignore a later move, which names the row's epoch.
+// If the cluster has lost its table, the backend has a newer epoch than the row, and would ignore the node's frames as stale.
+// If the backend has reclaimed a free row, it has an older epoch, and would ignore a later move, which names the row's epoch.
 func KeepsRoom(row placement.Row, id wire.BackendID, kept wire.Epoch) bool {
 	return row.Backend == id && row.Epoch == kept
 }
@@ -188,7 +192,7 @@ func (t *Tunnel) Gap(channel uint32) {
 	t.updateSession(channel, func(s *HostedSession) { s.client.Gap() })
 }
 
-// Sequence passes the backend's count of a session's messages to the client's node.
+// Sequence tells the client's node the number of the backend's next message, and the first message that the backend can resend.
 func (t *Tunnel) Sequence(channel uint32, next, first uint64) {
 	t.updateSession(channel, func(s *HostedSession) { s.client.Sequence(next, first) })
 }
@@ -224,6 +228,7 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 		t.env.Stats.DroppedNoSession.Add(1)
 		return
 	}
+
 	t.env.Stats.Kicks.Add(1)
 	notFound := h.tentative.Load()
 	h.room.Update(func() {
@@ -260,11 +265,13 @@ func (t *Tunnel) logHealth(permille uint32) {
 	if health == t.health {
 		return
 	}
+
 	t.health = health
 	mayLog := t.env.MayLog("health "+health, t.backend.Name)
 	if !mayLog {
 		return
 	}
+
 	switch {
 	case health == "":
 		t.logger().Info("a backend is healthy again")
@@ -283,7 +290,8 @@ func (t *Tunnel) Leaving() {
 	}
 }
 
-// warnOfOtherStore logs a warning if the backend's store is not its app's. Until the app has one, it compares the backends of this node.
+// warnOfOtherStore logs a warning if the backend's store differs from its app's store. Until the app has a store, it compares the app's
+// backends on this node with each other.
 func (t *Tunnel) warnOfOtherStore() {
 	app, _ := t.env.Table.App(t.backend.App)
 	differs := app.Store != t.store
@@ -295,6 +303,7 @@ func (t *Tunnel) warnOfOtherStore() {
 		})
 		message = "two backends of an app do not share a store; give all backends the same store"
 	}
+
 	if !differs {
 		return
 	}
@@ -327,7 +336,7 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	switch f.Kind {
 	case wire.TraceFailed:
 		if handler := wire.Handler(f.Code); handler == wire.HandlerLoad {
-			t.loads.handlerFailed(f.Room, f.Epoch) // the refusal that follows shows what that means
+			t.loads.handlerFailed(f.Room, f.Epoch) // the refusal or release that follows decides the effect
 		} else {
 			t.handlerFailed(failure{f.Room, f.Epoch, handler})
 		}
@@ -380,16 +389,19 @@ func (t *Tunnel) watchSilence() {
 	if t.Conn.Kind() != tunnel.Native {
 		return
 	}
+
 	if t.env.Config.WaitForDebugger {
 		t.debug = new(debugWait)
 		t.debug.heard(t.env.Table.Index())
 	}
+
 	t.Conn.KeepIfSilent(func() bool {
 		canRegister := t.env.Lease.Held() && t.env.Gate.HearsLeader()
 		servesWithoutQuorum := !canRegister && t.env.Permit(t.backend.App).Exempt()
 		if servesWithoutQuorum {
 			return true
 		}
+
 		if t.debug == nil {
 			return false
 		}
@@ -401,7 +413,7 @@ func (t *Tunnel) watchSilence() {
 	})
 }
 
-// Stalled records that a room stands still, or goes on, and tells its clients of a change.
+// Stalled records that a room has stalled or recovered, and tells its clients if that is a change.
 func (t *Tunnel) Stalled(id wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string) {
 	changed := t.stalls.set(id, room.Stall{Epoch: epoch, Reason: reason, Detail: detail, At: time.Now()})
 	if !changed {
