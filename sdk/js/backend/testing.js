@@ -27,7 +27,10 @@ function expect(condition, problem) {
   if (!condition) throw new Error(problem);
 }
 
-/** Like Promise.all, but leaves no call running. @template T @param {(writer: number) => Promise<T>} call */
+/**
+ * Runs WRITERS calls concurrently. Unlike Promise.all, it waits for all of them even if one fails.
+ * @template T @param {(writer: number) => Promise<T>} call
+ */
 async function concurrently(call) {
   const calls = Array.from({ length: WRITERS }, (_, writer) => call(writer));
   await Promise.allSettled(calls);
@@ -196,6 +199,7 @@ export async function testBucket(first, second) {
   if (!methods.every((method) => typeof first?.[method] === "function" && typeof second?.[method] === "function")) {
     throw new TypeError("invalid bucket: pass two instances on the same storage, each with the methods create, read, list and delete");
   }
+
   const broken = [];
   for (const [rule, test] of Object.entries(RULES)) {
     const folder = new Folder(first, second, `test-${randomBytes(12).toString("hex")}`), errors = /** @type {unknown[]} */ ([]);

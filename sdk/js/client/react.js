@@ -70,19 +70,23 @@ class Session {
   #open() {
     const { onMessage, onGap, onLost, room: name, token, ...options } = this.options; // eslint-disable-line no-unused-vars
     if (!name) return;
+
     const latestToken = (/** @type {boolean} */ renew) => /** @type {(renew: boolean) => string} */ (this.options.token)(renew);
     const room = this.#room = connect({ ...options, room: name, token: typeof token === "function" ? latestToken : token });
+
     const isCurrent = () => this.#room === room; // a closing room still has events
     const update = (/** @type {Why | undefined} */ why) => {
       if (!isCurrent()) return;
       this.#state = { status: room.status, user: room.user, why, waiting: room.waiting };
       this.#notify?.();
     };
+
     room.on("status", (_, why) => update(why));
     room.on("waiting", () => update(this.#state.why));
     room.on("message", (message, info) => isCurrent() && this.options.onMessage?.(message, info));
     room.on("gap", (gap) => isCurrent() && this.options.onGap?.(gap));
     room.on("lost", (lost) => isCurrent() && this.options.onLost?.(lost));
+
     if (this.#state.status !== room.status) update(undefined); // a hidden component is shown again
     for (const data of this.#early.splice(0)) room.send(data);
   }
@@ -98,11 +102,13 @@ export function useRoom(options) {
   const nodes = useMemo(() => String(options.nodes), [options.nodes]); // `auto` adds to its list later, which is no change
   const values = Object.entries({ ...options, nodes }).filter(([, value]) => value !== undefined && typeof value !== "function");
   const session = useMemo(() => new Session(options), [JSON.stringify(values.sort()), typeof options.token]);
+
   const current = useRef(session);
   useInsertionEffect(() => { // runs before all other effects, and only for a render that React commits
     session.options = options;
     current.current = session;
   });
+
   /** @type {Room["send"]} */
   const send = useCallback((data, how) => current.current.send(data, how), []);
   return { ...useSyncExternalStore(session.subscribe, session.state, session.state), send };

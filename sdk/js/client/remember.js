@@ -1,4 +1,4 @@
-// Guests' logins, and keeping one across reloads and tabs.
+// Logs guests in, and keeps a login across reloads and tabs.
 
 import { post, warnUnknown } from "./api.js";
 import { decodeText } from "./runtime.js";
@@ -12,7 +12,7 @@ import { decodeText } from "./runtime.js";
 
 /** A token, and when it arrived by this machine's clock, which may differ from the node's. @typedef {{ token: string, at: number }} Saved */
 
-/** The logins that the storage has refused, by storage and key. @type {Record<string, Saved | undefined>} */
+/** The logins that could not be written to the browser's storage, by storage and key. @type {Record<string, Saved | undefined>} */
 const unsaved = {};
 /** Whether a node has confirmed the login since the page was loaded. @type {Record<string, boolean>} */
 const confirmed = {};
@@ -98,21 +98,24 @@ export const remembered = (options, old, rejected) => inTurn(async () => {
     const { iat, exp, name, renewable } = claimsOf(saved.token);
     const used = Math.abs(Date.now() - saved.at) / 1000 / (exp - iat), isOld = saved.token === old;
     if (confirmed[slot.name] && used < 0.5 && !isOld && (!nickname || nickname === name)) return saved.token;
+
     try {
       ({ token } = await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization: saved.token }));
     } catch (error) {
       const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
-      // An older node has no such route, and its own tokens are not renewable. Such a login lasts as long as its token.
+      // An older node has no route for renewal, and its tokens are not renewable. Such a login lasts as long as its token.
       const oldNode = code === "not_found" || code === "not_renewable" && !renewable, passing = !code || status >= 429;
       if ((oldNode || passing) && used < 1 && !(isOld && rejected)) return saved.token;
       if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
     }
   }
+
   if (!token) {
     token = await newUser(options);
     const other = slot.read(); // without a lock, another tab may have been faster
     if (other && other.token !== saved?.token) return other.token;
   }
+
   slot.write({ token, at: Date.now() });
   confirmed[slot.name] = true;
   return token;

@@ -9,6 +9,7 @@ export const uniqueID = () => globalThis.crypto?.getRandomValues(new Uint8Array(
 /** Decodes UTF-8. An invalid sequence becomes U+FFFD. @param {Uint8Array} bytes */
 export function decodeText(bytes) {
   if (globalThis.TextDecoder) return new TextDecoder().decode(bytes);
+
   let text = "";
   for (const byte of bytes) text += String.fromCharCode(byte);
   return text.replace(/[\x80-\xff][\x80-\xbf]*/g, (sequence) => {
@@ -36,7 +37,8 @@ export function quotaError(message) {
 
 /**
  * Describes a failed connection. A browser hides the cause, so an untrusted certificate looks like a node that is down.
- * @param {string} node @param {string} [cause] the runtime's text. Node's names a timeout, or a code such as ECONNREFUSED
+ * @param {string} node
+ * @param {string} [cause] the runtime's error text. In Node, it names a timeout or a code such as ECONNREFUSED
  */
 export const explain = (node, cause = "") => /certificate/.test(cause)
   ? `${node}: ${cause}`

@@ -98,8 +98,8 @@ export class RequestHead {
   }
 
   /**
-   * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. A Location that is relative, or names
-   * a room or another host, stays unchanged. The path is not parsed with the class URL, which would change its bytes.
+   * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. A Location that is relative, or
+   * names a room or another host, stays unchanged. The path is not parsed with the class URL, which would change its bytes.
    * @param {string} location
    */
   locationInRoom(location) {

@@ -25,7 +25,7 @@ const LARGEST_ID = (2n ** 64n - 1n).toString(36);
 /** Compares room IDs as numbers. @param {string} a @param {string} b */
 const compareIds = (a, b) => a.length - b.length || Number(a > b) - Number(a < b);
 
-/** Accepts only the canonical form, because any other text is a name. @param {string} text */
+/** Reports whether a text is a room's ID in canonical form. Any other text is a name. @param {string} text */
 export const isId = (text) => /^(0|[1-9a-z][0-9a-z]*)$/.test(text) && compareIds(text, LARGEST_ID) <= 0;
 
 /**
@@ -36,6 +36,7 @@ export async function listRooms(bucket) {
   const source = bucket.readOnly ?? bucket;
   const operation = bucket.location === undefined ? "list the store" : `list the store ${JSON.stringify(bucket.location)}`;
   if (!source.folders) throw new TypeError(`${operation}: the bucket has no method folders; add one, or read a room by its ID`);
+
   const folders = new Set(await source.folders());
   const ids = [...folders].map((folder) => /^room-(.*)$/.exec(folder)?.[1] ?? "").filter(isId);
   if (!ids.length && !await source.read(ID_FOLDER, ID_NAME)) throw new Error(`${operation}: it has neither rooms nor the file store/id`);
@@ -52,6 +53,7 @@ export async function readRoom(bucket, nameOrId) {
   const id = isId(nameOrId) ? nameOrId : await findByName(source, await listRooms(bucket), name);
   const found = id && await readNewest(source, id);
   if (!found) return undefined;
+
   const { room, files } = found;
   const storedName = room.content && await readName(source, folderName(id), files); // otherwise the file may belong to a deleted room
   return storedName ? { ...room, name: storedName } : room;
@@ -78,16 +80,20 @@ async function readNewest(bucket, id) {
   let listed = 0; // the newest record of the previous listing
   let read = 0; // the record that `room` comes from
   let room;
+
   for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
     const files = await bucket.list(folder), newest = recordNumbers(files).at(-1);
     if (!newest) return undefined;
     if (room && newest === read) return { room, files };
+
     // A fast writer deletes a record before a distant reader gets it, so aim at the one that will be the newest by then.
     const target = listed && newest > listed ? newest + Math.floor((newest - listed) / 2) : newest;
     listed = newest;
     const later = await readRoomAt(bucket, id, target);
     if (!later) continue;
-    if (room && later.epoch === room.epoch) return { room, files }; // the writer has gone on, so the earlier record was not that of a fenced one
+
+    // The same epoch has written a later record, so the earlier record did not come from a fenced writer.
+    if (room && later.epoch === room.epoch) return { room, files };
     room = later;
     read = target;
   }
@@ -107,6 +113,7 @@ async function readRoomAt(bucket, id, number) {
     const identity = { ...outbox?.name && { name: outbox.name }, ...roomKind && { kind: roomKind } };
     return { id, epoch, deleted: String(content) === TOMBSTONE, ...identity, ...countPosts(newest.state) };
   }
+
   const record = kind === SEAL ? await readRecord(bucket, folderName(id), base) : newest;
   if (record?.kind !== STATE) return undefined;
   const { content, alarm, kind: roomKind } = record.state;

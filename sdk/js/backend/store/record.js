@@ -18,8 +18,8 @@ const MAGIC = "TRS1";
 const MAGIC_SECTIONS = "TRS2";
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
 /**
- * The connected players are an extra entry of the failed messages, where it matches no message. An SDK of version 0.3.0 copies that
- * entry into its own commits, so the entry names the epoch for which it is valid.
+ * The list of connected players is stored as an extra entry among the failed messages, with a client that matches no message. An SDK of
+ * version 0.3.0 copies that entry into its own commits, so the entry names the epoch for which it is valid.
  */
 const CONNECTED_CLIENT = Buffer.from("connected player").toString("hex"), MAX_CONNECTED = 4000;
 
@@ -111,6 +111,7 @@ function decodeSections(body, offset, folder) {
     if (end + 5 > body.length) return undefined;
     const tag = body[end], start = end + 5;
     end = start + body.readUInt32BE(end + 1);
+
     if (tag > SECTIONS.length) throw tooNew(folder);
     if (tag <= previous) return undefined;
     previous = tag;
@@ -130,6 +131,7 @@ export function encodeRecord(kind, epoch, base, state) {
   header[4] = kind;
   header.writeBigUInt64BE(epoch, 5);
   header.writeBigUInt64BE(BigInt(base), 13);
+
   for (const list of [handled, [...failed, ...encodeConnected(connected, epoch)]]) {
     const count = Buffer.alloc(4);
     count.writeUInt32BE(list.length);
@@ -142,7 +144,9 @@ export function encodeRecord(kind, epoch, base, state) {
       parts.push(fixed, user);
     }
   }
+
   if (sections.length) parts.push(Buffer.of(sections.length / 2), ...sections);
+
   const size = parts.reduce((sum, part) => sum + part.length, content.length + CHECKSUM_SIZE);
   if (size > MAX_RECORD) throw new RangeError(`a record of ${size} bytes exceeds the limit of 64 MiB: save less content`);
   const record = Buffer.concat([...parts, content], size);
@@ -150,11 +154,16 @@ export function encodeRecord(kind, epoch, base, state) {
   return record;
 }
 
-/** Returns undefined for a damaged record, and throws for one that a commit would strip of unknown parts. @param {Buffer} data @param {string} folder */
+/**
+ * Decodes a record, or returns undefined if it is damaged. It throws for a record of a newer format, whose unknown parts the next commit
+ * would lose.
+ * @param {Buffer} data @param {string} folder
+ */
 export function decodeRecord(data, folder) {
   const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4], magic = body.toString("latin1", 0, 4);
   if (/^TRS[3-9]$/.test(magic)) throw tooNew(folder);
   if (magic !== MAGIC && magic !== MAGIC_SECTIONS || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
+
   /** @type {Message[][]} */
   const lists = [[], []];
   let at = HEADER_SIZE;
@@ -168,8 +177,10 @@ export function decodeRecord(data, folder) {
       at = end;
     }
   }
+
   const middle = magic === MAGIC_SECTIONS ? decodeSections(body, at, folder) : { sections: {}, end: at };
   if (!middle || middle.end > body.length || kind !== SEAL && kind !== STATE) return;
+
   const epoch = body.readBigUInt64BE(5), [handled, failed] = lists, connected = cutConnected(failed, epoch);
   const state = { ...middle.sections, content: body.subarray(middle.end), handled, failed, ...connected && { connected } };
   return { kind, epoch, base: Number(body.readBigUInt64BE(13)), state };

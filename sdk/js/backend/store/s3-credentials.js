@@ -9,10 +9,10 @@ import { createHash, createHmac } from "node:crypto";
 const REFRESH_MARGIN_MS = 60_000;
 const AMAZON_HOST = /(?:^|\.)s3[.-](?:[a-z]+\.)*([a-z]{2}(?:-[a-z]+)+-\d+)\.(?:vpce\.)?amazonaws\.com(?:\.cn)?$/;
 
-/** Removes what a file adds to the keys: a byte order mark and a line break. @param {unknown[]} texts @returns {Keys} */
+/** Trims the keys, because a file may add a byte order mark and a line break. @param {unknown[]} texts @returns {Keys} */
 function trimKeys(...texts) {
   const [accessKey, secretKey, sessionToken] = texts.map((text) => String(text ?? "").trim());
-  // The error of fetch for an invalid header would quote the token.
+  // Reject invalid characters here, because the error of `fetch` for an invalid header would quote the token.
   if (/[^ -~]/.test(accessKey + sessionToken)) throw new TypeError("the access key or session token has a line break or another invalid character");
   return { accessKey, secretKey, sessionToken };
 }
@@ -40,11 +40,13 @@ export class CredentialsSource {
       if (accessKey || secretKey || sessionToken) return trimKeys(accessKey, secretKey, sessionToken);
       return trimKeys(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY, env.AWS_SESSION_TOKEN);
     }
+
     if (this.#cached && this.#cached.expires - Date.now() > REFRESH_MARGIN_MS) return this.#cached.keys;
     try {
       deadline.throwIfAborted();
       return await (this.#refreshing ??= this.#refresh(credentials, deadline).finally(() => this.#refreshing = undefined));
     } catch (cause) {
+      // If the refresh fails, the cached keys serve until they expire.
       if (this.#cached && this.#cached.expires > Date.now() && !deadline.aborted) return this.#cached.keys;
       throw new Error(`get credentials from the option credentials: ${cause instanceof Error ? cause.message : cause}`, { cause });
     }
@@ -56,6 +58,7 @@ export class CredentialsSource {
     /** @type {Promise<never>} */
     const aborted = new Promise((_, reject) => deadline.addEventListener("abort", onAbort = () => reject(deadline.reason)));
     const fresh = await Promise.race([(async () => callback())(), aborted]).finally(() => deadline.removeEventListener("abort", onAbort));
+
     const keys = trimKeys(fresh?.accessKeyId, fresh?.secretAccessKey, fresh?.sessionToken);
     if (!keys.accessKey || !keys.secretKey) throw new TypeError("the function must return accessKeyId and secretAccessKey");
     this.#cached = { keys, expires: fresh.expiration ? new Date(fresh.expiration).getTime() : Infinity };
@@ -88,6 +91,7 @@ export function sign({ region = "us-east-1", accessKey, secretKey, sessionToken 
   const headers = { ...extra, "x-amz-content-sha256": bodyHash, "x-amz-date": stamp, ...sessionToken && { "x-amz-security-token": sessionToken } };
   const sorted = Object.entries({ ...headers, host: url.host }).sort(([a], [b]) => a < b ? -1 : 1), signed = sorted.map(([name]) => name).join(";");
   const canonical = [method, url.pathname, url.search.slice(1), ...sorted.map((header) => header.join(":")), "", signed, bodyHash].join("\n");
+
   let signature = Buffer.from(`AWS4${secretKey}`);
   for (const part of [...scope.split("/"), `AWS4-HMAC-SHA256\n${stamp}\n${scope}\n${sha256(canonical)}`]) {
     signature = createHmac("sha256", signature).update(part).digest();

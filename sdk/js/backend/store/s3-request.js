@@ -7,7 +7,10 @@ import { nthPause } from "../util/backoff.js";
 /** @import { CredentialsSource, Keys } from "./s3-credentials.js" */
 
 const DEADLINE_MS = 10_000;
-/** The first wait for a response leaves time for a second attempt if a connection has died silently. A large body adds to it. */
+/**
+ * The first attempt's timeout, which leaves time for a second attempt if a connection has died silently. A large body extends it by its
+ * upload time.
+ */
 const RESPONSE_TIMEOUT_MS = 4000, UPLOAD_BYTES_PER_MS = 100;
 /** The pauses add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key. */
 const MAX_ATTEMPTS = 9, FIRST_PAUSE_MS = 50, MAX_PAUSE_MS = 2000;
@@ -87,6 +90,7 @@ export class S3Request {
         if (!(error instanceof Failure) || attempt === MAX_ATTEMPTS) throw error;
         if (error.rejectsCredentials && !refreshed && this.#credentials.discard(keys)) refreshed = true;
         else if (!error.temporary) throw error;
+
         this.mayHaveSucceeded ||= error.mayHaveSucceeded;
         const pause = error.retryAfterMs + nthPause(attempt, FIRST_PAUSE_MS, MAX_PAUSE_MS) * (1 - Math.random() / 2);
         await new Promise((resolve) => afterOrOnAbort(pause, deadline, () => resolve(undefined)));
@@ -101,6 +105,7 @@ export class S3Request {
     /** @type {Record<string, string>} */
     const extra = body ? { "if-none-match": "*" } : {};
     const headers = keys.accessKey ? sign({ ...keys, region: this.#credentials.region(url) }, method, url, extra, body ?? "", new Date()) : extra;
+
     const attempt = new AbortController(), abort = () => attempt.abort(deadline.reason ?? new Error("timeout"));
     let cancel = afterOrOnAbort(timeout + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS, deadline, abort), response, data;
     try {
@@ -115,10 +120,12 @@ export class S3Request {
     } finally {
       cancel();
     }
+
     if (!data) throw new RangeError(`${operation}: the response exceeds 64 MiB; check the bucket's URL`);
     if (response.headers.has("x-guploader-uploadid")) throw new Error(GOOGLE);
     // Cloudflare R2 can send the header, but keeps no versions.
     this.hasVersion = response.headers.has("x-amz-version-id") && !url.hostname.endsWith(".r2.cloudflarestorage.com");
+
     if (response.ok) return data;
     const { status } = response;
     if (status === expected) return;

@@ -54,6 +54,7 @@ export function s3Bucket(options) {
   const request = (method, folder, name, body) =>
     new S3Request(credentials, method, `${base}/${escape(key(folder, name)).replaceAll("%2F", "/")}`, body);
   const listing = (/** @type {string} */ query) => new S3Request(credentials, "GET", `${base}/?${query}`);
+
   /** @type {Bucket & Versioning} */
   const bucket = {
     location: `${base}/${options.prefix ?? ""}`,
@@ -78,7 +79,10 @@ export function s3Bucket(options) {
 
 /** @typedef {{ isVersioned?: () => Promise<boolean> }} Versioning */
 
-/** Warns if a bucket that has passed its check keeps what is deleted. @param {Bucket & Versioning} bucket @param {Pick<Console, "warn">} log */
+/**
+ * Warns if a bucket has versioning, and so keeps deleted files. Call it after the bucket has passed its check.
+ * @param {Bucket & Versioning} bucket @param {Pick<Console, "warn">} log
+ */
 export async function warnIfVersioned(bucket, log) {
   if (!await bucket.isVersioned?.().catch(() => false)) return;
   log.warn("trunkline: the store's bucket has versioning, so each commit leaves a billed copy and a delete marker that slows later opens; " +
@@ -95,9 +99,11 @@ async function list(prefix, ofFolders, getPage) {
     seen.add(query);
     const page = String(await getPage(query));
     if (!/<\/ListBucketResult>|<ListBucketResult[^>]*\/>/.test(page)) throw new Error(`list ${prefix}: the response is not a listing; check the bucket's URL`);
+
     const keys = elements(page, "Key"), [token] = elements(page, "NextContinuationToken"), last = keys.at(-1);
     const found = ofFolders ? elements(page, "Prefix").filter((folder) => folder !== prefix) : keys; // the page repeats the request's prefix
     for (const key of found) names.push(posix.basename(key));
+
     if (elements(page, "IsTruncated")[0]?.trim() !== "true") return names;
     if (token) query = `continuation-token=${escape(token)}&${first}`;
     else if (last) query = `${first}&start-after=${escape(last)}`;

@@ -52,6 +52,7 @@ export async function startApp(t, handlers, options = {}) {
   const { messages = "text", timeout = 3000, allowFailures = false, ...serveOptions } = options;
   if (!Object.hasOwn(DECODERS, messages)) throw new TypeError(`invalid messages ${messages}: use ${Object.keys(DECODERS).join(", ")}`);
   checkInteger("timeout", timeout, 1, 2 ** 31 - 1);
+
   const started = checkTimersForStart().then(sharedNode).then((ports) => new Stage(ports, new Journal(timeout, allowFailures), handlers, serveOptions));
   closeAfterTest(t, started);
   const stage = await started;
@@ -69,6 +70,7 @@ function closeAfterTest(t, started) {
     await stage?.close();
     journal?.throwIfFailed();
   };
+
   if ("onTestFinished" in t) {
     t.onTestFinished(close);
     t.onTestFailed(() => journal && console.error(journal.transcript()));
@@ -130,6 +132,7 @@ export class Stage {
       this.alarmRuns.push(room);
       journal.changed();
     };
+
     const backend = new TestBackend(handlers, { port: this.ports.tunnel, journal, roster, actions, posts, manualTicks, onAlarm });
     this.#backends.push(backend);
     await backend.start({ ...this.#options, secret: access.secret, store: this.#options.store ?? (backend.hasSave ? this.#memory : undefined) });
@@ -202,6 +205,7 @@ export class TestApp {
     const request = { redirect: "manual", ...init };
     const what = `the response to ${init.method ?? "GET"} ${quote(path)}`;
     if (user === undefined) return this.#journal.result(what, this.#fetchAsServer(room, path, request));
+
     const url = roomURL(this.access.url, room, path);
     url.search += `${url.search && "&"}token=${this.#token(user)}`;
     return this.#journal.result(what, fetch(url, request));
@@ -220,6 +224,7 @@ export class TestApp {
       result = /** @type {Promise<Awaited<T>>} */ (Promise.resolve(loaded).then(action));
       await result.catch(() => {}); // the test gets the exception, and the room goes on
     });
+
     const sent = this.#fetchAsServer(room, "", { method: "POST", headers: { [ACTION_HEADER]: id } });
     const response = await this.#journal.result(`a function to run in room ${quote(room)}`, sent);
     if (!response.ok || !result) throw new Error(`run a function in room ${quote(room)}: status ${response.status}: ${await response.text()}`);
@@ -235,7 +240,7 @@ export class TestApp {
       return { loaded, earlierRuns: alarmRuns.length };
     });
     await this.#journal.until(`the alarm of room ${quote(room)}`, () => alarmRuns.includes(loaded, earlierRuns));
-    if (!loaded.signal.aborted) await this.do(room, () => {}); // this would bring a deleted room back
+    if (!loaded.signal.aborted) await this.do(room, () => {}); // skipped if the room has left, because the request would bring a deleted room back
   }
 
   /**
@@ -248,15 +253,18 @@ export class TestApp {
     const { roster, backend, manualTicks } = this.#stage;
     if (!manualTicks) throw new Error("tick: the ticks run by themselves; call startApp(t, handlers, { manualTicks: true })");
     checkInteger("number of ticks", count, 0, Number.MAX_SAFE_INTEGER);
+
     roster.flush();
     await this.#journal.until("the backend to handle the players' messages", () => roster.isFlushed);
     const { loaded, loops } = await this.do(room, (loaded) => ({ loaded, loops: backend.loops.get(loaded) }));
     if (!loops?.isRunning) throw new Error(`tick: room ${quote(room)} has no game loop; call room.every in a handler, such as load`);
+
     let ticks = 0;
     for (; ticks < count && loops.isRunning; ticks++) {
       await this.#journal.result(`a tick of room ${quote(room)}`, loops.tick());
       await backend.deliver(); // after each tick, because a burst of unreliable messages would be dropped
     }
+
     if (loaded.signal.aborted) await this.#journal.until(`room ${quote(room)} to leave`, () => backend.released.has(loaded));
     else await this.do(room, () => {});
     return ticks;

@@ -1,5 +1,5 @@
-// A real backend that a test can crash. It stands between the backend and its node, store and handlers, so only its ticks and
-// its wait for posts need a hook in the SDK.
+// A real backend that a test can crash. This file wraps the backend's connection, store and handlers, so only manual ticks and the wait
+// for posts need a hook in the SDK.
 
 import { serve } from "../backend.js";
 import { HANDLER_NAMES } from "../handlers.js";
@@ -23,7 +23,7 @@ import { realSleep } from "./timers.js";
 export const ACTION_HEADER = "x-test-action";
 /** The shortest time after which a node gives a crashed backend's rooms away. */
 const GRACE_MS = 200;
-/** A backend that is cut off stops sooner, unless it waits for a fake timer. */
+/** How long `dispose` waits for the backend to stop. A crashed backend stops sooner, unless it waits for a fake timer. */
 const STOP_MS = 3000;
 
 /** @returns {Bucket} */
@@ -45,7 +45,7 @@ export function memoryBucket() {
 
 /** One life of a test's backend, from its start to its crash. */
 export class TestBackend {
-  /** Under `manualTicks`, it has each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
+  /** Under `manualTicks`, the game loops of each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
   loops = new WeakMap();
   /** The rooms whose handler `release` has ended. @type {WeakSet<Room>} */
   released = new WeakSet();
@@ -98,6 +98,7 @@ export class TestBackend {
       options.log?.[level](...parts);
     };
     const log = { info: logAt("info"), warn: logAt("warn"), error: logAt("error") };
+
     const store = options.store && this.#untilCrash(options.store);
     this.#backend = serve({ ...options, nodes, fixedNodes: true, stayAtNode: true, plain: true, grace: GRACE_MS, store, log }, this.#observedHandlers());
     this.#backend.closed.catch((error) => log.error(error));
@@ -105,8 +106,8 @@ export class TestBackend {
   }
 
   /**
-   * Waits until the node has all that the finished handlers have sent. It would otherwise blame them for repeated crashes, and refuse
-   * their players. The first read may be older than this call.
+   * Waits until the node has received everything that the finished handlers have sent. The node would otherwise blame those handlers for
+   * repeated crashes, and refuse their players. It waits for two reads, because the first may carry data from before this call.
    */
   async flush() {
     const reads = this.#relay.reads + 2;
@@ -120,7 +121,7 @@ export class TestBackend {
     await this.#journal.until("a tick's messages to reach the players", () => this.#roster.hasMarker);
   }
 
-  /** A client that the test has connected by itself gets no marker. @param {Session} session */
+  /** Sends the latest marker to one of the kit's players. Clients that the test has connected itself get none. @param {Session} session */
   #sendMarker(session) {
     const { markers } = this.#roster;
     if (markers.latest && this.#roster.has(session.user)) session.send(markers.encode());
@@ -179,6 +180,7 @@ export class TestBackend {
     });
     /** @type {Handlers} */
     const own = Object.fromEntries(guarded);
+
     /** @param {"leave" | "disconnect" | "reconnect"} name @param {boolean} connected @returns {(room: Room, session: Session, ...details: unknown[]) => unknown} */
     const track = (name, connected) => async (room, session, ...details) => {
       await /** @type {typeof handlers} */ (own)[name]?.(room, session, ...details);
@@ -186,6 +188,7 @@ export class TestBackend {
       else this.#connected.delete(session);
       this.#journal.changed();
     };
+
     return {
       ...own,
       join: async (room, session) => {

@@ -6,7 +6,7 @@ import { ESSENTIAL, FakeTimersError, checkTimers, realNow, realTimeout, stoppedT
 
 /** How many lines of each section, and how many characters of each message, a transcript shows. */
 const SHOWN_LINES = 50, SHOWN_CHARACTERS = 500;
-/** A wait of this length checks whether fake timers have stopped the backend. */
+/** After a wait has lasted this long, the journal checks whether fake timers have stopped the backend. */
 const SUSPICIOUS_MS = 100;
 
 /** Returns a text in quotes, on one line and without control characters. @param {string} text */
@@ -49,7 +49,7 @@ export class Journal {
     this.#backend(format(...parts));
   }
 
-  /** Records a handler's exception, which fails the test unless that expects it. @param {HandlerFailure} failure */
+  /** Records a handler's exception, which fails the test unless `allowFailures` is set. @param {HandlerFailure} failure */
   handlerFailed(failure) {
     const { handler, room, error } = failure;
     const problem = `exception in ${handler} of room ${quote(room)}: ${error instanceof Error ? error.message : inspect(error)}`;
@@ -76,6 +76,7 @@ export class Journal {
     let check = () => {};
     let stopWatch = () => {};
     const timedOut = new Error(`timed out after ${this.#timeout} ms waiting for ${what}`); // its stack has the test's line
+
     try {
       await new Promise((resolve, reject) => {
         stopWatch = this.#watch(timedOut, reject);
@@ -108,7 +109,7 @@ export class Journal {
     return () => cancels.forEach((cancel) => cancel());
   }
 
-  /** Is like `until` for a promise. @template T @param {string} what @param {Promise<T>} work */
+  /** Waits for a promise, with the same limits as `until`. @template T @param {string} what @param {Promise<T>} work */
   async result(what, work) {
     let settled = false;
     void Promise.allSettled([work]).then(() => {

@@ -12,7 +12,10 @@ const ADVICE = "install @trunkline/cli, add trunkline to PATH, or set TRUNKLINE 
 const PORTS = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"];
 const STOP_MS = 2000;
 
-/** Returns the program of @trunkline/cli. The project comes first, because a linked copy of this package cannot see its dependencies. */
+/**
+ * Returns the program of @trunkline/cli. It searches the user's project first, because a linked copy of this package cannot see that
+ * project's dependencies.
+ */
 async function findInPackage() {
   let entry;
   try {
@@ -42,9 +45,10 @@ function runNode(program) {
   const folder = mkdtempSync(join(tmpdir(), "trunkline-test-"));
   process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
   const portsFile = join(folder, "ports.json");
+
   const flags = ["--bind-addr=127.0.0.1", "--tls=off", "--no-quic", "--usage=off", "--drain=0s", "--log-level=error"];
   const addresses = PORTS.map((port) => `--${port}-addr=127.0.0.1:0`);
-  // Such variables would configure the node.
+  // Omit the TRUNKLINE_ variables, which would configure the node.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TRUNKLINE_")));
   const node = spawn(program, ["dev", `--ports-file=${portsFile}`, ...flags, ...addresses], { env, windowsHide: true });
 
@@ -62,7 +66,7 @@ function runNode(program) {
   });
 
   const stop = () => {
-    node.kill(); // a launcher script could not pass SIGKILL on
+    node.kill(); // SIGTERM first, because a launcher script could not pass SIGKILL on
     setTimeout(() => node.kill("SIGKILL"), STOP_MS).unref();
   };
   process.stdin.on("close", stop).resume();

@@ -17,7 +17,7 @@ const POLL_MS = 5;
 /** @type {Promise<Ports> | undefined} */
 let running;
 
-/** Starts the node unless it runs. It ends with this process, and does not keep it alive. */
+/** Starts the node unless it is running. The node ends with this process, and does not keep the process alive. */
 export function sharedNode() {
   running ??= startNode();
   return running;
@@ -28,6 +28,7 @@ async function startNode() {
   const script = join(dirname(fileURLToPath(import.meta.url)), "keeper.js");
   const env = { ...process.env, NODE_OPTIONS: "" }; // the keeper must not wait for a debugger
   const keeper = spawn(process.execPath, [script], { env, stdio: ["pipe", "pipe", "ignore"], windowsHide: true });
+
   /** @type {Promise<{ error?: string } & Partial<Record<keyof Ports, string[]>>>} */
   const reported = new Promise((resolve) => {
     createInterface(keeper.stdout).once("line", (line) => resolve(JSON.parse(line)));
@@ -37,6 +38,7 @@ async function startNode() {
       resolve({ error: `${script} has ended with status ${status}` });
     });
   });
+
   const result = await waitAtMost(START_MS, reported) ?? { error: `it is not ready after ${START_MS} ms` };
   keeper.unref();
   for (const pipe of [keeper.stdin, keeper.stdout]) /** @type {Socket} */ (pipe).unref();
@@ -44,6 +46,7 @@ async function startNode() {
     keeper.stdin.destroy();
     throw new Error(`start a Trunkline node: ${result.error}`);
   }
+
   const port = (/** @type {keyof Ports} */ name) => Number(result[name]?.[0].split(":")[1]);
   return { client: port("client"), tunnel: port("tunnel"), tcp: port("tcp"), admin: port("admin") };
 }

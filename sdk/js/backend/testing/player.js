@@ -97,6 +97,7 @@ export class Player {
     this.#roster = roster;
     this.#format = format;
     this.#note = journal.section(`${quote(user)} in room ${quote(address.room)}`);
+
     this.#session = new ClientSession(address, {
       message: (data) => {
         this.#messages.push(data);

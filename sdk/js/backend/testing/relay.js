@@ -22,6 +22,7 @@ export class Relay {
         socket.on("error", () => {}); // "close" follows
         socket.on("close", () => [backend, node].forEach((each) => each.destroy()));
       }
+
       backend.pipe(node).pipe(backend);
       backend.on("data", () => {
         this.reads++;

@@ -17,7 +17,7 @@ import { HOST } from "./node.js";
 /** @typedef {{ port: number, app: string, room: string, token: string }} Address */
 /** @typedef {PlayerEvents & { note(event: string): void, changed(): void }} SessionEvents */
 
-/** A node closes a connection that stays silent. */
+/** The interval of heartbeats, which are needed because a node closes a connection that stays silent. */
 const HEARTBEAT_MS = 5000;
 
 /** One client's session in a room, across its connections. */
@@ -61,6 +61,7 @@ export class ClientSession {
     const heartbeats = setInterval(() => this.#write({ type: HEARTBEAT }), HEARTBEAT_MS).unref();
     this.#socket = socket;
     this.status = "connecting";
+
     let input = Buffer.alloc(0), start = HELLO.length;
     socket.on("data", (chunk) => {
       input = Buffer.concat([input, chunk]);
@@ -73,11 +74,13 @@ export class ClientSession {
       }
       this.#events.changed();
     });
+
     socket.on("error", () => {}); // "close" follows
     socket.on("close", () => {
       clearInterval(heartbeats);
       if (this.#socket === socket) this.#finish(new CloseError(1006, "The connection to the node broke"));
     });
+
     socket.write(HELLO);
     this.#write({
       type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Buffer.from(app, "hex"), client: this.#id, name: Buffer.from(room),
@@ -120,7 +123,7 @@ export class ClientSession {
     if (!this.isFlushed) this.askForAck();
   }
 
-  /** Whether the backend has handled all that this session can get to it. */
+  /** Whether the backend has handled all of this session's messages. It is also true while the session cannot send. */
   get isFlushed() {
     return this.status !== "connected" || this.completed >= this.#lastSent;
   }
@@ -165,6 +168,7 @@ export class ClientSession {
     if (!(flags & CONT)) this.#fragments = [];
     this.#fragments.push(payload);
     if (flags & MORE || seq <= this.#lastReceived) return;
+
     this.#lastReceived = seq;
     const message = Buffer.concat(this.#fragments), marker = this.#markers.decode(message);
     if (marker === undefined) this.#events.message(message);
