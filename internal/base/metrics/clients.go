@@ -58,7 +58,7 @@ type API struct {
 	IdempotencyKeys atomic.Int64  `idempotency_keys:"Idempotency keys in memory."`
 }
 
-// Responses has the labels "endpoint" and "status".
+// Responses counts the responses of the public HTTP API. It has the labels "endpoint" and "status".
 type Responses struct {
 	Count atomic.Uint64 `http_requests_total:"HTTP requests by endpoint and status."`
 }
@@ -93,7 +93,7 @@ type LoginStore struct {
 	Imported atomic.Uint64 `login_store_imported_total:"Logins copied from other nodes."`
 }
 
-// LoginStoreState has what the login store reads from its parts.
+// LoginStoreState has the values that the login store reads from its parts for each scrape.
 type LoginStoreState struct {
 	UsedRatio  float64 `login_store_used_ratio:"Used share of the login store's limit. At 1, the oldest logins are dropped."`
 	Evicted    uint64  `login_store_evicted_total:"Logins dropped because the login store was full."`
@@ -111,7 +111,7 @@ type DNS struct {
 	ReadyNodes atomic.Int64  `dns_ready_nodes:"Nodes eligible for DNS responses."`
 }
 
-// MeasuredNetworks has the label "region".
+// MeasuredNetworks counts the client networks that one region has measured. It has the label "region".
 type MeasuredNetworks struct {
 	Count int `measured_networks:"Client networks with a known round-trip time, by measuring region."`
 }

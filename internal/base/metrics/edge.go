@@ -74,7 +74,7 @@ type Edge struct {
 	HoldLongest  Duration      `edge_room_hold_longest_seconds:"Longest time that a room with sessions waited to regain a backend since the node started."`
 }
 
-// Tunnels counts what all tunnels of a process share.
+// Tunnels has the counters that all tunnels of a process share.
 type Tunnels struct {
 	Skipped           atomic.Uint64 `tunnel_skipped_frames_total:"Frames ignored because the backend had not registered yet."`
 	Refused           Tally         `tunnel_refused_total:"Connections to the tunnel port that were rejected, by reason." labels:"reason"`
@@ -85,7 +85,7 @@ type Tunnels struct {
 	DroppedUnreliable atomic.Uint64 `labels:"reason=unreliable"` // the connection is congested
 }
 
-// TunnelsOfKind has the label "kind".
+// TunnelsOfKind counts the tunnels of one kind, and their frames. It has the label "kind".
 type TunnelsOfKind struct {
 	Accepted  atomic.Uint64 `tunnel_accepted_total:"Backend registrations received, by kind."`
 	FramesIn  atomic.Uint64 `tunnel_frames_total:"Frames exchanged with backends, by kind and direction." labels:"direction=in"`
@@ -117,7 +117,7 @@ type LinkTotals struct {
 	Resumed   uint64 `link_streams_resumed_total:"Streams that continued over a new connection without loss."`
 }
 
-// LinkToPeer has the label "peer".
+// LinkToPeer describes the link to one other node. It has the label "peer".
 type LinkToPeer struct {
 	Connected bool `link_connected:"1 while the link to the peer is connected, otherwise 0."`
 	Relayed   bool `link_relayed:"1 while a third node relays the link to the peer, otherwise 0."`

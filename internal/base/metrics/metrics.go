@@ -71,16 +71,19 @@ func fields(set any) iter.Seq[field] {
 		var f field
 		for declared, value := range reflect.ValueOf(set).Elem().Fields() {
 			if name, _, _ := strings.Cut(string(declared.Tag), ":"); name != "labels" {
-				f.name, f.help = name, declared.Tag.Get(name)
+				f.name = name
+				f.help = declared.Tag.Get(name)
 			}
-			if f.labels, f.value = declared.Tag.Get("labels"), value; !yield(f) {
+			f.labels = declared.Tag.Get("labels")
+			f.value = value
+			if !yield(f) {
 				return
 			}
 		}
 	}
 }
 
-// withLabels appends the field's labels. The one without a value gets key.
+// withLabels appends the field's labels to labels. A label without a value gets key as its value.
 func (f field) withLabels(labels []string, key string) []string {
 	labels = slices.Clip(labels)
 	for label := range strings.FieldsFuncSeq(f.labels, func(r rune) bool { return r == ',' }) {

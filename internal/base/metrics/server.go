@@ -41,13 +41,13 @@ type ACME struct {
 	Failed  atomic.Uint64 `labels:"result=failed"`
 }
 
-// OTLP counts the failures of the export.
+// OTLP counts the failures of the export to --otlp-endpoint.
 type OTLP struct {
 	Failures atomic.Uint64 `otlp_failures_total:"Failed requests to --otlp-endpoint."`
 	Dropped  atomic.Uint64 `otlp_events_dropped_total:"Events dropped because the queue for --otlp-endpoint was full or a request failed."`
 }
 
-// Scaling has the label "app".
+// Scaling describes one app's demand for backends. It has the label "app".
 type Scaling struct {
 	WantedBackends int `scaling_wanted_backends:"Backends that each app needs. Every node reports the whole cluster."`
 	Rooms          int `scaling_rooms:"Rooms on each app's live backends, in the whole cluster."`
@@ -55,7 +55,7 @@ type Scaling struct {
 	Waiting        int `scaling_waiting:"Sessions and creates that wait for a backend of each app, in the whole cluster."`
 }
 
-// CrashingRoom has the labels "app", "room" and "handler".
+// CrashingRoom marks a room that has crashed or blocked backends. It has the labels "app", "room" and "handler".
 type CrashingRoom struct {
 	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, up to 10 for each app."`
 }
@@ -73,7 +73,7 @@ type RoomProcesses struct {
 	RecentRefusals     int            `agent_full_recent_refusals:"Refusals by full agents in the last 10 minutes."`
 }
 
-// Webhook has the label "app".
+// Webhook counts the deliveries to one app's webhook. It has the label "app".
 type Webhook struct {
 	Delivered uint64 `webhook_events_total:"Events for each app's webhook, by result: delivered or dropped." labels:"result=delivered"`
 	Dropped   uint64 `labels:"result=dropped"`
@@ -88,7 +88,7 @@ type UsageFile struct {
 	FailedWrites  uint64 `usage_writes_failed_total:"Failed writes to the usage file."`
 }
 
-// UsagePackets has the labels of the usage metric "loss".
+// UsagePackets counts the packets sent to clients. It has the labels of the usage metric "loss".
 type UsagePackets struct {
 	Out  uint64 `usage_packets_out_total:"Packets sent to clients."`
 	Lost uint64 `usage_packets_lost_total:"Packets to clients that were lost."`

@@ -57,10 +57,12 @@ func (v value) rewrite(text []byte) ([]byte, error) {
 	if !nested {
 		return text, nil
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if _, err := dec.Token(); err != nil {
 		return nil, err
 	}
+
 	var parts [][]byte
 	for dec.More() {
 		var name string
@@ -71,6 +73,7 @@ func (v value) rewrite(text []byte) ([]byte, error) {
 			}
 			name, _ = key.(string)
 		}
+
 		var element json.RawMessage
 		err := dec.Decode(&element)
 		if err == nil && name != userField {
@@ -79,6 +82,7 @@ func (v value) rewrite(text []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		switch old, renamed := v.names[name]; {
 		case end == ']':
 			parts = append(parts, element)

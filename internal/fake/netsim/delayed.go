@@ -153,6 +153,7 @@ func (c *delayedConn) Write(b []byte) (int, error) {
 	if c.err != nil {
 		return 0, c.err
 	}
+
 	b = bytes.Clone(b)
 	size := len(b) + writeOverhead
 	c.inFlight += size

@@ -27,8 +27,8 @@ func (m *LastMile) Path() Path {
 // Wrap returns the server's end of a connection whose client is behind the last mile.
 func (m *LastMile) Wrap(nc net.Conn) *Conn { return &Conn{Conn: nc, network: m} }
 
-// Conn delays both directions of a connection. Until the last mile has a fault, it is inactive: it runs no goroutine, and its
-// user may read and write the wrapped connection directly. Once it is active, it stays so, because data may be in flight.
+// Conn delays both directions of a connection. Until the last mile has a delay or loss, the Conn is inactive: it runs no goroutine, and
+// its user may read and write the wrapped connection directly. Once it is active, it stays so, because data may be in flight.
 //
 // A nil Conn is never active, and has no delay or loss.
 type Conn struct {
@@ -68,7 +68,7 @@ func (c *Conn) path() Path {
 // RoundTrip returns the simulated round-trip time, without jitter.
 func (c *Conn) RoundTrip() time.Duration { return 2 * c.path().Delay }
 
-// LosesMessage decides whether an unreliable message is lost, for one that does not travel as a datagram.
+// LosesMessage decides at random whether an unreliable message is lost. It is for messages that do not travel as datagrams.
 func (c *Conn) LosesMessage() bool { return c != nil && c.drawLoss() }
 
 func (c *Conn) drawLoss() bool { return rand.Float64() < c.path().Loss }
@@ -81,6 +81,7 @@ func (c *Conn) activeRelay() *relay {
 	if r := c.relay.Load(); r != nil || c.path() == (Path{}) {
 		return r
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.relay.Load() == nil && !c.closed {
@@ -97,26 +98,29 @@ func (c *Conn) InFlight() int {
 	return c.relay.Load().toClient.bytesInFlight()
 }
 
-// startReceiving must be called by the reader, which would otherwise compete with the relay for the input.
+// startReceiving makes the relay read the wrapped connection. Only the reader may call it, because the reader would otherwise compete
+// with the relay for the input.
 func (c *Conn) startReceiving(r *relay) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.receiving || c.closed {
 		return
 	}
+
 	c.receiving = true
 	_ = c.Conn.SetReadDeadline(time.Time{})
 	_ = r.input.SetReadDeadline(c.readDeadline)
 	go r.receive(c.Conn)
 }
 
-// AwaitArrival makes up for the delay of input that the reader has taken from the wrapped connection. Only the reader may call it,
-// before its first Read of an active Conn.
+// AwaitArrival waits for the simulated delay of input that the reader has taken directly from the wrapped connection. Only the reader may
+// call it, before its first Read of an active Conn.
 func (c *Conn) AwaitArrival() {
 	r := c.activeRelay()
 	if r == nil {
 		return
 	}
+
 	arrived := make(chan struct{})
 	r.toServer.send(func() { close(arrived) })
 	c.startReceiving(r) // later input is on its way meanwhile
@@ -179,6 +183,7 @@ func (c *Conn) Close() error {
 	r, wasClosed := c.relay.Load(), c.closed
 	c.closed = true
 	c.mu.Unlock()
+
 	switch {
 	case wasClosed:
 		return net.ErrClosed
@@ -189,7 +194,7 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// DelayDatagrams returns a function that sends a copy of a datagram across the last mile, and never blocks. Those that are not
+// DelayDatagrams returns a function that sends a copy of a datagram across the last mile, and never blocks. The datagrams that are not
 // lost reach deliver in order, one at a time.
 func (c *Conn) DelayDatagrams(deliver func(datagram []byte)) (send func(datagram []byte)) {
 	link := NewLink(rand.Uint64())

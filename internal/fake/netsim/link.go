@@ -134,6 +134,7 @@ func (l *Link) drain() {
 		if !l.IsCut() {
 			p.deliver()
 		}
+
 		l.mu.Lock()
 		l.queue[0] = packet{}
 		l.queue = l.queue[1:]

@@ -31,6 +31,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		c := &conn{Conn: nc, listener: l}
 		c.touch()
 		evicted := l.add(c)
@@ -43,7 +44,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// add returns the connection that exceeds the limit, which may be c, or nil.
+// add records c. If that exceeds the limit, it returns the connection to evict, which may be c itself. Otherwise it returns nil.
 func (l *listener) add(c *conn) (evicted *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,6 +52,7 @@ func (l *listener) add(c *conn) (evicted *conn) {
 	if len(l.open) <= l.limit {
 		return nil
 	}
+
 	evicted = c
 	for other := range l.open {
 		if other != c && other.protected.Load() == 0 && (evicted == c || other.lastRead.Load() < evicted.lastRead.Load()) {

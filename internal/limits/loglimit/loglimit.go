@@ -57,12 +57,14 @@ func (l *Limiter) allow(kind, key string) (suppressed int, ok bool) {
 		}
 		l.kinds[kind] = map[string]keyState{}
 	}
+
 	keys, now := l.kinds[kind], time.Now()
 	state := keys[key]
 	if now.Before(state.next) {
 		keys[key] = keyState{state.next, state.suppressed + 1}
 		return 0, false
 	}
+
 	maps.DeleteFunc(keys, func(_ string, s keyState) bool { return !now.Before(s.next) })
 	if len(keys) >= maxKeys {
 		return 0, false

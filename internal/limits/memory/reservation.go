@@ -30,22 +30,25 @@ func (b *Budget) Reserve(consumer ratelimit.Consumer, expected int64, onEvict fu
 	return &Reservation{budget: b, consumer: consumer, expected: expected, onEvict: onEvict}
 }
 
-// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting those who use more.
+// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting consumers that use more.
 func (r *Reservation) GrowTo(size int) bool {
 	b := r.budget
 	if b == nil {
 		return true
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r.Evicted() {
 		return false
 	}
+
 	more := int64(size) - r.size
 	fits := r.makeSpace(more)
 	if !fits {
 		return false
 	}
+
 	r.size += more
 	b.reserved += more
 	b.add(r.consumer, more)
@@ -53,7 +56,7 @@ func (r *Reservation) GrowTo(size int) bool {
 	return true
 }
 
-// makeSpace evicts until more bytes fit. It returns false if r itself would be the next to lose.
+// makeSpace evicts until more bytes fit. It returns false if r itself would be the next to be evicted.
 //
 // r competes with the size that its buffer may reach. If it competed with its present size, new uploads would keep evicting those
 // that are almost complete, and under overload none would finish.
@@ -62,6 +65,7 @@ func (r *Reservation) makeSpace(more int64) bool {
 	claim := max(more, r.finalSize()-r.size)
 	b.byConsumer.Add(r.consumer, claim)
 	defer b.byConsumer.Add(r.consumer, -claim)
+
 	for b.reserved+more > b.max/2 {
 		victim, _ := b.highestReservation(b.byConsumer.Rank(r.consumer, r.size+claim))
 		if victim == nil {
@@ -69,6 +73,7 @@ func (r *Reservation) makeSpace(more int64) bool {
 		}
 		victim.evict()
 	}
+
 	for b.lacks(more) {
 		evicted := b.evictAbove(b.byConsumer.Rank(r.consumer, r.size+claim))
 		if !evicted {
@@ -118,6 +123,7 @@ func (r *Reservation) Release() {
 	r.budget.mu.Lock()
 	r.remove()
 	r.budget.mu.Unlock()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.onEvict = nil

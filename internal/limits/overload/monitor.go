@@ -19,8 +19,8 @@ const (
 	busyDelay   = 20 * time.Millisecond
 	busySamples = 4
 	busyFor     = 100 // samples
-	// Each full overloadDelay of a sample adds one to the node's lateness, and each lower sample takes one back. At maxLateness, the node
-	// is overloaded. One pause of the process, however long, adds only maxPerSample.
+	// A sample adds one to the node's lateness for each full overloadDelay, and a sample below overloadDelay subtracts one. At maxLateness,
+	// the node is overloaded. One pause of the process, however long, adds only maxPerSample.
 	overloadDelay = 100 * time.Millisecond
 	maxPerSample  = 3
 	maxLateness   = 10
@@ -40,7 +40,7 @@ type Monitor struct {
 
 	// Owned by Run.
 	recent   uint16 // a bit for each of the last samples, set if it exceeded busyDelay
-	busyLeft int    // samples
+	busyLeft int    // the samples for which the node stays busy
 	usage    usage
 	since    time.Time // when the node became overloaded
 	notices  *loglimit.Logger
@@ -96,10 +96,12 @@ func (m *Monitor) updateBusy(delay time.Duration) {
 	if delay > busyDelay {
 		m.recent |= 1
 	}
+
 	m.busyLeft = max(m.busyLeft-1, 0)
 	if bits.OnesCount16(m.recent) >= busySamples {
 		m.busyLeft = busyFor
 	}
+
 	if m.busyLeft > 0 && !m.IsBusy() {
 		m.notices.Log(slog.LevelInfo, "busy", "this node is busy, so it postpones usage records and measures fewer round trips")
 	}
@@ -112,6 +114,7 @@ func (m *Monitor) updateOverloaded(delay time.Duration) {
 		lateness = min(m.lateness.Load()+int32(min(delay/overloadDelay, maxPerSample)), maxLateness)
 	}
 	m.lateness.Store(lateness)
+
 	switch {
 	case m.IsOverloaded() && (lateness == 0 || m.usage.isSlight()):
 		m.overloaded.Store(false)

@@ -9,10 +9,10 @@ import (
 const (
 	// workTime is the least time between two rests, so that admission always makes progress.
 	workTime = 2 * time.Millisecond
-	// lateRest leaves three quarters of the slots' time to connected clients whose input is late.
+	// lateRest is the length of a rest while input is late. It leaves three quarters of the slots' time to connected clients.
 	lateRest = 3 * workTime
 
-	// quotaShare is the part of a quota up to which admission continues at full speed. Above it, admission gets about leastShare.
+	// quotaShare is the fraction of a CPU quota up to which admission continues at full speed. Above it, admission gets about leastShare.
 	quotaShare = 0.8
 	leastShare = 0.1
 	// A rest for the quota stays well below the kernel's period, which is 100 ms by default, and below stuckAfter.
@@ -65,20 +65,25 @@ func NewQuota(read func() float64, used func() time.Duration) *Quota {
 	return &Quota{read: read, used: used, lastAt: time.Now(), lastUsed: used()}
 }
 
-// settle returns how long admission should rest.
+// settle adds the processor time since its last call to the debt, and returns how long admission should rest.
 func (q *Quota) settle(now time.Time) time.Duration {
 	if q == nil {
 		return 0
 	}
+
 	if now.Sub(q.readAt) >= quotaRefresh {
-		q.cores, q.readAt = q.read(), now
+		q.cores = q.read()
+		q.readAt = now
 	}
 	if q.cores == 0 {
 		return 0
 	}
+
 	used := q.used()
 	q.debt += time.Duration(float64(used-q.lastUsed)/(q.cores*quotaShare)) - now.Sub(q.lastAt)
-	q.lastAt, q.lastUsed = now, used
+	q.lastAt = now
+	q.lastUsed = used
+
 	limit := min(max(time.Duration(float64(workTime)/(q.cores*leastShare)), minRestLimit), maxRestLimit)
 	q.debt = min(max(q.debt, -minRestLimit), limit)
 	return max(q.debt, 0)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// stuckAfter is how long all slots may stay taken before the work in them no longer counts. Work in a slot only computes, and takes a few
-// milliseconds, so such work waits for something after all.
+// stuckAfter is how long all slots may stay taken before they are replaced. Work in a slot should only compute, for a few milliseconds,
+// so work that takes this long must be blocked.
 const stuckAfter = 100 * time.Millisecond
 
 // heldPerFresh is how many held clients may go ahead of one handshake.
@@ -55,8 +55,8 @@ func (s *Slots) Take() Slot {
 	return slot
 }
 
-// Pass returns when a client that has waited for a backend may continue. Many of those wake at once, and each has little to do, so they
-// only pass through a slot. They go ahead of the callers of Take.
+// Pass returns when a client that has waited for a backend may continue. Many such clients wake at once, and each has little to do, so
+// they release their slot immediately. They go ahead of the callers of Take.
 func (s *Slots) Pass() {
 	if s == nil {
 		return
@@ -74,6 +74,7 @@ func (s *Slots) take(line *queue) Slot {
 		s.free--
 		return s.generation
 	}
+
 	turn := make(chan Slot, 1)
 	*line = append(*line, turn)
 	if !s.watching {
@@ -124,6 +125,7 @@ func (s *Slots) watchLocked() {
 				s.handOverLocked()
 			}
 		}
+
 		s.watching = false
 		if len(s.held)+len(s.fresh) > 0 {
 			s.watchLocked()

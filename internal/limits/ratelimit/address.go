@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// hostsPerSubnet is how many times the limit of one address an IPv6 /48 gets. One subscriber may control all of its 65,536 /64
-// networks, but it may as well be a site or a carrier's pool with many users.
+// hostsPerSubnet multiplies the limit of one address to give the limit of an IPv6 /48. One subscriber may control all of its 65,536 /64
+// networks, but the /48 may as well be a site or a carrier's pool with many users.
 const hostsPerSubnet = 4
 
 // subnetOf returns the /48 of an IPv6 address.

@@ -30,6 +30,7 @@ func (b *Buckets[K]) Allow(key K, now time.Time) bool {
 	if b.limit == 0 {
 		return true
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	bucket := b.buckets[key]

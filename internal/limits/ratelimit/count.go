@@ -65,6 +65,7 @@ func (h *HalfOpen[C]) Add(conn C, limit int) (evicted C, ok bool) {
 	if h.conns == nil {
 		h.conns = make(map[C]struct{})
 	}
+
 	if len(h.conns) >= limit {
 		for evicted = range h.conns {
 			delete(h.conns, evicted)

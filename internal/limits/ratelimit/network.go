@@ -13,7 +13,7 @@ import (
 
 // Addr extracts the IP address from a network address. It returns the zero netip.Addr for a non-IP address.
 func Addr(a net.Addr) netip.Addr {
-	if tcp, ok := a.(*net.TCPAddr); ok { // each request asks, so it skips the text
+	if tcp, ok := a.(*net.TCPAddr); ok { // a fast path without formatting, because each request calls Addr
 		return tcp.AddrPort().Addr().Unmap()
 	}
 	addrPort, _ := netip.ParseAddrPort(a.String())

@@ -5,7 +5,7 @@ import "sync"
 // Places is a [Quota] whose consumers cannot take all of it, for resources that are never taken back, such as an app's sessions.
 // The zero value is ready to use.
 //
-// The last tenth of a key's places is spare. A consumer gets one of those only while more are free than its parties use of them.
+// The last tenth of a key's places is spare. A consumer gets a spare place only while more are free than its parties already use.
 type Places[K comparable] struct {
 	mu    sync.Mutex
 	all   Quota[K]
@@ -32,6 +32,7 @@ func (p *Places[K]) Acquire(key K, limit int, h Consumer) Place {
 	if p.all.Acquire(key, limit-SpareOf(limit)) {
 		return Place{ordinary}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.spare.TakeSpare(h, limit-p.all.Used(key)) {

@@ -2,8 +2,8 @@ package ratelimit
 
 // Share describes one app's use of a table that all apps share.
 //
-// Anyone can make up unlisted apps, so they find room only in the first half of the table. The last tenth of the room that is
-// open to an app is kept for the apps that have few entries: a thousandth of the table, or one entry.
+// Anyone can make up unlisted apps, so they may add entries only while the table is less than half full. The last tenth of the capacity
+// that is open to an app is reserved for apps with few entries: fewer than a thousandth of the table, or none.
 type Share struct {
 	Capacity int  // maximum number of entries in the table
 	Used     int  // entries of all apps

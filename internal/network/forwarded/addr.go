@@ -10,8 +10,11 @@ import (
 func ClientAddr(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, forwarded []string) netip.Addr {
 	lines, split, element := xForwardedFor, strings.Split, strings.TrimSpace
 	if len(lines) == 0 {
-		lines, split, element = forwarded, splitUnquoted, func(e string) string { return parameter(e, "for") }
+		lines = forwarded
+		split = splitUnquoted
+		element = func(e string) string { return parameter(e, "for") }
 	}
+
 	for i := len(lines) - 1; i >= 0; i-- {
 		list := split(lines[i], ",")
 		for k := len(list) - 1; k >= 0; k-- {

@@ -29,12 +29,14 @@ func ParseOrigin(h http.Header) Origin {
 		value, _, _ := strings.Cut(h.Get(name), ",")
 		return strings.TrimSpace(value)
 	}
+
 	element := splitUnquoted(h.Get("Forwarded"), ",")[0]
 	o := Origin{
 		Scheme: strings.ToLower(cmp.Or(first("X-Forwarded-Proto"), parameter(element, "proto"))),
 		Host:   cmp.Or(first("X-Forwarded-Host"), parameter(element, "host")),
 		Port:   first("X-Forwarded-Port"),
 	}
+
 	for prefix := range strings.SplitSeq(strings.Join(h.Values("X-Forwarded-Prefix"), ","), ",") {
 		if prefix = strings.Trim(prefix, "/ \t"); prefix != "" {
 			o.Prefix += "/" + prefix

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// App is what an app's routes mean for its clients at every entrance. The zero value is that of an app without routes.
+// App holds the rules that an app's routes impose on its clients at every entrance. The zero value describes an app without routes.
 type App struct {
 	// Exclusive closes /room/ and /agent/ to the app's clients.
 	Exclusive bool
@@ -36,6 +36,7 @@ func AppOf(routes []*Route) App {
 	if len(rules) == 0 {
 		return a
 	}
+
 	slices.Sort(rules)
 	lines := strings.Join(slices.Compact(rules), "\n")
 	app := routes[0].App

@@ -66,7 +66,7 @@ func (h headerRule) findsOther(r *guardedRequest) bool {
 	return r.isOther(strings.Join(values, ", ")) // as a server joins a repeated header
 }
 
-// foldHeader returns a header's name as CGI and its heirs see it.
+// foldHeader returns a header's name as CGI and similar interfaces see it: in upper case, with underscores for other characters.
 func foldHeader(name string) string {
 	return strings.Map(func(c rune) rune {
 		if 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' {
@@ -89,6 +89,7 @@ func (p *pathRule) findsOther(r *guardedRequest) bool {
 	if HasDotSegment(unescape(r.path)) {
 		return true
 	}
+
 	segments, plain := r.firstSegments(len(p.segments))
 	if !plain {
 		return p.mayMatch(r.path)
@@ -158,6 +159,7 @@ func unescape(text string) string {
 	if !found {
 		return text
 	}
+
 	decoded := []byte(start)
 	for part := range strings.SplitSeq(rest, "%") {
 		char, err := hex.DecodeString(part[:min(2, len(part))])

@@ -21,6 +21,7 @@ func ParseHost(text string) (string, error) {
 	if _, err := netip.ParseAddr(address); err == nil {
 		return "", invalid("use a name, because every IP address belongs to the cluster")
 	}
+
 	if !strings.Contains(address, "://") {
 		address = "//" + address
 	}
@@ -39,6 +40,7 @@ func ParseHost(text string) (string, error) {
 	case strings.Contains(u.Host, "_"):
 		return "", invalid("no certificate can cover a name with an underscore; use a name with a hyphen instead")
 	}
+
 	host, err := toASCII(u.Hostname())
 	labels := strings.Split(host, ".")
 	for _, label := range labels {
@@ -46,6 +48,7 @@ func ParseHost(text string) (string, error) {
 			return "", invalid("use a name such as docs.example.com")
 		}
 	}
+
 	switch {
 	case strings.Trim(labels[len(labels)-1], "0123456789") == "":
 		return "", invalid("use a name, because every IP address belongs to the cluster")
@@ -83,6 +86,7 @@ func (r *Route) ConfineCookie(setCookie string) string {
 	if r.SharedDomain == "" {
 		return setCookie
 	}
+
 	parts := strings.Split(setCookie, ";")
 	kept := parts[:1]
 	for _, attribute := range parts[1:] {

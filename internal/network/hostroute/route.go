@@ -49,6 +49,7 @@ func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) 
 		}
 		return &Route{App: app, ServerLogin: serverLogin, Exclusive: exclusive, HostPerRoom: true, FrameAncestors: spec.FrameAncestors}, nil
 	}
+
 	if len(rules) == 0 && defaultRoom == "" {
 		return nil, errors.New("a route needs a rule for the room, such as path:/{room}, query:room or header:X-Room, or a default room")
 	}
@@ -58,6 +59,7 @@ func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) 
 	if _, err := wire.RoomOf(app, defaultRoom); defaultRoom != "" && err != nil {
 		return nil, fmt.Errorf("default room: %w", err)
 	}
+
 	r := &Route{App: app, ServerLogin: serverLogin, Exclusive: exclusive, texts: rules, defaultRoom: defaultRoom}
 	for _, text := range rules {
 		if len(text) > MaxRule {
@@ -137,6 +139,7 @@ func parsePathRule(pattern string) (rule, error) {
 	if !absolute || strings.Count(pattern, roomSegment) != 1 || !slices.Contains(segments, roomSegment) {
 		return nil, errors.New("the path must begin with a slash and have {room} as one whole segment, as in path:/docs/{room}")
 	}
+
 	for _, s := range segments {
 		isSpecial := func(c rune) bool { return !isVisible(c) || strings.ContainsRune("?#%*{}", c) }
 		if s != roomSegment && s != anySegment && (s == "" || s == "." || s == ".." || strings.ContainsFunc(s, isSpecial)) {
@@ -173,11 +176,14 @@ func (q queryRule) find(_, query string, _ func(string) string) (name string, ok
 		if key, _ = url.QueryUnescape(key); key != string(q) {
 			continue
 		}
+
 		decoded, _ := url.QueryUnescape(value) // empty after an error
 		if seen && decoded != name {
 			return "", true
 		}
-		name, ok, seen = decoded, value != "", true
+		name = decoded
+		ok = value != ""
+		seen = true
 	}
 	return name, ok
 }

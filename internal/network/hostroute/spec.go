@@ -59,7 +59,7 @@ func (s Spec) StoredRules() []string {
 	return stored
 }
 
-// SpecOfRules reverses [Spec.StoredRules]. The result has neither a default room nor a login, which the table stores by themselves.
+// SpecOfRules reverses [Spec.StoredRules]. The result lacks DefaultRoom and ServerLogin, which the table stores separately.
 func SpecOfRules(stored []string) (s Spec) {
 	if last := len(stored) - 1; last >= 0 && stored[last] == exclusiveMark {
 		s.Exclusive = true
@@ -76,7 +76,7 @@ func SpecOfRules(stored []string) (s Spec) {
 	return s
 }
 
-// joinedRules matches the start of a second rule after punctuation that separates nothing.
+// joinedRules matches the start of a second rule after punctuation that is not a valid separator.
 var joinedRules = regexp.MustCompile(`[;|+](path|query|header):`)
 
 // Parse is like [New], but also refuses likely mistakes. New must accept those, because stored routes may have them.
@@ -93,6 +93,7 @@ func (s Spec) Parse(app wire.AppID) (*Route, error) {
 			return nil, fmt.Errorf("rule %.300q: this looks like several rules; give each by itself", text)
 		}
 	}
+
 	if HasDotSegment(s.DefaultRoom) {
 		return nil, errors.New("default room: the name is a relative path, which no URL can carry; choose a name without . or .. as a segment")
 	}

@@ -5,8 +5,8 @@ import "time"
 const (
 	// collectFor is the least time from the start of one turn to that of the next, while many sockets are active.
 	collectFor = 500 * time.Microsecond
-	// Many are active if minActive different sockets have had events within one activityPeriod, which makes two for each turn. A few clients
-	// that each wait for a reply never count as many, because waiting for more of their input would only slow them down.
+	// Many sockets are active if minActive different ones have had events within one activityPeriod, which makes two for each turn. A few
+	// clients that each wait for a reply never count as many, because waiting for more of their input would only slow them down.
 	activityPeriod = 20 * collectFor
 	minActive      = 40
 )

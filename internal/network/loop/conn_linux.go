@@ -58,6 +58,7 @@ func (s *Socket) try(d *direction, f func(fd uintptr) bool) (done bool, err erro
 		s.users++
 	}
 	s.mu.Unlock()
+
 	if err != nil {
 		return true, err
 	}
@@ -81,6 +82,7 @@ func (s *Socket) Read(p []byte) (n int, err error) {
 		}
 		return err != syscall.EAGAIN
 	})
+
 	switch {
 	case failed != nil:
 		return 0, failed

@@ -20,7 +20,7 @@ type Flusher = interface{ Flush() }
 type Config struct {
 	// MaxLoops is the number of loops that may run at once.
 	MaxLoops int
-	// KeepsProcessor lets the last loop wait without telling Go's scheduler, which saves two wake-ups of threads for each wait. It needs a
+	// KeepsProcessor lets the last loop wait without telling Go's scheduler, which saves two thread wake-ups for each wait. It needs a
 	// GOMAXPROCS above the number of cores.
 	KeepsProcessor bool
 	// OnPanic is called with the value of a panic in a Flusher. A reader must recover its own panics.

@@ -28,8 +28,8 @@ type Group struct {
 	watched  bool // the watchdog runs
 	sleeping bool // the last loop waits without a timeout
 	closed   bool
-	rungAt   time.Time     // when Delay has rung the bell; zero once a loop has heard it
-	answered time.Duration // how long that took the last time
+	rungAt   time.Time     // when Delay wrote to the eventfd; zero once a loop has received that event
+	answered time.Duration // how long the last such event waited for a loop
 }
 
 // NewGroup returns an empty Group. It starts no goroutine before the first Adopt.
@@ -38,12 +38,14 @@ func NewGroup(cfg Config) *Group { return &Group{cfg: cfg} }
 // Adopt moves c's socket into the Group, and closes c. Nothing else may use c meanwhile. If the Group is closed, or the process has no
 // descriptor left, Adopt returns nil and c stays as it is.
 //
-// The socket has to leave Go's poller, or each input would wake that too. Only closing a descriptor does that, so Adopt keeps a duplicate.
+// The socket has to leave Go's poller, or each input would wake that poller too. Only closing its descriptor achieves this, so Adopt
+// keeps a duplicate.
 func (g *Group) Adopt(c *net.TCPConn) *Socket {
 	fd, err := duplicate(c)
 	if err != nil {
 		return nil
 	}
+
 	s := newSocket(fd, c)
 	s.group = g
 	if g.add(s) != nil {
@@ -69,11 +71,13 @@ func (g *Group) add(s *Socket) error {
 	if g.closed {
 		return net.ErrClosed
 	}
+
 	if len(g.loops) == 0 {
 		if err := g.openLocked(); err != nil {
 			return err
 		}
 	}
+
 	if err := g.register(int(s.fd), unix.EPOLLIN|unix.EPOLLOUT|unix.EPOLLRDHUP); err != nil {
 		return err
 	}
@@ -108,6 +112,7 @@ func (g *Group) openLocked() (err error) {
 		g.closeDescriptors()
 		return err
 	}
+
 	g.startLoopLocked()
 	return nil
 }
@@ -140,6 +145,7 @@ func (g *Group) retire(l *loop) bool {
 	if len(g.loops) == 1 && !g.closed {
 		return false
 	}
+
 	g.loops = slices.DeleteFunc(g.loops, func(other *loop) bool { return other == l })
 	if len(g.loops) == 0 {
 		g.closeDescriptors()
@@ -161,6 +167,7 @@ func (g *Group) beginTurn(events []unix.EpollEvent, ready []event, now time.Time
 			ready = append(ready, event{s, e.Events})
 		}
 	}
+
 	if len(ready) > 0 {
 		g.sleeping = false
 		g.watchLocked()
@@ -168,7 +175,8 @@ func (g *Group) beginTurn(events []unix.EpollEvent, ready []event, now time.Time
 	return ready, turnPlan{isLast: len(g.loops) == 1 && !g.closed, collects: g.activity.hasMany}
 }
 
-// Delay returns how long input waits for a loop. Each call sends an event through the same queue, and reports on that of the call before.
+// Delay returns how long input waits for a loop. Each call sends an event through the same epoll queue, and returns the delay of the
+// previous call's event.
 func (g *Group) Delay() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -178,12 +186,13 @@ func (g *Group) Delay() time.Duration {
 	case !g.rungAt.IsZero():
 		return time.Since(g.rungAt)
 	}
+
 	g.rungAt = time.Now()
 	g.ring()
 	return g.answered
 }
 
-// ring causes an event. Nobody reads the counter, because each write is a new edge.
+// ring causes an event on the eventfd. Nobody needs to read its counter, because each write triggers a new edge.
 func (g *Group) ring() { _, _ = unix.Write(g.bell, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
 func (g *Group) hearBellLocked(now time.Time) {
@@ -197,7 +206,8 @@ func (g *Group) hearBellLocked(now time.Time) {
 func (g *Group) sleep() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.sleeping, g.answered = true, 0
+	g.sleeping = true
+	g.answered = 0
 }
 
 func (g *Group) watchLocked() {
@@ -212,7 +222,8 @@ func (g *Group) watchLocked() {
 	})
 }
 
-// checkLoops frees the loops from readers that were running at the last check too. It returns false if the watchdog can end.
+// checkLoops hands each loop to a new goroutine if its current reader was already running at the last check. It returns false if the
+// watchdog can end.
 func (g *Group) checkLoops() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -67,13 +67,17 @@ func (l *loop) run() {
 			}
 		}
 		l.flushTouched()
+
 		l.pace()
 		n := l.poll()
 		if n == 0 {
 			return
 		}
+
 		clear(l.ready)
-		l.start, l.next, l.wasStuck = time.Now(), 0, false
+		l.start = time.Now()
+		l.next = 0
+		l.wasStuck = false
 		l.ready, l.plan = l.group.beginTurn(l.events[:n], l.ready[:0], l.start)
 	}
 }
@@ -88,6 +92,7 @@ func (l *loop) handle(e event) bool {
 		go resume()
 		return true
 	}
+
 	l.mu.Lock()
 	l.call++
 	l.reading = e.socket
@@ -131,7 +136,7 @@ func (l *loop) leaveLocked() {
 	go l.run()
 }
 
-// touch reports whether the loop will flush f, which it does only for the reader that it is running.
+// touch queues f for a flush at the end of the turn, and reports whether it has. It does so only while the loop runs the reader of s.
 func (l *loop) touch(s *Socket, f Flusher, size int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -151,7 +156,8 @@ func (l *loop) flushTouched() {
 		l.flush(f)
 	}
 	clear(l.touched)
-	l.touched, l.queued = l.touched[:0], 0
+	l.touched = l.touched[:0]
+	l.queued = 0
 }
 
 func (l *loop) flush(f Flusher) {
@@ -198,9 +204,11 @@ func (l *loop) poll() (n int) {
 			return 0
 		}
 	}
+
 	if n = l.wait(shortWait); n > 0 {
 		return n
 	}
+
 	l.group.sleep()
 	for n <= 0 {
 		n, _ = unix.EpollWait(l.group.epoll, l.events[:], -1) // only a signal can make it fail
@@ -208,7 +216,8 @@ func (l *loop) poll() (n int) {
 	return n
 }
 
-// wait returns the number of events. When Go needs the processor, as for a garbage collection, its signal interrupts the call.
+// wait waits up to timeout for events, and returns their number. When Go needs the processor, as for a garbage collection, its signal
+// interrupts the system call.
 func (l *loop) wait(timeout time.Duration) int {
 	for {
 		if n, err := l.waitOnce(int(timeout.Milliseconds())); err == nil {
@@ -218,7 +227,7 @@ func (l *loop) wait(timeout time.Duration) int {
 	}
 }
 
-// waitOnce must be a call of its own, because Go can stop a goroutine at the start of a function.
+// waitOnce must not be inlined, because the start of a function is where Go can preempt a goroutine.
 //
 //go:noinline
 func (l *loop) waitOnce(millis int) (int, error) {

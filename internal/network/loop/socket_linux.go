@@ -13,7 +13,7 @@ import (
 type Socket struct {
 	group         *Group
 	local, remote net.Addr
-	loop          atomic.Pointer[loop] // the one that has last run the reader
+	loop          atomic.Pointer[loop] // the loop that last ran the reader
 	fd            int32
 	lastPeriod    uint32 // for the Group's activityMeter; guarded by its lock
 
@@ -57,6 +57,7 @@ func (s *Socket) notify(flags uint32) (resume func()) {
 		s.out.ready = true
 		s.out.wake()
 	}
+
 	if flags&(unix.EPOLLIN|unix.EPOLLRDHUP|failed) == 0 {
 		return nil
 	}
@@ -110,13 +111,15 @@ func (s *Socket) FlushAfterTurn(f Flusher, size int) {
 	}
 }
 
-// Close ends all waits. The descriptor closes once no call uses it, so that none can reach the next connection with its number.
+// Close ends all waits. The descriptor is closed only once no call uses it, so that no call can reach a later connection with the same
+// descriptor number.
 func (s *Socket) Close() error {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
 		return net.ErrClosed
 	}
+
 	s.closed = true
 	s.users++
 	for _, d := range []*direction{&s.in, &s.out} {
@@ -151,6 +154,7 @@ func (s *Socket) setDeadline(d *direction, t time.Time) error {
 	if s.closed {
 		return net.ErrClosed
 	}
+
 	d.stopTimer()
 	d.expired = !t.IsZero() && time.Until(t) <= 0
 	if d.expired {

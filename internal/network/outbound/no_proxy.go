@@ -44,10 +44,12 @@ func NewTransport() *http.Transport {
 		transport = &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
 	}
 	transport = transport.Clone()
+
 	noProxy, chooseProxy := httpproxy.FromEnvironment().NoProxy, transport.Proxy
 	if chooseProxy == nil || !strings.ContainsAny(noProxy, otherSeparators) {
 		return transport
 	}
+
 	transport.Proxy = func(r *http.Request) (*url.URL, error) {
 		if bypassesProxy(r.URL, noProxy) {
 			return nil, nil

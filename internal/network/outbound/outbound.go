@@ -23,7 +23,7 @@ import (
 const (
 	// maxResponse limits the head of a proxy's response, in bytes.
 	maxResponse = 16 << 10
-	// slowFailure is the time from which later dials no longer wait for a direct dial to fail.
+	// slowFailure is how long a direct dial must take to fail before later dials stop waiting for that failure.
 	slowFailure = 250 * time.Millisecond
 )
 
@@ -37,7 +37,7 @@ type Dialer struct {
 	TLS *tls.Config
 
 	directWorks atomic.Bool // a direct dial of DialDirectFirst has succeeded
-	failsSlowly atomic.Bool // one has failed only after slowFailure, as behind a firewall that drops packets
+	failsSlowly atomic.Bool // a direct dial has failed only after slowFailure, as behind a firewall that drops packets
 }
 
 // Dial connects to addr through the proxy, if one applies. secure says whether the caller will use TLS.
@@ -55,11 +55,14 @@ func (d *Dialer) DialDirectFirst(ctx context.Context, addr string) (net.Conn, er
 	if value == "" || d.directWorks.Load() {
 		return d.Direct(ctx, addr)
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var direct net.Conn
 	var directErr error
-	began, ended, wait := time.Now(), make(chan struct{}), !d.failsSlowly.Load()
+	began := time.Now()
+	ended := make(chan struct{})
+	wait := !d.failsSlowly.Load()
 	go func() {
 		defer close(ended)
 		if direct, directErr = d.Direct(ctx, addr); directErr == nil {
@@ -69,15 +72,18 @@ func (d *Dialer) DialDirectFirst(ctx context.Context, addr string) (net.Conn, er
 			d.failsSlowly.Store(true)
 		}
 	}()
+
 	if wait {
 		if <-ended; ctx.Err() != nil {
 			return direct, directErr
 		}
 	}
+
 	proxied, err := d.throughProxy(ctx, addr, variable, value)
 	if err == nil {
 		cancel()
 	}
+
 	switch <-ended; {
 	case directErr == nil && err == nil:
 		_ = proxied.Close()
@@ -112,6 +118,7 @@ func (d *Dialer) throughProxy(ctx context.Context, addr, variable, value string)
 	if err != nil || defaultPorts[proxy.Scheme] == "" || proxy.Hostname() == "" || strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") {
 		return nil, fmt.Errorf("invalid %s: use http://HOST:PORT or https://HOST:PORT, with a percent-encoded USER:PASSWORD@ if needed", variable)
 	}
+
 	at := net.JoinHostPort(proxy.Hostname(), cmp.Or(proxy.Port(), defaultPorts[proxy.Scheme]))
 	nc, err := d.Direct(ctx, at)
 	if err == nil {
@@ -129,6 +136,7 @@ func (d *Dialer) connect(ctx context.Context, raw net.Conn, proxy *url.URL, addr
 	if proxy.Scheme == "https" { // the first write performs the handshake
 		nc = tls.Client(raw, &tls.Config{ServerName: proxy.Hostname(), RootCAs: cmp.Or(d.TLS, new(tls.Config)).RootCAs})
 	}
+
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	err := exchange(nc, proxy.User, addr)
 	if !stop() {
@@ -141,7 +149,8 @@ func (d *Dialer) connect(ctx context.Context, raw net.Conn, proxy *url.URL, addr
 	return nc, nil
 }
 
-// exchange loses no byte after the response, because a node never speaks first.
+// exchange sends the CONNECT request and reads the response. Its buffered reader loses no byte after the response, because a node never
+// speaks first.
 func exchange(nc net.Conn, user *url.Userinfo, addr string) error {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: addr}, Host: addr, Header: http.Header{}}
 	if user != nil {
@@ -151,6 +160,7 @@ func exchange(nc net.Conn, user *url.Userinfo, addr string) error {
 	if err := request.Write(nc); err != nil {
 		return err
 	}
+
 	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(nc, maxResponse)), request) //nolint:bodyclose // the body is nc
 	if err != nil {
 		return err

@@ -72,11 +72,13 @@ func (l *backlog) seal(m *memory.Shared) {
 			from = to
 		}
 	}
+
 	for _, in := range inner {
 		own(in.offset)
 		in.offset = 0
 		l.nextInserts = append(l.nextInserts, in)
 	}
+
 	own(len(m.Bytes()))
 	l.sealed = len(l.nextInserts)
 	m.Release()
@@ -135,6 +137,7 @@ func (l *backlog) takePiece() (p []byte, copied bool) {
 		l.advance(len(p))
 		return p, false
 	}
+
 	p = memory.TakeBuffer(min(l.remaining, pieceSize))
 	for l.remaining > 0 && len(p) < pieceSize && l.nextEncoder() == nil {
 		s := l.peekSpan()
@@ -153,6 +156,7 @@ func (l *backlog) checkOverdue(pending int, allowed time.Duration) bool {
 	if l.bytesDue > 0 {
 		return now.After(l.deadline)
 	}
+
 	large := 0
 	for _, list := range [][]insert{l.inserts[l.next:], l.nextInserts} {
 		for i := range list {
@@ -161,6 +165,7 @@ func (l *backlog) checkOverdue(pending int, allowed time.Duration) bool {
 			}
 		}
 	}
+
 	l.bytesDue = pending
 	l.deadline = now.Add(allowed + time.Duration(large)*time.Second/minReadRate)
 	return false

@@ -71,7 +71,7 @@ type Conn struct {
 
 	// The reading goroutine owns the next five fields.
 	slots     *overload.Slots // the argument of the last TakeSlot, or nil
-	slot      overload.Slot   // 0 unless it has one of slots
+	slot      overload.Slot   // 0 unless the reader holds one of slots
 	rawFD     int32           // descriptor for non-blocking reads during a Reader's callback, or -1
 	peeked    int16           // the byte that PeekByte consumed, or -1
 	shortRead bool            // the last non-blocking read emptied the socket
@@ -107,6 +107,7 @@ func (c *Conn) SetLimits(opt Options) {
 	if opt.WriteTimeout <= 0 {
 		opt.WriteTimeout = defaultWriteTimeout
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.maxDelay = int32(min(opt.MaxDelay.Milliseconds(), math.MaxInt32))
@@ -143,6 +144,7 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 		c.fail(ErrSlow)
 		return 0, ErrSlow
 	}
+
 	c.queued.Add(int64(len(p)))
 	before := chargedSize(c.pending)
 	if c.writing {
@@ -151,6 +153,7 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 		c.mu.Unlock()
 		return total, nil
 	}
+
 	// Bytes that other goroutines queued during the system call must follow p.
 	if len(p) > 0 {
 		joined := append(memory.TakeBuffer(len(p)+len(c.pending)), p...)
@@ -209,11 +212,13 @@ func (c *Conn) drain() {
 			}
 			return
 		}
+
 		out := c.pending
 		timeout := time.Duration(c.writeTimeout) * time.Millisecond
 		simulated := c.simulated
 		c.pending = nil
 		c.mu.Unlock()
+
 		err := c.writeAll(out, timeout, simulated)
 		c.Charge(-chargedSize(out))
 		memory.ReturnBuffer(out)
@@ -236,6 +241,7 @@ func (c *Conn) writeAll(p []byte, timeout time.Duration, simulated *netsim.Conn)
 		_ = to.SetWriteDeadline(time.Time{})
 		c.queued.Add(-int64(len(p))) // p is empty unless the write failed
 	}()
+
 	for len(p) > 0 {
 		if err := to.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 			return err
@@ -249,6 +255,7 @@ func (c *Conn) writeAll(p []byte, timeout time.Duration, simulated *netsim.Conn)
 		} else {
 			n, err = to.Write(p)
 		}
+
 		p = p[n:]
 		c.queued.Add(-int64(n))
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -308,6 +315,7 @@ func (c *Conn) fail(cause error) error {
 	memory.ReturnBuffer(c.pending)
 	c.pending = nil
 	c.mu.Unlock()
+
 	if linger != nil {
 		linger.Stop()
 	}
@@ -331,6 +339,7 @@ func (c *Conn) CloseAfterFlush(linger time.Duration) {
 		c.mu.Unlock()
 		return
 	}
+
 	c.closing = true
 	c.startLingerTimerLocked(linger, math.MaxInt, 0)
 	busy := c.writing
@@ -352,6 +361,7 @@ func (c *Conn) startLingerTimerLocked(linger time.Duration, lastUndelivered int,
 		if left < lastUndelivered {
 			idle = 0
 		}
+
 		c.mu.Lock()
 		if c.err == nil && left > 0 && idle < time.Duration(c.writeTimeout)*time.Millisecond {
 			c.startLingerTimerLocked(linger, left, idle)

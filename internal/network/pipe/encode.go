@@ -15,10 +15,11 @@ func (w *Writer) AppendEncoded(b, p []byte, m *memory.Shared, encode Encoder) []
 	if w.err != nil || len(p) == 0 {
 		return b
 	}
+
 	b = w.Append(b, p, m)
 	l := w.backlog
 	l.nextInserts[len(l.nextInserts)-1].encode = encode
-	if l.charged == 0 && w.base != nil { // this backlog can grow without a pause, and the budget evicts only those that it has charged
+	if l.charged == 0 && w.base != nil { // this backlog can grow without a pause, and the budget evicts only charged accounts
 		l.charged = backlogOverhead
 		w.base.Charge(l.charged)
 	}
