@@ -167,7 +167,7 @@ func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) err
 			attempt, cancel := context.WithTimeout(ctx, wait)
 			_, err := k.holder.waitForRenewal(attempt, elected.Add(-1))
 			cancel()
-			if err == nil {
+			if err == nil || ctx.Err() != nil { // once ctx has ended, no attempt waits, and the loop would spin
 				break
 			}
 		}

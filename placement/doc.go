@@ -18,8 +18,9 @@
 //
 // # Reminders
 //
-// A reminder says when a room must be loaded for its alarm, and outlives the row. Only the holder of the row's epoch changes it:
+// A reminder says when a room must be loaded for its alarm, and outlives the row. The holder of the row's epoch changes it:
 // HoldReminder makes it due at once, and Rest sets or removes it together with the row. RestWithRetry adds the time of a retry.
+// CancelReminder needs no epoch.
 //
 // # Writing
 //
