@@ -17,15 +17,15 @@ import (
 // This file selects the handlers of each room. sdk/js/backend/room/kinds.js is its twin.
 
 const (
-	// nameWait is how long a room that has moved here without its name waits for a caller who knows that.
+	// nameWait is how long a room that has moved here without its name waits for a caller who supplies the name.
 	nameWait = 2 * time.Second
-	// maxQuotedKind is the length of the longest kind.
+	// maxQuotedKind is the maximum length of a kind's name. A close reason quotes no more than that.
 	maxQuotedKind = 32
 )
 
 var errNoName = errors.New("the room's kind depends on its name, which is unknown")
 
-// Kind returns the room's key in Handlers.Kinds, or "" if it has the handlers beside those.
+// Kind returns the room's key in Handlers.Kinds, or "" if the room uses the handlers outside Kinds.
 func (r *Room) Kind() string { return cmp.Or(r.kind.Load(), unselected).name }
 
 // kind is one set of handlers. It never changes.
@@ -37,7 +37,7 @@ type kind struct {
 // unselected is the kind of a room before its first handler.
 var unselected = new(kind)
 
-// kinds has a backend's sets of handlers. It never changes.
+// kinds holds a backend's sets of handlers. It never changes.
 type kinds struct {
 	declared map[string]*kind
 	others   *kind // for each room that selects no declared kind; nil if such rooms are refused
@@ -56,6 +56,7 @@ func newKinds(h Handlers) (kinds, error) {
 		}
 		ks.declared[name] = &kind{name, set}
 	}
+
 	h.Kinds = nil
 	if len(ks.declared) == 0 || !reflect.ValueOf(h).IsZero() {
 		ks.others = &kind{Handlers: h}
@@ -70,6 +71,7 @@ func (ks kinds) checkSave() error {
 			return fmt.Errorf("sdk: BackendConfig.Store is set, but the kind %s has no handler Save; add the handler", name)
 		}
 	}
+
 	switch {
 	case ks.others == nil || ks.others.Save != nil:
 		return nil
@@ -80,7 +82,7 @@ func (ks kinds) checkSave() error {
 		"add it, or move them into the kinds, which inherit nothing")
 }
 
-// initial returns the kind of a room that has just been asked for, or nil if there is a choice.
+// initial returns the kind of all rooms if the backend declares no kinds. Otherwise it returns nil, and selectKind decides later.
 func (ks kinds) initial() *kind {
 	if len(ks.declared) == 0 {
 		return ks.others
@@ -94,8 +96,8 @@ func (ks kinds) forName(name string) *kind {
 	return k
 }
 
-// forText applies the one rule for a room's name and a create's data: the text before the first colon selects the kind. rest is what
-// follows the colon, or the whole text for the other handlers. refusal is the code for an unknown kind.
+// forText selects a kind from a room's name or a create's data. In both, the text before the first colon names the kind. rest is what
+// follows the colon, or the whole text if ks.others is selected. refusal is the close code for an unknown kind.
 func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, err error) {
 	name, rest, _ := bytes.Cut(text, []byte(":"))
 	if declared := ks.declared[string(name)]; declared != nil {
@@ -108,7 +110,7 @@ func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, e
 	return nil, nil, &CloseError{Code: refusal, Reason: reason}
 }
 
-// quoteKind makes what a stranger has offered as a kind safe for a close reason.
+// quoteKind shortens and sanitizes a kind's name that a client has sent, so that it is safe in a close reason.
 func quoteKind(name []byte) string {
 	quoted := bytes.Clone(name[:min(len(name), maxQuotedKind)])
 	for i := range quoted {
@@ -134,12 +136,13 @@ func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte
 	switch {
 	case stored != "":
 		k, err = r.findStoredKind(stored)
-		_, rest, _ = bytes.Cut(data, []byte(":")) // of a create that is repeated
+		_, rest, _ = bytes.Cut(data, []byte(":")) // a repeated create still has the kind in front of its data
 	case loading:
 		k, _, err = r.b.kinds.forText([]byte(r.Name()), wire.CodeRoomNotFound)
 	default:
 		k, rest, err = r.findCreatedKind(data)
 	}
+
 	if loading && r.name.get() == "" {
 		err = cmp.Or(r.checkNameless(k, stored), err)
 	}
@@ -150,7 +153,8 @@ func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte
 	return rest, nil
 }
 
-// checkNameless decides on a room that is loaded without a name of its own. k is nil if the backend has no handlers for it.
+// checkNameless decides whether a room that is loaded without a name takes its first caller's name, runs under its ID, or is refused.
+// k is nil if the backend has no handlers for the room.
 func (r *Room) checkNameless(k *kind, stored string) error {
 	offered := r.name.firstOffer()
 	isDeleted := r.stored != nil && r.stored.HasFolder() && !r.deletion.wasStored
@@ -172,7 +176,7 @@ func (r *Room) findStoredKind(name string) (*kind, error) {
 	}
 	r.logger().Error("cannot load a room, which is stored with the kind " + name + "; add that to Handlers.Kinds")
 	reason := fmt.Sprintf("the backend lacks the room's kind %q", name)
-	return nil, &CloseError{Code: wire.CodeInternal, Reason: reason} // another backend may have it
+	return nil, &CloseError{Code: wire.CodeInternal, Reason: reason} // another backend may declare the kind
 }
 
 func (r *Room) findCreatedKind(data []byte) (k *kind, rest []byte, err error) {
@@ -184,7 +188,7 @@ func (r *Room) findCreatedKind(data []byte) (k *kind, rest []byte, err error) {
 	return k, rest, err
 }
 
-// awaitName waits for a caller if a move has loaded the room, because only a store would have the name then.
+// awaitName waits for a caller to supply the room's name. That is necessary if a move has loaded the room and no store has the name.
 func (r *Room) awaitName() error {
 	declared := r.b.kinds.declared
 	lacksName := r.life.loader == byMove && len(declared) > 0 && !r.deletion.wasStored && declared[r.id.String()] == nil

@@ -20,7 +20,7 @@ const (
 	phaseGone                   // the room was evicted, and only Gone may still run
 )
 
-// loader is what makes a backend load a room.
+// loader is the cause for which a backend loads a room.
 type loader uint8
 
 const (
@@ -28,10 +28,10 @@ const (
 	byRequest
 	byPost
 	byWake
-	byMove // it does not know the room's name
+	byMove // a move does not carry the room's name
 )
 
-// lifecycle says where a room is between its start and its end, and how it has got there. room_start.go and room_life.go have the steps.
+// lifecycle records a room's phase, and how the room has got there. room_start.go and room_life.go have the steps between the phases.
 type lifecycle struct {
 	// These never change.
 	ctx      context.Context // ends when the room begins to leave, so before phase exceeds phaseActive
@@ -43,7 +43,7 @@ type lifecycle struct {
 
 	// Owned by the room's worker. The tunnel's reader sets the first two before the first event.
 	loader     loader        // what has asked for the room first
-	creator    *wire.Creator // nil unless the room is being created, so that no room keeps an address
+	creator    *wire.Creator // nil unless the room is being created, so that no running room keeps its creator's address
 	unborn     bool          // NewRoom has begun for a room that the store lacks, and the room is not accepted yet
 	moving     bool          // the room is released for a move, so it does not rest
 	acceptedAt time.Time     // when the room became active, or zero
@@ -55,7 +55,7 @@ func (l *lifecycle) begin() {
 	l.finished = make(chan struct{})
 }
 
-// activate returns false if the room has left while it was loading. The caller holds Room.mu.
+// activate enters phaseActive. It returns false if the room has left while it was loading. The caller holds Room.mu.
 func (l *lifecycle) activate() (activated bool) {
 	if l.phase != phaseLoading {
 		return false

@@ -6,15 +6,15 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 )
 
-// lostMessages lists the last messages of a session that the room has given up. Their acknowledgements tell the sender that they
-// have had no effect. Room.mu guards it.
+// lostMessages lists the last messages of a session that the room has given up. A notice precedes the acknowledgement of each, and
+// tells the sender that the message has had no effect. Room.mu guards it.
 type lostMessages struct {
 	seqs     []uint64 // oldest first
-	reported int      // how many of them the session's channels know
+	reported int      // how many of seqs have been reported on the session's channels
 	binds    uint64   // Session.binds at the last report
 }
 
-// add ignores an unreliable message, whose seq is 0.
+// add records a lost message. It ignores an unreliable message, whose seq is 0.
 func (l *lostMessages) add(seq uint64) {
 	if seq == 0 || slices.Contains(l.seqs, seq) {
 		return

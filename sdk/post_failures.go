@@ -10,8 +10,8 @@ import (
 
 // This file has the part of a postSender that tells its room of the posts that are given up.
 
-// reportFailure tells the room of one failed post, so that ticks come between several. One checkpoint has the handler's changes and the
-// post's removal.
+// reportFailure tells the room of one failed post. It reports only one, so that ticks can run between several failures. The handler's
+// changes and the post's removal go into the same checkpoint.
 func (s *postSender) reportFailure() {
 	q := s.findFailure()
 	if q == nil {
@@ -21,10 +21,12 @@ func (s *postSender) reportFailure() {
 		s.dropUnreported(q)
 		return
 	}
-	checkpoint := s.stored.TryCheckpoint() // a handler that fails must not take earlier changes with it
+
+	checkpoint := s.stored.TryCheckpoint() // a handler that fails must not undo earlier changes
 	if checkpoint == nil {
 		return
 	}
+
 	s.trace.begin(wire.HandlerPostFailed, clientKey{}, 0)
 	current := s.worker.awaitLease()
 	if current == phaseActive {
@@ -32,7 +34,7 @@ func (s *postSender) reportFailure() {
 	}
 }
 
-// dropUnreported stands in for Handlers.PostFailed.
+// dropUnreported logs and removes a queue's failed post, for a room without Handlers.PostFailed.
 func (s *postSender) dropUnreported(q *postQueue) {
 	s.logFailure(q, "giving up a post; set Handlers.PostFailed to react to that")
 	s.commitRemoval(q)
@@ -61,6 +63,7 @@ func (s *postSender) callHandler(q *postQueue) {
 			err = s.stored.TakeCheckpoint() // changes that Save rejects make the handler fail too
 		}
 	}
+
 	if err == nil {
 		s.b.retries.forget(s.retryKey(q))
 		return
@@ -72,6 +75,7 @@ func (s *postSender) callHandler(q *postQueue) {
 		s.room.releaseAfterPanic(wire.HandlerPostFailed)
 		return
 	}
+
 	retry := s.b.retries.fail(s.retryKey(q), maxRetryPause)
 	if time.Since(retry.since) >= retryTime || post.Number.Counter <= q.givenUpTo {
 		s.stored.RecordDroppedPost(post.Number)
@@ -101,7 +105,7 @@ func (s *postSender) commitRemoval(q *postQueue) {
 	s.lockAndSchedule() // for the next failure
 }
 
-// logFailure removes a queue's first post, which has failed.
+// logFailure removes a queue's first post, which has failed, and logs the failure with the given message.
 func (s *postSender) logFailure(q *postQueue, message string) {
 	post, failure := q.takeFailure()
 	s.remove(post)

@@ -18,7 +18,7 @@ import (
 // slowTry is the age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results.
 const slowTry = time.Second
 
-// inquiry is an operator's wake. It never changes.
+// inquiry is an operator's question or give-up, which arrives as a wake of the room. It never changes.
 type inquiry struct {
 	giveUp wire.GiveUp // zero for a mere question
 	asked  time.Time
@@ -55,7 +55,8 @@ func (s *postSender) applyGiveUps(app wire.AppID) {
 	}
 }
 
-// answerInquiries answers those whose result is known. A room that leaves knows no more, but the node repeats an unfinished give-up.
+// answerInquiries answers the open inquiries whose result is known. A room that is leaving does not wait for its open tries, because it
+// will learn nothing more. The node repeats a give-up that is unfinished.
 func (s *postSender) answerInquiries(isLeaving bool) {
 	for _, q := range s.openInquiries() {
 		mayLearnMore := !isLeaving && s.hasYoungTry() && time.Since(q.inquiry.asked) < 2*slowTry
@@ -74,7 +75,7 @@ func (s *postSender) answerInquiries(isLeaving bool) {
 
 func (try openTry) isSlow() bool { return time.Until(try.deadline) <= tryTimeout-slowTry }
 
-// hasYoungTry reports whether a target's first result may be about to arrive.
+// hasYoungTry reports whether an open try is not slow yet and follows no failure, so that its result may be about to arrive.
 func (s *postSender) hasYoungTry() bool {
 	for _, try := range s.tries {
 		if try.queue.pause == 0 && !try.isSlow() {

@@ -18,20 +18,20 @@ const (
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
 	// unknownKindWait is the age up to which a post waits for a backend that declares its target's kind, unless its sender retries.
 	unknownKindWait = 10 * time.Minute
-	// turnTime is how long posts that have grown old behind another are tried, once that is given up.
+	// turnTime is how long the remaining posts are tried after an earlier post was given up, even if they have grown too old behind it.
 	turnTime = 10 * time.Minute
 )
 
-// postQueue has a room's committed posts to one target, and decides what follows from the result of each try. It has no clock and no I/O.
+// postQueue holds a room's committed posts to one target, and decides what follows from the result of each try. It has no clock and no I/O.
 type postQueue struct {
 	epoch  wire.Epoch  // the room's; never changes
 	target wire.RoomID // never changes
 
 	posts    []store.Post  // in order, without those that the target has confirmed
-	inFlight int           // how many of them the open try has; 0 without one
-	failures []PostFailure // for the first posts, which the room has yet to be told of
+	inFlight int           // how many of posts the open try contains; 0 without an open try
+	failures []PostFailure // one for each of the first posts that has failed and is not reported to the room yet
 
-	pause       time.Duration // the last one; 0 unless the last try has failed
+	pause       time.Duration // the length of the last pause; 0 unless the last try has failed
 	notBefore   time.Time     // the end of that pause
 	resumeAfter uint64        // the room's change that has removed the last failed post, or 0
 	lostUpTo    uint64        // the highest counter in a try that has ended without a response
@@ -62,7 +62,8 @@ func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
 	q.inFlight = len(batch.Posts)
 }
 
-// endTry takes the result of the open try. It returns the posts that the target has confirmed, and why the others must wait, if they do.
+// endTry processes the result of the open try. It returns the posts that the target has confirmed. If the remaining posts must wait
+// for another try, problem says why.
 func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []store.Post, problem string) {
 	sent := q.inFlight
 	q.inFlight = 0
@@ -82,6 +83,7 @@ func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []s
 		q.retry(sent, PostUnreachable, problem, now)
 		return nil, problem
 	}
+
 	finished := int(answer.Finished)
 	detail := textOf([]byte(answer.Detail))
 	if finished > 0 {
@@ -92,6 +94,7 @@ func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []s
 		q.fail(reasonOfOutcome[answer.Outcome], detail)
 		return confirmed, ""
 	}
+
 	confirmed = q.take(finished)
 	if finished < sent {
 		problem = "the target asks for a later try: " + detail
@@ -140,7 +143,8 @@ func refusesForGood(code wire.Code) bool {
 	return isOfApp || code == wire.CodeRoomNotFound || code == wire.CodePolicy
 }
 
-// reasonOfRefusal allows for a target that has handled a post in an earlier try, and has then deleted itself.
+// reasonOfRefusal returns the reason for a post whose target has refused to load. If an earlier try may have arrived, the reason is
+// PostUnreachable, because the target may have handled the post and then deleted itself.
 func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 	if n.Epoch != q.epoch || n.Counter <= q.lostUpTo {
 		return PostUnreachable
@@ -148,8 +152,8 @@ func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 	return PostRefused
 }
 
-// retry starts the pause after a failed try of the first posts. It gives up those of them that are too old, and all that an operator
-// has given up.
+// retry starts the pause after a failed try, which contained the first tried posts. It gives up the tried posts that are too old, and all
+// posts that an operator has given up.
 func (q *postQueue) retry(tried int, reason PostReason, problem string, now time.Time) {
 	q.pause = backoff.Next(q.pause, minPostPause, maxPostPause)
 	q.notBefore = now.Add(q.pause)
@@ -182,7 +186,8 @@ func (q *postQueue) wait(until time.Time, problem string) {
 	q.problem = problem
 }
 
-// retryFailed takes back the failure of the target's handler, if the last try has not asked for retries. It reports whether it has.
+// retryFailed cancels the first failure if the target's handler has failed in a try that did not ask for retries, so that the post is
+// sent again. It reports whether it has done so.
 func (q *postQueue) retryFailed() bool {
 	if q.retries || q.failures[0].Reason != PostFailed {
 		return false
@@ -213,8 +218,8 @@ func (q *postQueue) take(n int) (taken []store.Post) {
 // isFailing reports whether the last try has failed, and the room has nothing to do before the next one.
 func (q *postQueue) isFailing() bool { return q.pause > 0 && len(q.posts) > 0 && len(q.failures) == 0 }
 
-// restUntil returns when a room that is released must try again. The next backend does not know the pause, so the age of the oldest
-// post stands in for it. The queue must be failing.
+// restUntil returns when a released room must be loaded for the next try. The next backend does not know the pause, so the time is also
+// derived from the age of the oldest post. The queue must be failing.
 func (q *postQueue) restUntil(now time.Time) time.Time {
 	byAge := now.Add(min(now.Sub(time.UnixMilli(q.posts[0].Time))/2, maxRetryPause))
 	if byAge.After(q.notBefore) {

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// targetRest is how long a room takes no failed post after one has failed again. Each failure reloads the room, so many failing
-// senders would otherwise keep it from serving anyone.
+// targetRest is how long a room retries no failed post after one has failed repeatedly. Each failure reloads the room, so many failing
+// senders would otherwise keep the room from serving anyone.
 const targetRest = 4 * time.Second
 
 // receivingRoom is what a postReceiver needs of its room.
@@ -44,13 +44,14 @@ type incomingBatch struct {
 	failed bool            // the handler has failed for the next post
 }
 
-// failureKey stands for a post's sender among the room's failed messages. The counter alone would repeat after a restored backup.
+// failureKey returns the key that identifies a post's sender among the room's failed messages. It includes the post's epoch, because the
+// counter alone would repeat after a backup is restored.
 func (b *incomingBatch) failureKey(post *wire.BatchedPost) clientKey {
 	id := binary.BigEndian.AppendUint64(nil, uint64(b.Sender))
 	return clientKey{ID: wire.ClientID(binary.BigEndian.AppendUint64(id, uint64(post.Number.Epoch)))}
 }
 
-// begin takes a request with a batch.
+// begin decodes the batch in a request and queues its first post, or refuses the request.
 func (p *postReceiver) begin(q *request) {
 	mayRun := p.requests.begin(q)
 	if !mayRun {
@@ -73,7 +74,7 @@ func (p *postReceiver) begin(q *request) {
 	p.requests.respondAfterCommit(q)
 }
 
-// senderOf takes the kind from the sender's name if its SDK or its node is too old to tell.
+// senderOf returns the description of a batch's sender. If the sender's SDK or node is too old to send one, the sender's name gives the kind.
 func (p *postReceiver) senderOf(q *request) wire.PostSender {
 	if sender := wire.PostSenderOf(&q.head); sender != nil {
 		return *sender
@@ -81,18 +82,18 @@ func (p *postReceiver) senderOf(q *request) wire.PostSender {
 	return wire.PostSender{Kind: cmp.Or(p.b.kinds.forName(q.batch.Name), unselected).name}
 }
 
-// refuseForNow lets the sender try again, because a deploy may bring what is missing.
+// refuseForNow refuses a batch with a status that makes the sender retry, because a deploy may add the missing store or handler.
 func (p *postReceiver) refuseForNow(q *request, reason string) {
 	p.b.warnings.Warn("cannot take a post: "+reason, p.logArgs("from", q.batch.Name)...)
 	q.response.fail(http.StatusNotImplemented, reason)
 }
 
-// queueNext needs no result, because a room that has stopped has canceled its requests.
+// queueNext queues the event for a batch's next post. It ignores a failure to queue, because a stopped room has canceled its requests.
 func (p *postReceiver) queueNext(q *request) {
 	p.requests.worker.post(event{kind: evPost, request: q, seq: uint64(q.batch.answer.Finished)})
 }
 
-// handleNext takes one post, and then queues the next one or answers the batch.
+// handleNext handles one post, and then queues the next one or answers the batch.
 func (p *postReceiver) handleNext(q *request) {
 	b := q.batch
 	finished := false
@@ -132,7 +133,7 @@ func (p *postReceiver) takesPosts() bool {
 	return p.inPhase(phaseActive) && !p.b.messagesStopped.Load()
 }
 
-// handle reports whether the sender need not repeat a post. It sets the outcome and the detail of the batch's answer.
+// handle processes one post, and sets the outcome and the detail of the batch's answer. finished is false if the sender must repeat the post.
 func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
 	isNew, outcome := p.senders.Check(b.Sender, post)
 	if !isNew {
@@ -171,10 +172,11 @@ func (p *postReceiver) retryKey(b *incomingBatch, post *wire.BatchedPost) retryK
 	return retryKey{room: p.id, handler: wire.HandlerPost, peer: b.Sender, post: post.Number}
 }
 
-// restKey stands for all failed posts of the room.
+// restKey returns the key of the pause that applies to all failed posts of the room. See targetRest.
 func (p *postReceiver) restKey() retryKey { return retryKey{room: p.id, handler: wire.HandlerPost} }
 
-// prepareRetry reports whether a post that has failed may run again. It must lead its batch, so that the earlier ones get confirmed.
+// prepareRetry reports whether a post that has failed may run again. The post must be the first of its batch, so that another failure
+// cannot keep earlier posts from being confirmed.
 func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (mayRun bool) {
 	p.expect(b, post)
 	isDue := p.b.retries.find(p.retryKey(b, post)).isDue() && p.b.retries.find(p.restKey()).isDue()
@@ -184,7 +186,7 @@ func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (m
 		return false
 	}
 
-	p.stored.TryCheckpoint() // another failure must not take other changes with it
+	p.stored.TryCheckpoint() // another failure must not undo earlier changes
 	p.requests.worker.awaitLease()
 	return true
 }
@@ -198,6 +200,7 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 	if !p.room.mayBlockKind() {
 		p.requests.expiry.markWanted()
 	}
+
 	err := p.runHandler(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
 	refusal, isRefusal := errors.AsType[*CloseError](err)
 	switch {
@@ -241,7 +244,7 @@ func (p *postReceiver) runHandler(post Post) error {
 	return err
 }
 
-// record adds a post's number to the checkpoint that has the handler's changes.
+// record marks a post as finished with the given outcome, in the same checkpoint as the handler's changes.
 func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
 	p.senders.Record(b.Sender, post, outcome, time.Now())
 	p.b.retries.forget(p.retryKey(b, post))
@@ -253,7 +256,7 @@ func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome 
 	b.answer.Detail = detail
 }
 
-// recordFailure tells the next backend of an abandoned room that a post has failed, and starts its pause.
+// recordFailure tells the next backend of an abandoned room that a post has failed, and starts the pause before the post's next try.
 func (p *postReceiver) recordFailure(b *incomingBatch, post *wire.BatchedPost) {
 	b.failed = true
 	p.commits.RecordFailure(b.failureKey(post), post.Number.Counter)

@@ -17,7 +17,7 @@ func (s *postSender) start() {
 	s.lockAndSchedule()
 }
 
-// finishTries lets a released room try its posts and learn the results before its last commit, unless anybody waits for it.
+// finishTries lets a released room send its posts and await the results before its last commit. It stops early once mayStay is false.
 func (s *postSender) finishTries() {
 	if s.stored == nil || len(s.committed.Posts) == 0 && !s.unsaved() || s.deletion.isAsked() {
 		return
@@ -33,6 +33,7 @@ func (s *postSender) finishTries() {
 		}
 		time.Sleep(arrivalCheck)
 	}
+
 	if !time.Now().Before(deadline) {
 		for id := range s.tries {
 			s.endTry(id, resultTimedOut)
@@ -41,7 +42,7 @@ func (s *postSender) finishTries() {
 	s.reportLate()
 }
 
-// reportLate reports failures to a released room, whose last commit follows. The next backend finds the rest again.
+// reportLate reports failed posts to a released room before its last commit. The next backend finds any unreported failures again.
 func (s *postSender) reportLate() {
 	for q := s.findFailure(); q != nil && s.mayStay(); q = s.findFailure() {
 		if s.handlers().PostFailed == nil {

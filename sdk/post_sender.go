@@ -35,7 +35,7 @@ type postingRoom interface {
 }
 
 // postSender keeps a room's unsent posts, sends the committed ones, and tells the room of those that fail. It never blocks an active room.
-// Without a store it has nothing to do. The room's worker calls the methods that do not say otherwise.
+// Without a store it has nothing to do. Its methods run on the room's worker, unless their comments say otherwise.
 type postSender struct {
 	// These never change.
 	*roomEnv
@@ -46,16 +46,16 @@ type postSender struct {
 	deletion *deletion
 	failures *failures
 
-	// Guarded by mu. Only the worker changes the first one, so it may read that without the lock.
+	// Guarded by mu. Only the worker changes committed, so the worker may read that field without the lock.
 	committed store.Outbox               // what the store has
 	outbox    posts.Outbox               // what the next checkpoint will have
 	results   map[uint64]wire.PostResult // the node's answers that the worker has yet to see, by try
 	posted    bool                       // an evPosts is in the inbox
 	frozen    bool                       // the room's last commit has begun, so it takes no further posts
-	inquiries []*request                 // of operators, some of which may have ended
+	inquiries []*request                 // the requests of operators, some of which may have ended
 
 	// Owned by the room's worker.
-	storedKind string                     // a deleted room has no other
+	storedKind string                     // the kind in the store, which is the only kind that a deleted room has
 	queues     map[wire.RoomID]*postQueue // by target; an empty one stays until its last failure is committed
 	queuedUpTo uint64                     // the counter of the newest post that has entered a queue
 	tries      map[uint64]openTry         // by ID; one for each queue with posts in flight
@@ -69,7 +69,7 @@ type openTry struct {
 	deadline time.Time
 }
 
-// restore takes the posts that the store has. The caller holds s.mu.
+// restore initializes the outbox with the posts that the store has. The caller holds s.mu.
 func (s *postSender) restore(stored store.Outbox, kind string) {
 	s.storedKind = kind
 	s.outbox.Restore(stored)
@@ -90,7 +90,7 @@ func (s *postSender) lockAndSchedule() {
 	s.scheduleUpdate()
 }
 
-// answered takes the node's answer to a try, on the tunnel's reader.
+// answered records the node's answer to a try. It runs on the tunnel's reader.
 func (s *postSender) answered(try uint64, result wire.PostResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,6 +144,7 @@ func (s *postSender) update() {
 	if !active {
 		return
 	}
+
 	s.wantReminder()
 	s.endTries()
 	s.noteChange()
@@ -153,8 +154,8 @@ func (s *postSender) update() {
 	s.reportFailure()
 }
 
-// wantReminder does not wait for the commit, because a backend that stops cannot get a reminder any more. A room that has
-// accepted no one may never commit.
+// wantReminder asks the cluster for a reminder if the room has posts. It does not wait for their commit, because a backend that stops cannot
+// get a reminder any more. It ignores the uncommitted posts of a room that has accepted no one, because that room may never commit.
 func (s *postSender) wantReminder() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,6 +181,7 @@ func (s *postSender) endTries() {
 	s.results = nil
 	att := s.att
 	s.mu.Unlock()
+
 	now := time.Now()
 	for id, try := range s.tries {
 		switch result, answered := results[id]; {
@@ -210,8 +212,8 @@ func (s *postSender) remove(gone ...store.Post) {
 	s.outbox.Remove(gone)
 }
 
-// startTries sends a batch to each target that is ready for one. Its answer could hide an earlier failure, so the removal of a
-// failed post must be committed first.
+// startTries sends a batch to each target that is ready for one. The answer to a new batch could hide an earlier failure, so the removal
+// of a failed post must be committed first.
 func (s *postSender) startTries(isCommitted func(change uint64) bool) {
 	s.mu.Lock()
 	att := s.att
@@ -225,9 +227,11 @@ func (s *postSender) startTries(isCommitted func(change uint64) bool) {
 		}
 		return
 	}
+
 	maps.DeleteFunc(s.queues, func(_ wire.RoomID, q *postQueue) bool { return len(q.posts) == 0 && isCommitted(q.resumeAfter) })
 	s.fillQueues(att.tun.App())
 	s.applyGiveUps(att.tun.App())
+
 	now := time.Now()
 	for _, q := range s.queues {
 		if len(s.tries) < maxOpenTries && q.isReady(now) && isCommitted(q.resumeAfter) {
@@ -236,7 +240,8 @@ func (s *postSender) startTries(isCommitted func(change uint64) bool) {
 	}
 }
 
-// fillQueues adds the newly committed posts. A room's name and its ID share a queue, because the target knows one last number.
+// fillQueues adds the newly committed posts to their queues. Posts to a room's name and to its ID share a queue, because the target
+// remembers only one last number for each sender.
 func (s *postSender) fillQueues(app wire.AppID) {
 	for _, p := range s.committed.Posts {
 		if p.Number.Counter <= s.queuedUpTo {
@@ -255,7 +260,7 @@ func (s *postSender) fillQueues(app wire.AppID) {
 	}
 }
 
-// newQueue keeps the pause after a failure of Handlers.PostFailed, which has reloaded the room.
+// newQueue returns an empty queue for a target. If a failure of Handlers.PostFailed has reloaded the room, the queue waits out its pause.
 func (s *postSender) newQueue(target wire.RoomID) *postQueue {
 	q := &postQueue{epoch: s.epoch, target: target}
 	if retry := s.b.retries.find(s.retryKey(q)); !retry.isDue() {
@@ -292,6 +297,7 @@ func (s *postSender) schedule() {
 	if len(s.committed.Posts) == 0 {
 		return
 	}
+
 	now := time.Now()
 	wait := maxPostPause
 	if !s.hasLease() || len(s.openInquiries()) > 0 {
@@ -305,6 +311,7 @@ func (s *postSender) schedule() {
 			wait = min(wait, max(q.notBefore.Sub(now), arrivalCheck))
 		}
 	}
+
 	if s.timer == nil {
 		s.timer = time.AfterFunc(wait, s.lockAndSchedule)
 	} else {
@@ -324,11 +331,13 @@ func (s *postSender) freeze() {
 	}
 }
 
-// sendLast lets a deleted room send what it can, until someone waits for its successor. Then it removes those posts from the tombstone.
+// sendLast lets a deleted room send its remaining posts, for up to lastTriesTime or until a caller waits for the room's successor.
+// Then it removes the finished posts from the tombstone.
 func (s *postSender) sendLast() {
 	if len(s.committed.Posts) == 0 {
 		return
 	}
+
 	s.wantReminder()
 	for deadline := time.Now().Add(lastTriesTime); ; time.Sleep(arrivalCheck) {
 		s.endTries()
@@ -338,6 +347,7 @@ func (s *postSender) sendLast() {
 				s.logFailure(q, "giving up a post of a deleted room")
 			}
 		}
+
 		if s.room.hasCaller() || s.b.messagesStopped.Load() || !s.hasLease() || s.inPhase(phaseGone) {
 			break
 		}
@@ -347,11 +357,13 @@ func (s *postSender) sendLast() {
 			}
 			break
 		}
+
 		s.startTries(func(uint64) bool { return true })
 		if len(s.tries) == 0 {
 			break
 		}
 	}
+
 	s.stored.RewriteTombstone()
 }
 
@@ -360,11 +372,13 @@ func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.
 	if !s.lastTunnel().tun.SupportsPosts() {
 		return now.Add(maxPostPause)
 	}
+
 	next := now.Add(maxRetryPause)
 	stored := s.committed.Posts
 	if len(s.queues) == 0 || len(stored) > 0 && stored[len(stored)-1].Number.Counter > s.queuedUpTo {
 		return now
 	}
+
 	for _, q := range s.queues {
 		if !q.isFailing() {
 			return now
@@ -389,12 +403,13 @@ func (s *postSender) restUntil() rest {
 	return rest{retry: next.UnixMilli()}
 }
 
-// keepsRoom reports whether an idle room must stay, because it is about to send posts or nothing would wake it. The store never gets
-// the first commit of a room that has accepted no one.
+// keepsRoom reports whether an idle room must stay, because it is about to send posts or nothing would wake it. The unsaved posts of a
+// room that has accepted no one do not count, because that room's first commit never reaches the store.
 func (s *postSender) keepsRoom() bool {
 	if s.unsaved() && !s.expiry.unwanted.Load() {
 		return true
 	}
+
 	s.mu.Lock()
 	hasPosts := len(s.committed.Posts) > 0 && s.outbox.Len() > 0
 	isPinned := s.alarm.reminder.state == reminderPinned
@@ -402,6 +417,7 @@ func (s *postSender) keepsRoom() bool {
 	if !hasPosts {
 		return false
 	}
+
 	now := time.Now()
 	next := s.nextTry(now, func(q *postQueue) time.Time { return q.notBefore })
 	return !isPinned || next.Sub(now) < alarmNear

@@ -16,13 +16,14 @@ import (
 // bodyWait is how long such a room waits for the batches whose requests are open.
 const bodyWait = time.Second
 
-// answerUnloaded answers the waiting batches from what the store has. refusal is nil for a room that may still load, whose new posts
-// go on waiting.
+// answerUnloaded answers the waiting batches from the stored list of senders. refusal is nil for a room that may still load, whose new
+// posts keep waiting.
 func (p *postReceiver) answerUnloaded(att *attachment, refusal *CloseError) {
 	isFinal := refusal != nil && refusesForGood(refusal.Code) && !strings.HasPrefix(refusal.Reason, wire.ReasonUnknownKind)
 	if p.stored == nil || refusal != nil && !isFinal {
 		return
 	}
+
 	for deadline := time.Now().Add(bodyWait); p.awaitsBody() && time.Now().Before(deadline); {
 		time.Sleep(finishPoll)
 	}

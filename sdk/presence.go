@@ -26,7 +26,7 @@ func (s *Session) Connected() bool { return s.presence.connected.Load() }
 // exceeded BackendConfig.Keep. The client then needs the room's state, as after Join.
 func (s *Session) HadGap() bool { return s.presence.hadGap.Load() }
 
-// setConnected reports whether the value has changed.
+// setConnected sets the result of Connected, and reports whether the value has changed.
 func (s *Session) setConnected(connected bool) bool {
 	changed := s.presence.connected.Swap(connected) != connected
 	if changed && s.room.rejoins.enabled { // the commits list the connected players
@@ -55,7 +55,7 @@ func (s *Session) reconnect() {
 	}
 }
 
-// handleSilence runs on the room's worker when the client has stopped answering on a channel, or has begun again.
+// handleSilence runs on the room's worker when the client has stopped answering on a channel, or answers again.
 func (s *Session) handleSilence(att *attachment, channel uint32, silent bool) {
 	s.room.mu.Lock()
 	current := s.isCurrent(att) && s.joined

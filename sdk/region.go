@@ -12,7 +12,7 @@ import (
 // sdk/js/backend/network/region.js has the same rules.
 type backendRegion struct {
 	configured bool   // name is BackendConfig.Region, and never changes
-	name       string // empty if the node has not told it
+	name       string // empty if the node has not reported a region
 
 	// The tunnel whose node has given the region.
 	remote    netip.AddrPort     // invalid before the first one

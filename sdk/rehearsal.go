@@ -35,7 +35,7 @@ type rehearsal struct {
 
 	mu      sync.Mutex
 	loops   []stepping.Loop   // guarded by mu
-	failed  wire.Handler      // the first one, or 0; guarded by mu
+	failed  wire.Handler      // the first handler that has failed, or 0; guarded by mu
 	outcome wire.CheckOutcome // guarded by mu
 }
 
@@ -66,11 +66,13 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 // run returns the outcome, and the first handler that has failed or 0.
 func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
 	x.await(x.load)
+
 	for _, loop := range x.copyLoops() {
 		for range min(max(rehearsedTime/loop.Interval, 1), maxRehearsedTicks) {
 			loop.Step()
 		}
 	}
+
 	x.await(x.save)
 	x.room.evict()
 	x.await(x.end)
@@ -107,6 +109,7 @@ func (x *rehearsal) load() {
 		x.fail(wire.HandlerLoad, err)
 		return
 	}
+
 	watched := *r.kind.Load()
 	watched.Error = x.noteFailure
 	r.kind.Store(&watched)
@@ -167,6 +170,7 @@ func (x *rehearsal) fail(handler wire.Handler, err error) {
 	if !errors.Is(err, errPanic) { // a panic is logged with its stack
 		x.room.logger().Error("the handler "+handler.String()+" has failed in a copy of the stored room "+x.room.label(), "err", err)
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.failed != 0 {

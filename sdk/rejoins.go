@@ -14,13 +14,13 @@ import (
 // connected players. It does nothing without the handler. The room's worker owns it.
 type rejoins struct {
 	worker  *worker               // never changes
-	missing map[store.Player]bool // those who have not returned; nil if the room's earlier players are unknown, and after the handler
+	missing map[store.Player]bool // the players who have not returned; nil if the room's earlier players are unknown, and after the handler
 	timer   *time.Timer           // limits the wait; nil without one
 	enabled bool                  // the room's kind has the handler; set before the first handler
 	done    bool                  // the handler has run, or never will
 }
 
-// playerOf identifies a client by its user, who may return with another client.
+// playerOf returns the stored identity of a client's player. If the client has a user, only the user counts, who may return with another client.
 func playerOf(c clientKey) store.Player {
 	if c.User != "" {
 		c.ID = wire.ClientID{}
@@ -29,7 +29,7 @@ func playerOf(c clientKey) store.Player {
 	return store.Player(hash[:])
 }
 
-// expect takes the players from the room's last commit. A room without a commit has none.
+// expect sets the missing players to those of the room's last commit. A room without a commit has none.
 func (j *rejoins) expect(stored store.State) {
 	if !j.enabled || stored.Connected == nil && stored.Content != nil {
 		return
@@ -64,10 +64,10 @@ func (j *rejoins) check() {
 	}
 }
 
-// post lets the joins that are already waiting come first.
+// post queues an evRejoined, so that the joins that are already in the inbox run before the handler.
 func (j *rejoins) post() { j.worker.post(event{kind: evRejoined}) }
 
-// finish takes an evRejoined, and reports whether the handler must run now.
+// finish handles an evRejoined, and reports whether the handler must run now.
 func (j *rejoins) finish() (due bool) {
 	if j.done {
 		return false
@@ -83,7 +83,8 @@ func (j *rejoins) finish() (due bool) {
 
 func (j *rejoins) stop() { stopTimer(j.timer) }
 
-// connected returns the list for a checkpoint, with the players who are still expected. A room that is gone keeps its last list.
+// connected returns the list of players for a checkpoint: the connected ones, and those who are still expected. A room that is gone
+// keeps its last list.
 func (j *rejoins) connected(last []store.Player, copySessions func() map[clientKey]*Session) []store.Player {
 	if !j.enabled || j.missing == nil && !j.done {
 		return nil
@@ -92,6 +93,7 @@ func (j *rejoins) connected(last []store.Player, copySessions func() map[clientK
 	if sessions == nil {
 		return last
 	}
+
 	players := slices.AppendSeq([]store.Player{}, maps.Keys(j.missing))
 	for client, s := range sessions {
 		if s.Connected() {

@@ -17,7 +17,7 @@ const (
 	pinRefusedPause = 30 * time.Second
 	// reportDelay lets the changes of an alarm share an AlarmReport.
 	reportDelay = 250 * time.Millisecond
-	// restTimeout is how long a shutdown waits for rooms to rest.
+	// restTimeout is how long a shutdown waits for the rooms that restRooms has released.
 	restTimeout = time.Second
 )
 
@@ -32,7 +32,8 @@ const (
 	reminderPinned                       // the cluster loads the room at once whenever no backend has it
 )
 
-// reminder makes sure that the cluster loads a room again for its alarm or its posts. Its methods need mu, unless they say otherwise.
+// reminder makes sure that the cluster loads a room again for its alarm or its posts. The callers of its methods hold mu, unless a method
+// says otherwise.
 type reminder struct {
 	*roomEnv
 
@@ -129,7 +130,7 @@ func (m *reminder) await() error {
 	return nil
 }
 
-// report tells the node the committed time soon.
+// report tells the node the time of the committed alarm, after reportDelay.
 func (m *reminder) report(at int64) {
 	m.time = at
 	if m.reportTimer != nil || m.stopped {
@@ -144,7 +145,7 @@ func (m *reminder) report(at int64) {
 	})
 }
 
-// resume repeats on a new tunnel what the old one's node has not answered, or has kept only in memory.
+// resume repeats on a new tunnel an unanswered PinReminder, and the alarm's time, which the old tunnel's node kept only in memory.
 func (m *reminder) resume() {
 	if m.state != reminderNone && !m.stopped {
 		m.ask()
@@ -155,10 +156,10 @@ func (m *reminder) resume() {
 // rest says when the cluster must load a released room, in Unix milliseconds. 0 stands for never.
 type rest struct {
 	due   int64 // for work that has not failed
-	retry int64 // for work that has. The cluster may be late, and is early after a deploy
+	retry int64 // for work that has failed. The cluster may load the room later, and loads it earlier after a deploy
 }
 
-// earlier compares two times of a rest.
+// earlier returns the earlier of two times of a rest, where 0 stands for never.
 func earlier(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return max(a, b)
@@ -166,8 +167,8 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// release sends RoomRelease. If known is set, the store certainly needs the room only at the given times, and it rests. Otherwise
-// a pinned reminder has the room loaded again.
+// release sends RoomRelease. known means that the stored room certainly has no work before the times in until, so the cluster may leave
+// it unloaded until then. Otherwise a pinned reminder makes the cluster load the room again at once.
 func (m *reminder) release(up tunnel.Uplink, known bool, until rest) {
 	rests := known && (m.state != reminderNone || m.woken) && m.att.tun.SupportsAlarms()
 	switch {
@@ -196,6 +197,7 @@ func restRooms(all []*Room) {
 			rooms = append(rooms, r)
 		}
 	}
+
 	timeout := time.NewTimer(restTimeout)
 	defer timeout.Stop()
 	for _, r := range rooms {

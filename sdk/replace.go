@@ -20,6 +20,7 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 	seeker := &seeker{old: old, cfg: c.cfg, nodes: &c.nodes, region: &c.region, returnWait: &c.returnWait}
 	seeker.start()
 	defer seeker.stop()
+
 	for {
 		select {
 		case <-old.tun.Done():
@@ -33,6 +34,7 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 			return next
 		case <-old.goAway:
 		}
+
 		for range retry.Len() { // the current address comes last, and may lead to another node by now
 			addr := retry.Rotate()
 			next, keepOld, err := c.tryReplacement(ctx, old, addr, retry, old.tun.MustProbe())
@@ -59,6 +61,7 @@ func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, r
 	if !found {
 		return nil, true
 	}
+
 	tryCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
 	old.prepareReplacement(retry.timeout / 3)
@@ -67,6 +70,7 @@ func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, r
 		s.moved = err == nil
 		return next, next == nil
 	}
+
 	wait := s.moveFailed()
 	keepOld = hadNoEffect(err) || isPermanentRejection(err)
 	if keepOld {
@@ -77,18 +81,21 @@ func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, r
 	return nil, keepOld
 }
 
-// tryReplacement registers at addr, after a probe if asked to. keepOld is true if the registration certainly had no effect.
+// tryReplacement registers at addr. If probe is set, it first checks that the node is ready. keepOld is true if the registration
+// certainly had no effect.
 func (c *connector) tryReplacement(
 	ctx context.Context, old *attachment, addr string, retry *dialSchedule, probe bool,
 ) (next *registered, keepOld bool, err error) {
 	tryCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	stopProbeTimer := func() bool { return true }
 	sent := false
 	if probe { // the old node's lease is running out, so a dead address must not take long
 		stopProbeTimer = time.AfterFunc(retry.timeout/3, func() { cancel(context.DeadlineExceeded) }).Stop
 		defer stopProbeTimer()
 	}
+
 	next, err = c.register(tryCtx, addr, retry, func(nc net.Conn) error {
 		if probe {
 			if err := tunnel.ProbeNode(tryCtx, nc); err != nil {
@@ -102,6 +109,7 @@ func (c *connector) tryReplacement(
 		old.prepareReplacement(retry.timeout / 3)
 		return nil
 	})
+
 	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
 		return next, next == nil, err
 	}
@@ -118,7 +126,7 @@ func hadNoEffect(err error) bool {
 	return ok && refusal.Code == wire.CodeRestart
 }
 
-// prepareReplacement precedes the registration of the next tunnel, which ends this one unless the node refuses it.
+// prepareReplacement must be called before the next tunnel is registered. That registration ends this tunnel, unless the node refuses it.
 //
 // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the
 // backend ignores its grants from the moment it sends the registration.

@@ -13,7 +13,7 @@ import (
 // maxWaitingRequests limits the requests that wait for a room's handler or for its commit. Further ones get status 503.
 const maxWaitingRequests = 1024
 
-// roomRequests has a room's requests, and limits those that wait.
+// roomRequests holds a room's open requests, and limits how many of them may wait.
 type roomRequests struct {
 	// These never change.
 	*roomEnv
@@ -27,7 +27,7 @@ type roomRequests struct {
 	uncommitted atomic.Int32 // number of responses that wait for a commit
 }
 
-// add takes a new request. The caller holds rs.mu.
+// add records a new request as open. The caller holds rs.mu.
 func (rs *roomRequests) add(q *request) {
 	if rs.open == nil {
 		rs.open = make(map[*exchange]*request)
@@ -36,7 +36,7 @@ func (rs *roomRequests) add(q *request) {
 	rs.open[&q.exchange] = q
 }
 
-// hasCaller reports whether any open request is more than a wake. The caller holds rs.mu.
+// hasCaller reports whether the room has an open request other than a wake. The caller holds rs.mu.
 func (rs *roomRequests) hasCaller() bool {
 	for _, q := range rs.open {
 		if q.kind != tunnel.Wake {
@@ -53,6 +53,7 @@ func (q *request) register() {
 	defer r.mu.Unlock()
 	r.name.offer(q.roomName())
 	r.requests.add(q)
+
 	switch {
 	case r.life.phase == phaseGone: // the node closes the room's channels
 		q.drop()
@@ -95,8 +96,8 @@ func (q *request) failIfUnanswered() {
 	}
 }
 
-// receiveBody takes a message of the body. A whole body keeps its credit while it waits, which limits the bytes in a room that
-// hangs. An upload has a window of its own, and must not delay its room.
+// receiveBody takes a message of the request's body. A whole body keeps its flow control credit while it waits, which limits the bytes
+// queued in a room that hangs. An upload returns the credit at once, because it has a window of its own and must not delay its room.
 func (q *request) receiveBody(message []byte) {
 	if q.upload != nil {
 		q.up.Consumed(len(message))
@@ -145,8 +146,8 @@ func (rs *roomRequests) startWaiting(q *request, body []byte) bool {
 
 const busyHeaders = "Content-Type: text/plain; charset=utf-8\r\nRetry-After: 1\r\n"
 
-// refuseAsBusy asks the client to try later. An EventSource would give up after a status, but returns when the node has dropped
-// its connection. The caller holds room.mu.
+// refuseAsBusy asks the client to try later. An event stream is closed without a response, because an EventSource gives up after an error
+// status, but reconnects when the node has dropped its connection. The caller holds room.mu.
 func (q *request) refuseAsBusy() {
 	if string(q.head.Method) == http.MethodGet && string(q.head.Headers.Get("Accept")) == "text/event-stream" {
 		q.endLocked(wire.CodeTryLater)
@@ -160,6 +161,7 @@ func (q *request) closedByNode(code wire.Code, reason []byte) {
 	if code == wire.CodeTooBig && len(reason) > 0 {
 		q.room.b.warnings.Warn("a node has refused a request's body", q.room.logArgs("reason", string(reason))...)
 	}
+
 	q.room.mu.Lock()
 	if string(reason) == wire.ReasonRequestTimeout {
 		q.cancel(context.DeadlineExceeded)
@@ -200,6 +202,7 @@ func (rs *roomRequests) remove(x *exchange) {
 		q.body = nil
 	}
 	delete(rs.open, x)
+
 	if len(rs.open) > 0 || q.kind == tunnel.Wake {
 		return
 	}

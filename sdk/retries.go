@@ -9,9 +9,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the one rule for the handlers Alarm, Post and PostFailed, which run again after a failure. Only the process in which
-// one has failed keeps the pause, so a new release tries at once. A post's day begins when it is made, and that of the other two
-// at their first failure. sdk/js/backend/room/retries.js is its twin.
+// This file has the retry rule for the handlers Alarm, Post and PostFailed, which run again after a failure. Only the process in which
+// a handler has failed remembers the pause, so a newly deployed backend tries at once. For Post, retryTime counts from when the post was
+// made, and for the other two from their first failure. sdk/js/backend/room/retries.js is its twin.
 
 const (
 	// The pause doubles between these limits.
@@ -32,15 +32,15 @@ type retryKey struct {
 
 // retry describes the failures of some work in this process. It is zero if there were none.
 type retry struct {
-	pause time.Duration // after the last one
-	since time.Time     // the first one
+	pause time.Duration // the length of the pause after the last failure
+	since time.Time     // the time of the first failure
 	due   time.Time     // the end of the pause
 }
 
 func (r retry) hasFailed() bool { return r.pause > 0 }
 func (r retry) isDue() bool     { return !time.Now().Before(r.due) }
 
-// retries has a backend's failed work. It is safe for concurrent use, and takes no other lock.
+// retries records a backend's failed work. It is safe for concurrent use, and takes no other lock.
 type retries struct {
 	mu      sync.Mutex
 	byKey   map[retryKey]retry // nil until the first failure
@@ -76,7 +76,7 @@ func (rs *retries) forget(key retryKey) {
 	delete(rs.byKey, key)
 }
 
-// sweep forgets the work that has not come back, because it was given up or has gone to another backend.
+// sweep forgets the work that has not been retried within retryMemory, because it was given up or has moved to another backend.
 func (rs *retries) sweep(now time.Time) {
 	if rs.byKey == nil {
 		rs.byKey = make(map[retryKey]retry)

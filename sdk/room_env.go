@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// roomEnv is what the parts of one room share: its identity, lock, life, commits and way to the node. Room embeds it, and the parts
-// embed a pointer to it, so an idle room keeps one copy. It has no Room, so a part asks its room to call a handler.
+// roomEnv is what the parts of one room share: its identity, lock, lifecycle, commits and tunnel. Room embeds it, and the parts embed a
+// pointer to it, so an idle room keeps one copy. It has no reference to the Room, so a part asks its room to call a handler.
 type roomEnv struct {
 	// These never change.
 	b       *Backend
@@ -21,11 +21,11 @@ type roomEnv struct {
 	stored  *commit.Committer // nil without a store
 	trace   *roomTrace        // never nil
 
-	life lifecycle            // says what guards its fields
-	name roomName             // the same
+	life lifecycle            // lifecycle says what guards its fields
+	name roomName             // has its own lock
 	kind atomic.Pointer[kind] // nil until it is selected, which precedes the first handler
 
-	excuse excuse // says what guards its fields
+	excuse excuse // excuse says what guards its fields
 
 	// mu guards this group, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of
 	// roomTable and stalls.
@@ -35,7 +35,7 @@ type roomEnv struct {
 	up        tunnel.Uplink // the room's uplink on uplinkAtt
 }
 
-// handlers returns those of the room's kind.
+// handlers returns the handlers of the room's kind.
 func (env *roomEnv) handlers() *Handlers { return &cmp.Or(env.kind.Load(), unselected).Handlers }
 
 // useTunnel makes att the room's tunnel. The caller holds env.mu, unless the room is new.
@@ -86,6 +86,7 @@ func (env *roomEnv) sendToAll(except *Session, data []byte, unreliable bool) {
 			older = except.channels[:last]
 		}
 	}
+
 	for _, channel := range older {
 		env.up.Mute(channel)
 	}
@@ -107,7 +108,7 @@ func (env *roomEnv) returnCredit(att *attachment, n int) {
 	}
 }
 
-// reportUnsaved lets the node take the room, if another backend can try it.
+// reportUnsaved tells the node that the room cannot be saved, so that the node moves the room if another backend can try it.
 func (env *roomEnv) reportUnsaved() {
 	env.mu.Lock()
 	att := env.att

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The time for which Room.Fetch waits without a deadline, and at most.
+// Room.Fetch waits for fetchTimeout if its request has no deadline, and never for longer than maxFetchTimeout.
 const (
 	fetchTimeout    = 10 * time.Second
 	maxFetchTimeout = 60 * time.Second
@@ -41,7 +41,7 @@ func (r *Room) Fetch(target string, req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// fetcher sends a room's requests to other rooms. The tunnel keeps the open ones. It is safe for concurrent use.
+// fetcher sends a room's requests to other rooms. The tunnel tracks the open requests. A fetcher is safe for concurrent use.
 type fetcher struct{ *roomEnv }
 
 // fetch implements Room.Fetch. After an interruption, it excuses a failure of the running handler.
@@ -53,8 +53,8 @@ func (f fetcher) fetch(target string, req *http.Request) (*http.Response, error)
 	return resp, err
 }
 
-// isInterruption reports whether a failure is no fault of the application. A release that it has asked for is its fault, and would come
-// again.
+// isInterruption reports whether a failed fetch is no fault of the application. A release that the application has asked for does not
+// count as an interruption, because it would happen again after a reload.
 func (f fetcher) isInterruption(err error) bool {
 	mayBeDelayed := f.lastTunnel().isStopping() || !f.hasLease()
 	return mayBeDelayed || errors.Is(err, ErrDetached) || f.inPhase(phaseGone)
@@ -97,8 +97,8 @@ func (f fetcher) roundTrip(target string, req *http.Request) (*http.Response, er
 	return httpconv.FetchResponse(req, response)
 }
 
-// limitContext returns a context that also ends at the time limit, and when the room begins to leave. The last handlers of a room that
-// leaves already may still fetch.
+// limitContext returns a context that also ends at the time limit, and when the room begins to leave. If the room is already leaving, only
+// the time limit applies, so that its last handlers may still fetch.
 func (f fetcher) limitContext(parent context.Context) (_ context.Context, stop func()) {
 	timeout := fetchTimeout
 	if _, hasDeadline := parent.Deadline(); hasDeadline {

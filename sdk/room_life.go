@@ -31,7 +31,8 @@ func (r *Room) suspend() (keep bool) {
 	return keep
 }
 
-// startExpiry begins to measure the room's idle time. An agent's process has its own, even after it has refused its only client.
+// startExpiry begins to measure the room's idle time. It does nothing under the agent, whose process for the room has an idle time of its
+// own, even after the process has refused its only client.
 func (r *Room) startExpiry() {
 	if r.b.runsProcesses() {
 		return
@@ -41,7 +42,7 @@ func (r *Room) startExpiry() {
 	r.expiry.start(func() { r.worker.post(event{kind: evUnused}) })
 }
 
-// releaseIfUnused runs on the room's worker, so no handler can be about to accept a caller.
+// releaseIfUnused releases the room if it has expired. It runs on the room's worker, so no handler can be about to accept a caller.
 func (r *Room) releaseIfUnused() {
 	sendsPosts := r.postSender.keepsRoom()
 	r.mu.Lock()
@@ -62,6 +63,7 @@ func (r *Room) handleMove(att *attachment) {
 	if !r.isActiveOn(att) {
 		return
 	}
+
 	r.worker.sendAcks()
 	if err := r.saveForMove(); err != nil {
 		r.b.cfg.Log.Error("cannot save room "+r.label()+", so the room does not move", "err", err)
@@ -71,6 +73,7 @@ func (r *Room) handleMove(att *attachment) {
 		}
 		return
 	}
+
 	if !r.isActiveOn(att) {
 		return
 	}
@@ -81,6 +84,7 @@ func (r *Room) handleMove(att *attachment) {
 			}
 		}
 	})
+
 	err := r.Release() // fails only if the tunnel or the room has just ended, which also ends the move
 	r.life.moving = err == nil
 }
@@ -113,10 +117,12 @@ func (r *Room) Release() error {
 	case r.att == nil:
 		return ErrDetached
 	}
+
 	if r.stored != nil || len(r.requests.open) > 0 {
 		r.releaseInOrder()
 		return nil
 	}
+
 	r.life.leave(phaseReleasing)
 	r.up.Release()
 	if !r.worker.inbox.running {
@@ -147,7 +153,8 @@ func (r *Room) releaseOrEvict() {
 	}
 }
 
-// beginRelease records that a leaving room serves its sessions no more, until it is gone. An empty room keeps nobody waiting.
+// beginRelease starts a stall, which lasts until the room is gone, because a leaving room no longer serves its sessions. A room without
+// sessions keeps nobody waiting, and needs no stall.
 func (r *Room) beginRelease() {
 	if r.hasSessions() {
 		r.beginStall(&stallRelease)
@@ -160,21 +167,25 @@ func (r *Room) handleRelease(att *attachment) {
 	if !r.life.moving {
 		r.postSender.finishTries()
 	}
+
 	r.alarm.freeze()
 	r.postSender.endTries()
 	r.postSender.freeze()
 	r.deferConfirmations() // a deletion takes no checkpoint
 	r.commits.SaveWithRetries()
 	r.worker.sendAcks()
+
 	r.postSender.answerInquiries(true)
 	if r.stored == nil && r.deletion.isAsked() {
 		r.closeDeleted()
 	}
+
 	deleted := r.deletion.isDone()
 	finished := r.requests.interrupt(false, true)
 	if deleted && finished {
 		r.postSender.sendLast()
 	}
+
 	rests := r.stored != nil && r.stored.KnowsAlarm() && !r.life.moving
 	until := r.restUntil()
 	release := func(up tunnel.Uplink) {
@@ -183,12 +194,14 @@ func (r *Room) handleRelease(att *attachment) {
 		}
 		r.alarm.reminder.release(up, rests, until)
 	}
+
 	r.commits.DelayRelease()
 	if finished {
 		r.deletion.closeLateSessions(&r.sessions, &r.requests)
 		r.withUplink(att, release)
 		return
 	}
+
 	timeout := r.b.cfg.FinishWithin
 	if r.life.moving || r.commits.Abandoned() {
 		timeout = min(timeout, finishTimeout)
@@ -224,6 +237,7 @@ func (r *Room) evict() {
 	if r.life.phase == phaseGone {
 		return
 	}
+
 	initialized := r.life.phase != phaseLoading
 	r.life.leave(phaseGone)
 	r.sessions.dropAll()
@@ -242,6 +256,7 @@ func (r *Room) handleGone(initialized bool) {
 	r.commits.Close(r.life.ending(initialized))
 	r.endConfirmations()
 	r.rejoins.stop()
+
 	if initialized {
 		r.callGone()
 	}

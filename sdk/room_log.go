@@ -8,12 +8,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file says how the log calls a room. A room's methods here may be called with any lock held.
+// This file decides how the log names a room. The methods of roomEnv here may be called with any lock held.
 
 // logger returns the backend's log with the room's ID in the attribute "room", and its name, if it has one, in "roomName".
 func (env *roomEnv) logger() *slog.Logger { return env.b.cfg.Log.With(env.logArgs()...) }
 
-// logArgs returns the same attributes, followed by more, for a log that limits its lines.
+// logArgs returns the attributes that logger adds, followed by more. It is for a rate-limited log.
 func (env *roomEnv) logArgs(more ...any) []any {
 	return roomnames.LogArgs(env.id, env.name.get(), more...)
 }
@@ -27,7 +27,7 @@ func (env *roomEnv) label() string {
 	return fmt.Sprintf("%q (%v)", name, env.id)
 }
 
-// logArgs is like that of a room, for one that the backend may not have.
+// logArgs is like roomEnv.logArgs, for a room that the backend may not have.
 func (b *Backend) logArgs(id wire.RoomID, epoch wire.Epoch, more ...any) []any {
 	if r := b.findRoom(id, epoch); r != nil {
 		return r.logArgs(more...)

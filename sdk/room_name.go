@@ -13,14 +13,14 @@ import (
 // This file decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's
 // name only if that name selects the handlers that the room already has. sdk/js/backend/room/name.js is its twin.
 
-// errUnclaimed refuses a caller whose name selects a kind, while other handlers have written the room's content. The start of its
-// reason makes the sender of a post wait.
+// errUnclaimed refuses a caller whose room name selects a kind, although other handlers have written the room's content. Its reason
+// begins with wire.ReasonUnknownKind, which makes the sender of a post wait and retry.
 var errUnclaimed = &CloseError{
 	Code:   wire.CodePolicy,
 	Reason: wire.ReasonUnknownKind + ", because it was stored without this name; see the backend's log, and run 'trunkline store claim'",
 }
 
-// roomName has the name under which a room runs. It is safe for concurrent use, and takes no other lock.
+// roomName holds the name under which a room runs. It is safe for concurrent use, and takes no other lock.
 type roomName struct {
 	mu      sync.Mutex
 	offered string // the first name that a caller has brought, or empty
@@ -28,7 +28,7 @@ type roomName struct {
 	settled bool   // own is valid
 }
 
-// nameOf returns what a caller or the store has named, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as a name.
+// nameOf returns text as a room's name, or "" if text is only the room's ID. Older nodes and SDKs pass the ID as a name.
 func nameOf(id wire.RoomID, text string) string {
 	if text == id.String() {
 		return ""
@@ -36,7 +36,7 @@ func nameOf(id wire.RoomID, text string) string {
 	return text
 }
 
-// get returns the room's name, or "". Until that is settled, the offered one stands in for it.
+// get returns the room's name, or "". Until the name is settled, it returns the offered name.
 func (n *roomName) get() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -65,8 +65,9 @@ func (n *roomName) settle(name string) {
 	n.settled = true
 }
 
-// takeName precedes the handler of each caller, on the room's worker. It returns false if the caller must be refused with errUnclaimed.
-// The room may have begun to leave meanwhile, and the caller then waits for its next load.
+// takeName gives a nameless room the name that a caller has used, if possible. It runs on the room's worker before each caller's handler,
+// and returns false if the caller must be refused with errUnclaimed. The room may have begun to leave meanwhile, and the caller then
+// waits for the room's next load.
 func (r *Room) takeName(name string) (mayEnter bool) {
 	if name == "" || r.name.get() != "" || !r.inPhase(phaseActive) {
 		return true

@@ -12,7 +12,7 @@ import (
 
 // This file has the steps of a room's start in their order. room_life.go continues with the rest of its life.
 
-// loadFor runs on the tunnel's reader before the room is loaded for o.
+// loadFor records what kind of caller o is, and starts the expiry if o is a request or anonymous. It runs on the tunnel's reader before the load.
 func (r *Room) loadFor(o *tunnel.Session) {
 	var join wire.JoinBody
 	var head wire.RequestHead
@@ -21,10 +21,12 @@ func (r *Room) loadFor(o *tunnel.Session) {
 			head.Flags = 0
 		}
 	}
+
 	anonymous := head.Flags&wire.RequestAnonymous != 0
 	if !anonymous && !o.Kind.IsRequest() {
 		return
 	}
+
 	switch {
 	case o.Kind == tunnel.Wake:
 		r.life.loader = byWake
@@ -37,7 +39,7 @@ func (r *Room) loadFor(o *tunnel.Session) {
 	r.startExpiry()
 }
 
-// checkLoader keeps a room from being stored, and from staying, if it has no handler for what has loaded it.
+// checkLoader marks the room as unwanted if it has no handler for the request or post that has loaded it. It is then neither stored nor kept.
 func (r *Room) checkLoader() {
 	h := r.handlers()
 	if r.life.loader == byRequest && h.Request == nil || r.life.loader == byPost && (h.Post == nil || r.stored == nil) {
@@ -52,7 +54,8 @@ func (r *Room) isNew() bool {
 	return r.stored != nil && r.expiry.unwanted.Load() && r.stored.Saved() == nil
 }
 
-// mayBlockKind reports whether the room is new, and its first commit would keep it from a kind that its unknown name may select.
+// mayBlockKind reports whether the room is new and nameless in a backend with kinds. Its first commit would then keep it from ever getting
+// the kind that its unknown name may select.
 func (r *Room) mayBlockKind() bool {
 	return r.isNew() && r.name.get() == "" && r.Kind() == "" && len(r.b.kinds.declared) > 0
 }
@@ -67,18 +70,20 @@ func (r *Room) initialize(e *event, data []byte) {
 	if !r.inPhase(phaseLoading) {
 		return
 	}
+
 	err := r.start(e.kind == evLoad, r.lateStart.Creator().User, data)
 	r.life.creator = nil
 	if errors.Is(err, errLeft) {
 		return
 	}
+
 	switch {
 	case err == nil:
 		r.accept(e.att, e.kind == evLoad)
 	case errors.Is(err, commit.ErrNotStored), errors.Is(err, errNoName):
 		r.releaseUnloaded(e.att)
 	case errors.Is(err, errOnlyKnown):
-		r.stored.RewriteTombstone() // the open has replaced it with a seal
+		r.stored.RewriteTombstone() // opening the room has replaced its tombstone with a seal
 		r.releaseUnloaded(e.att)
 	case errors.Is(err, commit.ErrEpochBehind): // the node places the room again, with a higher epoch
 		r.withUplink(e.att, tunnel.Uplink.Release)
@@ -105,22 +110,24 @@ func (r *Room) refuse(att *attachment, err error) {
 }
 
 // releaseUnloaded releases a room for which no handler has run. It first accepts the room, because the node would repeat an unanswered
-// wake, or wait for the end of a move. A wake of a deleted room is for its posts.
+// wake, or wait for the end of a move. A deleted room is woken only for its unsent posts, so those are sent before the release.
 func (r *Room) releaseUnloaded(att *attachment) {
 	r.withUplink(att, func(up tunnel.Uplink) {
 		up.Accept()
 		r.requests.answerWakes()
 	})
+
 	if r.life.loader == byWake {
 		r.postSender.sendLast()
 	}
 	r.postSender.answerInquiries(true)
+
 	rests := r.stored != nil && r.stored.KnowsAlarm()
 	until := r.restUntil()
 	r.withUplink(att, func(up tunnel.Uplink) { r.alarm.reminder.release(up, rests, until) })
 }
 
-// accept makes a room active whose start has succeeded, unless its tunnel has closed or it was evicted meanwhile.
+// accept makes the room active after a successful start, unless its tunnel has closed or it was evicted meanwhile.
 func (r *Room) accept(att *attachment, loaded bool) {
 	accepted := false
 	r.withUplink(att, func(up tunnel.Uplink) {
@@ -135,16 +142,19 @@ func (r *Room) accept(att *attachment, loaded bool) {
 			r.releaseInOrder()
 		}
 	})
+
 	if !accepted {
 		r.callGone()
 		return
 	}
+
 	r.rejoins.start(loaded, r.b.cfg.RejoinWait)
 	r.postSender.start()
 	r.alarm.start(r.handlers().Alarm != nil)
 }
 
-// closeStatus returns the code and reason of a CloseError in err, or else the given ones.
+// closeStatus returns the code and reason of a CloseError in err. Otherwise it returns wire.CodeInternal for a transient error, and the
+// given code and reason for any other.
 func closeStatus(err error, code wire.Code, reason string) (wire.Code, string) {
 	if chosen, ok := errors.AsType[*CloseError](err); ok {
 		return chosen.Code, chosen.Reason
@@ -190,11 +200,13 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 	if loading {
 		handler = wire.HandlerLoad
 	}
+
 	r.trace.begin(handler, clientKey{}, 0)
 	current := r.worker.awaitLease()
 	if current != phaseLoading {
 		return errLeft
 	}
+
 	r.life.unborn = !loading && r.commits.Saved() == nil
 	err := r.failures.callWithoutRecovery(handler, func() error {
 		switch {
@@ -205,12 +217,14 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 		}
 		return nil
 	})
+
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended && (loading || mayPass(err)) {
 		r.trace.reportFailure(handler)
 	}
 	if err != nil || loading && r.commits.Saved() != nil && !r.deletion.isAsked() {
 		return err
 	}
+
 	current = r.worker.awaitLease()
 	if current != phaseLoading {
 		r.callGone()
@@ -236,6 +250,7 @@ func (r *Room) restore(loading bool) (state store.State, err error) {
 	if r.stored == nil {
 		return state, nil
 	}
+
 	state, err = r.stored.Open(r.life.ctx, r.life.purpose(loading))
 	if errors.Is(err, commit.ErrEpochBehind) {
 		return state, err
@@ -243,14 +258,16 @@ func (r *Room) restore(loading bool) (state store.State, err error) {
 	if err != nil && !errors.Is(err, commit.ErrNotStored) {
 		return state, r.failStart(err)
 	}
+
 	r.deletion.wasStored = state.Content != nil
 	r.postReceiver.senders.Restore(state.Senders)
 	if err == nil {
 		r.unsavable.start()
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.deletion.wasStored || len(state.Outbox.Posts) > 0 { // what is stored keeps its name, or the lack of one
+	if r.deletion.wasStored || len(state.Outbox.Posts) > 0 { // a stored room keeps its stored name, or stays nameless
 		r.name.settle(cmp.Or(nameOf(r.id, state.Name), nameOf(r.id, state.Outbox.Name)))
 	}
 	r.alarm.restore(state.Alarm)

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// roomTable has a backend's rooms. It is safe for concurrent use.
+// roomTable holds a backend's rooms. It is safe for concurrent use.
 type roomTable struct {
 	mu           sync.Mutex                      // guards the fields below; taken before Room.mu
 	rooms        map[wire.RoomID]*Room           // each ID's newest room, until it is removed
@@ -41,6 +41,7 @@ func (t *roomTable) findOrCreateRoom(att *attachment, id wire.RoomID, epoch wire
 		t.mu.Unlock()
 		return old, false
 	}
+
 	r = newRoom(att, id, epoch)
 	r.worker.previousFinished = t.closingRooms[id]
 	if old != nil {
@@ -48,6 +49,7 @@ func (t *roomTable) findOrCreateRoom(att *attachment, id wire.RoomID, epoch wire
 	}
 	t.rooms[id] = r
 	t.mu.Unlock()
+
 	if old != nil {
 		old.evict()
 	}

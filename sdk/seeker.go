@@ -20,7 +20,7 @@ import (
 // This file finds the nearest node for a backend. sdk/js/backend/network/seeker.js has the same rules.
 
 const (
-	// probeDelay lets the end of a handshake pass. A probe right behind it would wait for the node's work, or for a proxy's delayed ACK.
+	// probeDelay is the pause between a handshake and its probe. An immediate probe would wait for the node's work, or for a proxy's delayed ACK.
 	probeDelay = 100 * time.Millisecond
 	// pauseTimeout exceeds the time within which a node answers a request for a pause.
 	pauseTimeout = 7 * time.Second
@@ -58,9 +58,9 @@ type seeker struct {
 
 	timer       *time.Timer             // for the next round; it stays stopped once the backend is at a near node
 	survey      homing.Survey[nodeAddr] // the probes since the last failed move
-	wait        time.Duration           // for which a node must have been ready
+	wait        time.Duration           // how long a node must have been ready before a move
 	lists       int                     // how many lists of nodes the backend had learned at the last round
-	hadRequests bool                    // between the last two rounds
+	hadRequests bool                    // the tunnel has had requests between the last two rounds
 	moved       bool                    // the next tunnel is at a nearer node
 	postponed   loglimit.Limiter        // for the warning that requests prevent a move
 }
@@ -83,7 +83,7 @@ func (s *seeker) stop() {
 	}
 }
 
-// round probes the nodes that are due. It returns a connection to one that qualifies, and has then paused the tunnel's requests.
+// round probes the nodes that are due. If one qualifies for a move, round pauses the tunnel's requests and returns a connection to that node.
 func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	if s.old.tun.LeastRTT() == 0 {
 		s.timer.Reset(homing.Interval)
@@ -98,7 +98,7 @@ func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	return s.find(ctx, addrs, limit)
 }
 
-// candidates returns the nodes to consider, and the round trip that they must beat. That is 0 if the backend has nothing to gain.
+// candidates returns the nodes to consider, and the round trip that they must beat. limit is 0 if the backend has nothing to gain.
 func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	own := s.old.tun.LeastRTT()
 	if homing.Nearer(own, s.region.distance()) { // only another registration gives the backend this node's region
@@ -107,11 +107,13 @@ func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	if s.cfg.StayAtNode || own <= homing.Near {
 		return nil, 0
 	}
+
 	origin, learned, lists := s.nodes.Learned()
 	if lists != s.lists {
 		s.lists = lists
 		s.survey.Changed()
 	}
+
 	for _, configured := range s.cfg.Addrs {
 		// The current address may be a load balancer's, and lead to a nearer node by now.
 		if addr := (nodeAddr{origin: configured}); addr != s.old.addr || !slices.Contains(learned, s.old.remote) {
@@ -130,11 +132,13 @@ func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration) (node probed, ok bool) {
 	ctx, stop := s.untilDisturbed(ctx)
 	defer stop()
+
 	s.probeAll(ctx, addrs, limit)
 	addr, leastRoundTrip, ok := s.survey.Choice(limit, s.wait)
 	if !ok || s.old.isStopping() {
 		return node, false
 	}
+
 	node = s.probe(ctx, addr)
 	if node.Err != nil {
 		return node, false
@@ -145,11 +149,13 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 		node.Discard()
 		return node, false
 	}
+
 	paused := s.pauseRequests(ctx, addr)
 	if !paused {
 		node.Discard()
 		return node, false
 	}
+
 	node.roundTrip = min(node.roundTrip, leastRoundTrip)
 	s.cfg.Log.Info("moving to the nearer node "+addr.String(), "round_trip", node.roundTrip.Round(time.Millisecond),
 		"instead_of", limit.Round(time.Millisecond))
@@ -187,12 +193,13 @@ func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Dura
 		})
 	}
 	probes.Wait()
+
 	for i, result := range results {
 		s.survey.Record(now, due[i], result.Err == nil, result.roundTrip)
 	}
 }
 
-// probe sends no secret.
+// probe connects to a node, checks that it is ready, and measures the round trip. It sends no secret.
 func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
 	defer cancel()
@@ -209,10 +216,12 @@ func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	return probed{d, time.Since(began)}
 }
 
-// pauseRequests reports whether the tunnel can end without cutting a request. At an older node, that takes a time without any.
+// pauseRequests asks the node to hold back requests, and reports whether the tunnel can now end without cutting one. An older node cannot
+// pause, so there the tunnel must have had no request since the previous round.
 func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
+
 	var err error
 	if s.old.tun.CanPause() {
 		err = s.old.tun.PauseRequests(ctx)
@@ -222,6 +231,7 @@ func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 	if !errors.Is(err, tunnel.ErrBusy) {
 		return err == nil
 	}
+
 	mayLog := s.postponed.Allow("postponed", "")
 	if mayLog {
 		s.cfg.Log.Warn("staying at " + s.old.addr.String() + " while requests or streams are open, although " + to.String() + " is nearer")

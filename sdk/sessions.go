@@ -12,7 +12,7 @@ import (
 
 // This file has the sessions of one room, and how they begin and end on the tunnel's reader.
 
-// roomSessions has a room's sessions, and what the room remembers of ended ones. Room.mu guards it.
+// roomSessions holds a room's sessions, and what the room remembers of ended ones. Room.mu guards it.
 type roomSessions struct {
 	open          map[clientKey]*Session      // each client's newest session, until it has left; nil once the room is gone
 	total         *atomic.Int64               // the sum of len(open) over the backend's rooms
@@ -21,7 +21,7 @@ type roomSessions struct {
 	ended         endedSessions
 }
 
-// add replaces the client's earlier session. It does nothing in a room that is gone.
+// add records a session, in place of any earlier session of its client. It does nothing in a room that is gone.
 func (ss *roomSessions) add(s *Session) {
 	if ss.open == nil {
 		return
@@ -32,7 +32,7 @@ func (ss *roomSessions) add(s *Session) {
 	ss.open[s.client] = s
 }
 
-// remove returns false if a newer session of the same client has replaced s.
+// remove forgets s. It returns false if a newer session of the same client has replaced s.
 func (ss *roomSessions) remove(s *Session) (removed bool) {
 	if ss.open[s.client] != s {
 		return false
@@ -105,7 +105,7 @@ func (e *endedSessions) find(client clientKey) (_ endedSession, ok bool) {
 	return endedSession{}, false
 }
 
-// copySessions returns nil if the room is gone.
+// copySessions returns a copy of the map of open sessions, or nil if the room is gone.
 func (r *Room) copySessions() map[clientKey]*Session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,10 +129,12 @@ func (r *Room) setJoining(s *Session) {
 func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var body wire.JoinBody
 	_ = body.Decode(o.Join) // already validated by the tunnel
 	name := nameOf(r.id, string(body.Room))
 	client := clientKey{User: o.User, ID: o.Client}
+
 	s = r.sessions.open[client]
 	if s == nil || s.kicked {
 		s = &Session{room: r, client: client, byID: name == "", resumed: o.Resumed}
@@ -143,11 +145,13 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	}
 	s.joinBody = o.Join
 	r.name.offer(name)
+
 	if s.att != att {
 		s.channels = nil
 	}
 	s.channels = append(s.channels, o.Channel)
 	s.binds++
+
 	// Ignore a late Open from the client's previous node, unless all other channels have closed.
 	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
 		s.att = att
@@ -156,6 +160,7 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 		s.firstSeq = o.Next
 		s.roundTrip.Store(0)
 	}
+
 	if r.uplinkAtt == att {
 		if len(s.channels) > maxChannels {
 			r.up.CloseSession(s.channels[0], s.sent.Last()+1, wire.CodeGoingAway, "")

@@ -17,7 +17,7 @@ const (
 	stallCheckInterval = 100 * time.Millisecond
 )
 
-// stallCause is something other than its own handlers that can stop a room.
+// stallCause is something that can block a room, other than the room's own handlers.
 type stallCause struct {
 	reason wire.WaitReason // for its clients
 	text   string          // for the log and for operators, at most wire.MaxReason bytes
@@ -35,8 +35,8 @@ var (
 	stallCongestion    = stallCause{wire.WaitCongested, "the tunnel is congested, because the room sends more than its node can pass on"}
 )
 
-// stalls knows which rooms stand still because of the SDK, and tells the log and the node of those that do so for long. Every wait
-// of a room's worker, except in a handler's own code, belongs between begin and its end. It is safe for concurrent use.
+// stalls tracks the rooms that the SDK is blocking, and reports those that are blocked for stallAfter to the log and the node. Every wait
+// of a room's worker outside a handler's own code must be enclosed by begin and its end function. It is safe for concurrent use.
 type stalls struct {
 	// These never change.
 	workers  *workerPool                 // runs watch
@@ -53,11 +53,12 @@ type stalls struct {
 type stall struct {
 	since  time.Time     // the start of the first wait
 	causes []*stallCause // oldest first
-	told   *stallCause   // nil until the stall is reported
+	told   *stallCause   // the cause that was last reported; nil until the stall is reported
 	toldOn *attachment   // the tunnel that knows of told, or nil
 }
 
-// cause returns the oldest cause for the newest reason. The wait for one commit thus does not hide why the room needs it.
+// cause returns the cause to report: the oldest one with the same reason as the newest. The wait for one commit thus does not hide why the
+// room needs that commit.
 func (st *stall) cause() *stallCause {
 	reason := st.causes[len(st.causes)-1].reason
 	return st.causes[slices.IndexFunc(st.causes, func(c *stallCause) bool { return c.reason == reason })]
@@ -67,6 +68,7 @@ func (st *stall) cause() *stallCause {
 func (s *stalls) begin(r *roomEnv, cause *stallCause) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.rooms == nil {
 		s.rooms = make(map[*roomEnv]*stall)
 	}
@@ -76,6 +78,7 @@ func (s *stalls) begin(r *roomEnv, cause *stallCause) (end func()) {
 		s.rooms[r] = st
 	}
 	st.causes = append(st.causes, cause)
+
 	if !s.watching {
 		s.watching = true
 		s.workers.Go(s.watch)
@@ -93,7 +96,7 @@ func (s *stalls) end(r *roomEnv, st *stall, cause *stallCause) {
 	}
 }
 
-// remove is called with s.mu held.
+// remove forgets a room's stall, and tells the node of its end if the stall was reported. The caller holds s.mu.
 func (s *stalls) remove(r *roomEnv, st *stall) {
 	delete(s.rooms, r)
 	if st.toldOn != nil {
@@ -102,7 +105,7 @@ func (s *stalls) remove(r *roomEnv, st *stall) {
 	}
 }
 
-// watch runs while there is a stall or an unwritten line, and at most until the backend stops.
+// watch calls check periodically and writes the log. It runs while there is a stall or an unwritten line, and at most until the backend stops.
 func (s *stalls) watch() {
 	tick := time.NewTicker(stallCheckInterval)
 	defer tick.Stop()
@@ -133,6 +136,7 @@ func (s *stalls) reset() {
 func (s *stalls) check() (lines []stallLine, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := time.Now()
 	stalled := 0
 	for r, st := range s.rooms {
@@ -143,12 +147,13 @@ func (s *stalls) check() (lines []stallLine, more bool) {
 			s.report(r, st)
 		}
 	}
+
 	lines = s.log.take(now, stalled)
 	s.watching = len(s.rooms) > 0 || s.log.hasPending()
 	return lines, s.watching
 }
 
-// report passes on a new cause, and repeats the current one on a new tunnel. It is called with s.mu held.
+// report tells the log and the node of a stall's new cause, and repeats the current cause on a new tunnel. The caller holds s.mu.
 func (s *stalls) report(r *roomEnv, st *stall) {
 	cause := st.cause()
 	att := s.attached.Load()
@@ -174,10 +179,10 @@ const (
 type stallLog struct {
 	pending    map[*stallCause]*stallLine // the stalls that no line has had yet
 	quietUntil map[*stallCause]time.Time  // the earliest time of the next line
-	warned     bool                       // no line has said since then that all rooms go on
+	warned     bool                       // a warning was written, and no later line has said that all rooms are running again
 }
 
-// stallLine has no cause if it says that all rooms go on.
+// stallLine is one line of the log. A line with a nil cause says that no room is waiting any more.
 type stallLine struct {
 	cause *stallCause
 	count int

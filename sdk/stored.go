@@ -113,7 +113,7 @@ func (e *event) message() commit.Message {
 	return commit.Message{Client: e.session.client, Size: e.to - e.from, Sender: sender{e.session}}
 }
 
-// commitRooms makes all stored rooms commit for the backend's stop. The result waits for them.
+// commitRooms makes all stored rooms commit for the backend's stop. The returned function waits for the commits, for up to stopTimeout.
 func commitRooms(rooms []*Room) (wait func()) {
 	committed := make(map[*Room]<-chan struct{})
 	for _, r := range rooms {
@@ -121,6 +121,7 @@ func commitRooms(rooms []*Room) (wait func()) {
 			committed[r] = r.stored.Stop()
 		}
 	}
+
 	timeout := time.After(stopTimeout)
 	return func() {
 		for r, done := range committed {
@@ -142,7 +143,7 @@ func (b *Backend) checkStore(ctx context.Context) (err error) {
 	return err
 }
 
-// storeHealth is Healthy without a store.
+// storeHealth returns the health of the backend's store, or Healthy if it has none.
 func (b *Backend) storeHealth() Health {
 	if b.store == nil {
 		return Healthy
@@ -150,7 +151,8 @@ func (b *Backend) storeHealth() Health {
 	return Health(b.store.Health())
 }
 
-// findRooms answers the node's question for the rooms that the store has. It gives no answer if the store fails.
+// findRooms tells the node which of the given rooms the store has. It gives no answer if the store fails. An empty list is the node's
+// request for a check of the store.
 func (b *Backend) findRooms(ctx context.Context, rooms []tunnel.StoredRoom, answer func([]tunnel.StoredRoom)) {
 	if len(rooms) == 0 {
 		b.store.RequestCheck()

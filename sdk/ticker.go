@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// ticker has the times of one call of Room.Every. The room's worker owns it, and has at most one of its ticks in the inbox.
+// ticker holds the schedule of one call of Room.Every. The room's worker owns it, and has at most one of its ticks in the inbox.
 type ticker struct {
 	ctx      context.Context // ends when the ticks must stop
 	interval time.Duration   // positive
@@ -22,7 +22,7 @@ func (t *ticker) begin(now time.Time) (elapsed, late time.Duration) {
 	return elapsed, now.Sub(t.due)
 }
 
-// planNext returns the time until the next tick. It skips those that were missed.
+// planNext schedules the next tick, and returns the time until then. It skips the ticks that were missed.
 func (t *ticker) planNext(now time.Time) time.Duration {
 	wait := t.interval - now.Sub(t.due)%t.interval
 	t.due = now.Add(wait)

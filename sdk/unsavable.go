@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// unsavableSearchTime is how long a reloaded room searches. Its clients resend their messages at once.
+	// unsavableSearchTime is how long a reloaded room searches for the cause of a failed Save. Its clients resend their messages at once.
 	unsavableSearchTime = 10 * time.Second
 	// unsavableMemory is how long a backend remembers its failure to save a room, which may try other backends before it returns.
 	unsavableMemory = time.Minute
@@ -19,7 +19,7 @@ const (
 	maxContent = 64 << 20
 )
 
-// candidates has each client's last message that may have made Handlers.Save fail.
+// candidates maps each client to the number of its last message that may have made Handlers.Save fail.
 type candidates map[clientKey]uint64
 
 // unsavableRooms remembers the rooms that this backend has lately failed to save. It is safe for concurrent use.
@@ -54,15 +54,15 @@ func (u *unsavableRooms) find(id wire.RoomID) (candidates, bool) {
 	return nil, false
 }
 
-// unsavableSearch finds the message, join, request or post that makes Handlers.Save fail. A commit covers many of them, so a room that was
-// reloaded for that failure calls Save before and after each. One is the cause if Save has worked just before it, and never again
-// until the room gives up. The room's worker owns it.
+// unsavableSearch finds the message, join, request or post that makes Handlers.Save fail. A commit covers many such events, so a room that
+// was reloaded for that failure calls Save before and after each. An event is the cause if Save has worked just before it, and never again
+// until the room is abandoned. The room's worker owns the search.
 type unsavableSearch struct {
 	*roomEnv
 	worker *worker // never changes
 
 	searches bool   // this backend has lately failed to save the room
-	timing   bool   // the end of timeInbox is in the inbox
+	timing   bool   // the task that ends the stall of timeInbox is in the inbox
 	cause    *event // the first event since Save has last worked; nil if there is none, or it was not watched
 
 	candidates candidates // from the earlier failures
@@ -93,11 +93,13 @@ func (u *unsavableSearch) watch(e *event, handle func()) {
 	if before != nil {
 		u.cause = new(*e)
 	}
+
 	u.worker.awaitLease()
 	handle()
 	if u.cause == nil {
 		return
 	}
+
 	u.worker.awaitLease()
 	after := u.stored.TryCheckpoint()
 	if after != nil {
@@ -117,7 +119,7 @@ func (u *unsavableSearch) timeInbox() {
 	}})
 }
 
-// checkContent takes each result of Save, and returns an error if no store would.
+// checkContent is called with each result of Save. It returns an error if the content is too large for any store.
 func (u *unsavableSearch) checkContent(content []byte) error {
 	if len(content) > maxContent {
 		return fmt.Errorf("a result of %d bytes exceeds the limit of 64 MiB; save less content", len(content))
@@ -127,7 +129,7 @@ func (u *unsavableSearch) checkContent(content []byte) error {
 	return nil
 }
 
-// saveFailed notes the messages that precede the first failure in a row. No later one can be its cause.
+// saveFailed records the candidates at the first of several consecutive failures of Save. No later message can be the cause.
 func (u *unsavableSearch) saveFailed() {
 	if u.next != nil {
 		return
@@ -148,7 +150,7 @@ func (u *unsavableSearch) gaveUp() {
 	u.b.unsavable.add(u.id, u.next)
 }
 
-// skip keeps an event from the reloaded room, as after a panic of its handler.
+// skip keeps the reloaded room from handling an event again, as after a panic of the event's handler.
 func (u *unsavableSearch) skip(e *event) {
 	log := u.logger()
 	switch e.kind {

@@ -26,9 +26,9 @@ const (
 // startNote is what a room takes along to its next backend. It travels as a line of JSON, followed by the data.
 type startNote struct {
 	Name   []byte        // of the room, or empty
-	Tried  wire.Backends // that have had the room
-	Failed wire.Backends // those of them that have tried to start it
-	Waited time.Duration // since the first of them gave up
+	Tried  wire.Backends // the backends that have had the room
+	Failed wire.Backends // the backends in Tried that have tried to start the room
+	Waited time.Duration // the time since the first of these backends gave up
 	Size   int           // of data
 
 	data       []byte
@@ -41,7 +41,7 @@ func (n startNote) encode() []byte {
 	return append(append(head, '\n'), n.data...)
 }
 
-// decodeStartNote returns the zero value unless b is a whole note.
+// decodeStartNote is the inverse of encode. It returns the zero value unless b is a whole note.
 func decodeStartNote(b []byte) (n startNote) {
 	head, data, _ := bytes.Cut(b, []byte("\n"))
 	if err := json.Unmarshal(head, &n); err != nil || n.Size != len(data) || max(len(n.Tried), len(n.Failed)) >= wire.MaxUser/8 {
@@ -84,7 +84,7 @@ func (x *noteExchange) dropOld() {
 	x.incoming = recent
 }
 
-// take returns the zero value for a room without a note.
+// take removes and returns a room's note. It returns the zero value if the room has none, or an expired one.
 func (x *noteExchange) take(id wire.RoomID) startNote {
 	note := x.incoming[id]
 	delete(x.incoming, id)
@@ -109,12 +109,12 @@ func (x *noteExchange) ask(ctx context.Context, att *attachment, r *Room, note s
 // lateStart implements agenthooks.Start, which describes the methods.
 type lateStart struct {
 	room  *Room        // never changes
-	stays chans.Signal // when the node has found no other backend
+	stays chans.Signal // signaled when the node has found no other backend
 
 	note startNote // zero unless the room has failed elsewhere, and its start here has no result yet; guarded by room.mu
 }
 
-// begin follows lifecycle.begin, before anything else uses the room's context.
+// begin initializes s. It must be called after lifecycle.begin, and before anything else uses the room's context, which it may replace.
 func (s *lateStart) begin(r *Room, note startNote) {
 	s.room = r
 	s.note = note
@@ -168,15 +168,18 @@ func (s *lateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
 	for r.inPhase(phaseLoading) && ctx.Err() == nil { // the node moves no room that it is still creating
 		chans.Sleep(ctx, finishPoll)
 	}
+
 	att := r.lastTunnel()
 	note := s.takeNote()
 	if !att.tun.SupportsProcesses() || ctx.Err() != nil {
 		return r.life.ctx.Err() != nil
 	}
+
 	tried := note.Tried
 	note.visit(att.tun.Backend(), hasFailed)
 	note.Name = []byte(r.name.get())
 	note.data = data
+
 	stays := s.stays.Next()
 	if err := att.notes.ask(ctx, att, r, note, tried); err == nil {
 		s.awaitVerdict(ctx, att, stays)
@@ -195,7 +198,8 @@ func (n *startNote) visit(backend wire.BackendID, hasFailed bool) {
 	}
 }
 
-// awaitVerdict returns when the room has left or stays. The node cancels a move whose tunnel has ended.
+// awaitVerdict blocks until the room has left, or the node has said that it stays. It also returns when the tunnel ends, because the node
+// then cancels the move.
 func (s *lateStart) awaitVerdict(ctx context.Context, att *attachment, stays <-chan struct{}) {
 	select {
 	case <-stays:

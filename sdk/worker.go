@@ -24,10 +24,10 @@ type worker struct {
 
 	inbox inbox // guarded by mu
 
-	// Owned by the goroutine. The tunnel's reader sets the first one before the first event.
+	// Owned by the goroutine. The tunnel's reader sets previousFinished before the first event.
 	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID; nil after that, or without one
 	pendingAcks      []pendingAck    // one for each session whose unacked is set
-	beforeJoin       *store.State    // a new room before the running Join; nil if that is unknown
+	beforeJoin       *store.State    // the checkpoint of a new room from before the running Join; nil if there is none
 }
 
 // post queues an event and starts a worker if the room is idle. It returns false if the room has stopped.
@@ -52,6 +52,7 @@ func (w *worker) drainInbox() {
 		endStall()
 		w.previousFinished = nil
 	}
+
 	var att *attachment // outlives w.att, so that output is still flushed after the room detaches
 	for {
 		w.mu.Lock()
@@ -64,6 +65,7 @@ func (w *worker) drainInbox() {
 		w.handleBatch(b)
 		w.inbox.recycle(b)
 	}
+
 	others := w.b.workers.busy.Add(-1) > 0
 	if att != nil {
 		att.flushOutput(others)
@@ -75,15 +77,18 @@ func (w *worker) handleBatch(b batch) {
 	now := lease.Now()
 	ackedAt := now
 	advancedAt := now
+
 	for i := range b.events {
 		e := &b.events[i]
 		waited := w.commits.Pause(now, e.message())
 		if waited || !w.b.lease.HeldAt(now) {
 			w.awaitLease()
 		}
+
 		w.prepare(e)
 		w.room.dispatch(e, b.arena[e.from:e.to:e.to])
 		w.trace.end()
+
 		now = lease.Now()
 		if now.Sub(ackedAt) > flushAfter {
 			ackedAt = now
@@ -95,12 +100,13 @@ func (w *worker) handleBatch(b batch) {
 			advancedAt = now
 		}
 	}
+
 	w.sendAcks()
 	w.commits.Advance()
 }
 
-// prepare takes a checkpoint if the next event follows a keyed request, which no failed handler may undo, or is one. It also
-// takes one before each caller of a room that has accepted no one, to tell whether a refusal has changed anything.
+// prepare takes a checkpoint if the next event is a keyed request or follows one, because no failed handler may undo such a request. It
+// also takes one before each caller of a room that has accepted no one, to tell whether a refusal has changed anything.
 func (w *worker) prepare(next *event) {
 	switch {
 	case w.stored == nil:
@@ -117,7 +123,7 @@ func (w *worker) prepare(next *event) {
 	w.awaitLease()
 }
 
-// beginTask announces a function that no client has caused, and reports whether the room may still run it.
+// beginTask records in the trace that a function starts which no client has caused. It reports whether the room may still run the function.
 func (w *worker) beginTask() (active bool) {
 	w.trace.begin(wire.HandlerDo, clientKey{}, 0)
 	return w.inPhase(phaseActive)
@@ -129,6 +135,7 @@ func (w *worker) awaitLease() phase {
 	if !w.b.lease.Held() {
 		defer w.beginStall(&stallLease)()
 	}
+
 	for extended := w.b.lease.Expired(); extended != nil && w.life.ctx.Err() == nil; extended = w.b.lease.Expired() {
 		w.sendAcks()
 		select {
@@ -137,12 +144,13 @@ func (w *worker) awaitLease() phase {
 		case <-w.life.ctx.Done():
 		}
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.life.phase
 }
 
-// awaitSpace blocks a sender until the tunnel has space. That stops the room only if its worker is busy.
+// awaitSpace blocks a sender until the tunnel has space. The wait counts as a stall of the room only if the room's worker is busy.
 func (w *worker) awaitSpace(space <-chan struct{}) {
 	w.mu.Lock()
 	running := w.inbox.running
@@ -172,10 +180,12 @@ func (w *worker) sendAcks() {
 	if len(w.pendingAcks) == 0 {
 		return
 	}
+
 	for i, ack := range w.pendingAcks {
 		w.pendingAcks[i].seq = ack.session.lastHandled
 		ack.session.unacked = false
 	}
+
 	if w.commits.Uncommitted() {
 		acks := slices.Clone(w.pendingAcks)
 		w.commits.After(func(saved bool) {
@@ -186,6 +196,7 @@ func (w *worker) sendAcks() {
 	} else {
 		w.acknowledge(w.pendingAcks)
 	}
+
 	clear(w.pendingAcks)
 	w.pendingAcks = w.pendingAcks[:0]
 }
@@ -198,6 +209,7 @@ func (w *worker) acknowledge(acks []pendingAck) {
 		if s.att != w.att || w.att == nil || s.left {
 			continue
 		}
+
 		s.sendLost(ack.seq)
 		s.lastAcked.Store(ack.seq)           // store first, so that a duplicate never gets an older acknowledgement
 		for _, channel := range s.channels { // any of them may belong to a dead connection

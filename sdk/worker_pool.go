@@ -7,7 +7,7 @@ import (
 
 const maxIdleWorkers = 64
 
-// workerPool has the goroutines of a backend, and among them those that run the rooms' workers. It is safe for concurrent use.
+// workerPool tracks the goroutines of a backend, including those that run the rooms' workers. It is safe for concurrent use.
 type workerPool struct {
 	sync.WaitGroup // Backend.Run waits for it
 

@@ -49,7 +49,7 @@ func (m *markers) sendTo(s *sdk.Session) {
 	}
 }
 
-// hideFrom returns a handler that passes on all other messages.
+// hideFrom wraps a Message handler so that the handler gets all messages except markers.
 func (m *markers) hideFrom(handler func(*sdk.Room, *sdk.Session, []byte)) func(*sdk.Room, *sdk.Session, []byte) {
 	return func(r *sdk.Room, s *sdk.Session, message []byte) {
 		_, isMarker := m.decode(message)
@@ -59,13 +59,14 @@ func (m *markers) hideFrom(handler func(*sdk.Room, *sdk.Session, []byte)) func(*
 	}
 }
 
-// deliver waits until the connected players have all that the backend has sent them.
+// deliver waits until the connected players have received all messages that the backend has sent them.
 func (a *App) deliver() {
 	a.t.Helper()
 	const what = "a tick's messages to reach the players"
 	latest := a.markers.latest.Add(1)
 	var sessions []*sdk.Session
 	a.journal.update(func() { sessions = slices.Collect(maps.Keys(a.backend().connected)) })
+
 	a.journal.await(what, func() error {
 		for _, s := range sessions {
 			a.markers.sendTo(s)

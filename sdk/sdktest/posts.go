@@ -20,6 +20,7 @@ func (a *App) AwaitPosts() {
 	if b.store == nil {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(a.t.Context())
 	defer cancel()
 	a.journal.await("the posts to be delivered", func() error {
@@ -34,12 +35,14 @@ func (a *App) AwaitPosts() {
 	})
 }
 
-// arePostsDelivered looks at one room after another. A post could pass to a room that it has already seen, but only with a commit.
+// arePostsDelivered reports whether no stored room has unsent posts. It reads one room after another, so a post could pass to a room that
+// it has already read. That takes a commit, so the result is false if any room was written meanwhile.
 func (a *App) arePostsDelivered(ctx context.Context, b *backend) (bool, error) {
 	_, before := a.written.get()
 	if b.hurry() > 0 {
 		return false, nil
 	}
+
 	rooms, _ := a.written.get()
 	for _, id := range rooms {
 		room, err := store.ReadRoom(ctx, b.store, id)
@@ -50,6 +53,7 @@ func (a *App) arePostsDelivered(ctx context.Context, b *backend) (bool, error) {
 			return false, err
 		}
 	}
+
 	_, after := a.written.get()
 	return after == before, nil
 }

@@ -23,15 +23,18 @@ func (a *App) Tick(room string, n int) (ticks int) {
 	if n < 0 {
 		a.t.Fatalf("sdktest: tick: the number of ticks must not be negative, got %d", n)
 	}
+
 	for _, p := range a.players {
 		p.flush()
 	}
+
 	b := a.backend()
 	var loaded *sdk.Room
 	a.Do(room, func(r *sdk.Room) { loaded = r })
 	if len(b.runningLoops(loaded)) == 0 {
 		a.t.Fatalf("sdktest: tick: room %q has no game loop; call Room.Every in a handler, such as Load", room)
 	}
+
 	for ; ticks < n; ticks++ {
 		loops := b.runningLoops(loaded)
 		if len(loops) == 0 {
@@ -40,6 +43,7 @@ func (a *App) Tick(room string, n int) (ticks int) {
 		a.journal.await(fmt.Sprintf("a tick of room %q", room), func() error { loops.tick(); return nil })
 		a.deliver() // after each tick, because a burst of unreliable messages would be dropped
 	}
+
 	if loaded.Context().Err() == nil {
 		a.Do(room, func(*sdk.Room) {})
 	} else {
@@ -76,7 +80,7 @@ func (b *backend) takeOverLoop(room any, loop stepping.Loop) {
 	b.journal.update(func() { b.loops[r] = append(b.loops[r], &gameLoop{Loop: loop}) })
 }
 
-// runningLoops returns a copy of the list, so that a loop which a tick starts waits for the next one.
+// runningLoops returns a room's loops that have not stopped. It returns a copy, so that a loop which a tick starts waits for the next tick.
 func (b *backend) runningLoops(r *sdk.Room) (running gameLoops) {
 	b.journal.update(func() {
 		b.loops[r] = slices.DeleteFunc(b.loops[r], func(loop *gameLoop) bool { return loop.Context.Err() != nil })

@@ -20,6 +20,7 @@ func IntactEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch
 	if err != nil || room.Content == nil {
 		return 0, err
 	}
+
 	numbers, _, err := listFolder(ctx, bucket, folder)
 	states := 0
 	for _, number := range numbers {

@@ -21,7 +21,7 @@ const (
 	batchParts = 10
 )
 
-// A batch is the calls that share a statement. It takes further calls while it waits for its turn at the pool, so the number of
+// A batch is a group of calls that share a statement. It takes further calls while it waits for its turn at the pool, so the number of
 // statements does not grow with the number of rooms. Its goroutine ends when all callers have an answer or have given up.
 type batch struct {
 	key    batchKey
@@ -46,10 +46,10 @@ type member struct {
 
 var (
 	batchesMu   sync.Mutex
-	openBatches = map[batchKey]*batch{} // those that still take calls
+	openBatches = map[batchKey]*batch{} // the batches that still take calls
 )
 
-// run returns the values of a call.
+// run executes a call, in a batch if possible and otherwise in a statement of its own, and returns its values.
 func (p Postgres) run(ctx context.Context, c call) ([][]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
@@ -57,6 +57,7 @@ func (p Postgres) run(ctx context.Context, c call) ([][]byte, error) {
 	if !utf8.ValidString(c.folder) || !utf8.ValidString(c.name) { // JSON would turn it into another name
 		return nil, errors.New("invalid name of a file or folder; use ASCII letters, digits and hyphens")
 	}
+
 	deadline, hasDeadline := ctx.Deadline()
 	outlastsBatch := hasDeadline && time.Until(deadline) > defaultDeadline
 	if len(c.data) <= maxSharedFile && !outlastsBatch {
@@ -64,6 +65,7 @@ func (p Postgres) run(ctx context.Context, c call) ([][]byte, error) {
 			return shared.values, shared.err
 		}
 	}
+
 	var answers []answer
 	err := p.inTurn(ctx, func() (err error) {
 		answers, err = p.execute(ctx, []call{c})
@@ -146,6 +148,7 @@ func (p Postgres) send(ctx context.Context, take func() []member) {
 		ctx, cancel := withDefaultDeadline(ctx)
 		defer cancel()
 		time.Sleep(queueOf(p.DB).gatherTime())
+
 		var calls []call
 		for _, m := range take() {
 			if m.ctx.Err() == nil {
@@ -156,12 +159,14 @@ func (p Postgres) send(ctx context.Context, take func() []member) {
 		if len(calls) == 0 {
 			return context.Canceled
 		}
+
 		answers, err = p.execute(ctx, calls)
 		return err
 	})
 	if !hadTurn {
 		members = take()
 	}
+
 	switch {
 	case err == nil:
 		for i, m := range members {
@@ -178,8 +183,8 @@ func (p Postgres) send(ctx context.Context, take func() []member) {
 	}
 }
 
-// mayBeOneCallsFault reports whether a working server has rolled a statement back. After the end of a connection, which has the codes
-// 08 and 57P, the statement may have taken effect.
+// mayBeOneCallsFault reports whether a working server has rolled a statement back, so that one of its calls may be the cause. The codes
+// 08 and 57P do not count, because they mean that the connection has ended, and the statement may have taken effect.
 func mayBeOneCallsFault(err error) bool {
 	code := sqlState(err)
 	return code != "" && !strings.HasPrefix(code, "08") && !strings.HasPrefix(code, "57P") && !errors.Is(err, errReadOnly)

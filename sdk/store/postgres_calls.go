@@ -45,7 +45,7 @@ var (
 	writesWithPeekSQL    = strings.Replace(writesSQL, "{peek}", peekSQL, 1)
 	writesWithoutPeekSQL = strings.Replace(writesSQL, "{peek}", "NULL::bytea", 1)
 
-	// withoutXmax has each Postgres whose table does not show that column, such as a view.
+	// withoutXmax is the set of Postgres values whose table does not show the column xmax, such as a view.
 	withoutXmax sync.Map
 	// xmaxRefusals are the codes for an unknown column, an unsupported feature and a missing privilege.
 	xmaxRefusals = []string{"42703", "0A000", "42501"}
@@ -79,6 +79,7 @@ func (p Postgres) execute(ctx context.Context, calls []call) ([]answer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	answers := make([]answer, len(calls))
 	for _, row := range rows {
 		var number int
@@ -110,12 +111,14 @@ func (p Postgres) write(ctx context.Context, calls []call) ([][]byte, error) {
 		lockTimeout = sharedLockTimeout
 	}
 	list, data := encodeCalls(calls)
+
 	if _, known := withoutXmax.Load(p); !known {
 		rows, err := p.queryNow(ctx, writesWithPeekSQL, p.Prefix, list, lockTimeout, data)
 		if !slices.Contains(xmaxRefusals, sqlState(err)) {
 			return rows, err
 		}
 	}
+
 	rows, err := p.queryNow(ctx, writesWithoutPeekSQL, p.Prefix, list, lockTimeout, data)
 	if err == nil {
 		withoutXmax.Store(p, true)
@@ -123,7 +126,7 @@ func (p Postgres) write(ctx context.Context, calls []call) ([][]byte, error) {
 	return rows, err
 }
 
-// encodeCalls uses no arrays, because each driver has its own types for them.
+// encodeCalls returns the calls as JSON, and the contents of their new files joined. It uses no SQL arrays, whose types differ between drivers.
 func encodeCalls(calls []call) (list string, data []byte) {
 	type encoded struct {
 		Number int    `json:"number"`
@@ -134,6 +137,7 @@ func encodeCalls(calls []call) (list string, data []byte) {
 		Start  int    `json:"start"`
 		Size   int    `json:"size"`
 	}
+
 	all := make([]encoded, len(calls))
 	data = []byte{} // drivers send nil as NULL
 	for i, c := range calls {

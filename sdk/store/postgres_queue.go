@@ -44,14 +44,16 @@ func (q *statementQueue) enter(ctx context.Context) error {
 		return nil
 	default:
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if _, ok := ctx.Deadline(); !ok {
-		go func() { // a select that wakes up for a timer would lose its place
+		go func() { // a select that woke up for a timer would lose its place in the channel's queue
 			q.awaitStandstill(ctx)
 			cancel(context.DeadlineExceeded)
 		}()
 	}
+
 	select {
 	case q.running <- struct{}{}:
 		return nil
@@ -60,7 +62,7 @@ func (q *statementQueue) enter(ctx context.Context) error {
 	}
 }
 
-// awaitStandstill also returns when ctx ends.
+// awaitStandstill blocks until no statement has succeeded for defaultDeadline, or until ctx ends.
 func (q *statementQueue) awaitStandstill(ctx context.Context) {
 	for left := defaultDeadline; left > 0; {
 		select {
@@ -77,7 +79,8 @@ func (q *statementQueue) awaitStandstill(ctx context.Context) {
 }
 
 // gatherTime is how long a batch waits for calls that other goroutines make at the same moment. They would otherwise need another
-// connection, which is slow to open if the database is far away. The wait is a hundredth of a statement, and none for a near database.
+// connection, which is slow to open if the database is far away. The wait is a hundredth of the last statement's duration, which
+// rounds down to none for a near database.
 func (q *statementQueue) gatherTime() time.Duration {
 	return min(time.Duration(q.lastTook.Load())/100, maxGatherTime).Truncate(time.Millisecond)
 }

@@ -48,6 +48,7 @@ func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, 
 	if err != nil {
 		return Snapshot{}, err
 	}
+
 	snapshot := Snapshot{Folder: folder, Epoch: room.record.epoch, Number: room.number, HasContent: room.Content != nil}
 	if snapshot.HasContent { // otherwise the file may belong to a deleted room
 		name, err := readName(ctx, bucket, folder, nameFile)
@@ -79,18 +80,20 @@ func Freeze(ctx context.Context, bucket Bucket, id wire.RoomID) error {
 	return nil
 }
 
-// tryFreeze follows the rules of an opener, with a seal that refers to no state.
+// tryFreeze makes one try to add the freezing record. It follows the same steps as Open, but writes a seal that refers to no state.
 func tryFreeze(ctx context.Context, bucket Bucket, folder string) error {
 	last, err := newestNumber(ctx, bucket, folder)
 	if err != nil {
 		return err
 	}
+
 	err = bucket.Create(ctx, folder, recordName(last+1), record{kind: kindSeal, epoch: frozenEpoch}.encode())
 	if errors.Is(err, fs.ErrExist) {
 		return errRaced
 	} else if err != nil {
 		return err
 	}
+
 	newest, err := newestNumber(ctx, bucket, folder)
 	if err != nil || newest == last+1 {
 		return err
@@ -99,18 +102,18 @@ func tryFreeze(ctx context.Context, bucket Bucket, folder string) error {
 	return errRaced
 }
 
-// isFreeze tells the record of Freeze from other seals, which all have content.
+// isFreeze reports whether r is the record that Freeze writes. All other seals have content.
 func (r *record) isFreeze() bool {
 	return r.kind == kindSeal && r.epoch == frozenEpoch && len(r.state.Content) == 0
 }
 
-// newestNumber returns 0 for a folder without records.
+// newestNumber returns the highest record number in a folder, or 0 if the folder has no records.
 func newestNumber(ctx context.Context, bucket Bucket, folder string) (uint64, error) {
 	numbers, _, err := listFolder(ctx, bucket, folder)
 	return slices.Max(append(numbers, 0)), err
 }
 
-// readBelowFreeze is readNewest for tools, which see a frozen room as it was before.
+// readBelowFreeze is like readNewest, but skips the records of Freeze, so that tools see a frozen room as it was before.
 func readBelowFreeze(ctx context.Context, bucket Bucket, folder string) (storedRoom, string, error) {
 	for {
 		room, nameFile, err := readNewest(ctx, bucket, folder)

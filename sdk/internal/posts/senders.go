@@ -16,12 +16,12 @@ const (
 	maxClockLead = time.Minute
 )
 
-// Senders has the last post that a room has got from each other room, and so recognizes duplicates. It is a part of the room's
+// Senders records the last post that a room has received from each other room, and so recognizes duplicates. It is a part of the room's
 // checkpoints, and has no clock. The zero value is empty.
 type Senders struct {
 	horizon int64          // no forgotten sender's post was made or has arrived later; 0 if none is forgotten
 	list    []store.Sender // oldest arrival first
-	shared  bool           // a checkpoint has the array of list
+	shared  bool           // a checkpoint shares the array of list, so a change must copy it first
 }
 
 // Restore replaces the list with the stored one.
@@ -35,7 +35,7 @@ func (l *Senders) State() store.Senders {
 	return store.Senders{Horizon: l.horizon, List: l.list}
 }
 
-// index searches from the end, where the sender of the current batch is. It returns -1 for an unlisted sender.
+// index returns a sender's position in the list, or -1. It searches from the end, where the sender of the current batch is.
 func (l *Senders) index(sender wire.RoomID) int {
 	for i := len(l.list) - 1; i >= 0; i-- {
 		if l.list[i].Room == sender {
@@ -45,8 +45,8 @@ func (l *Senders) index(sender wire.RoomID) int {
 	return -1
 }
 
-// Check reports whether a post must reach the handler. If not, it returns the outcome for the answer. A sender goes on only after it has
-// learned of a failure, so the outcomes before its last one no longer matter.
+// Check reports whether a post is new, and must reach the handler. Otherwise it returns the outcome for the answer. Only the outcome of a
+// sender's last post is kept, because a sender continues only after it has learned of a failure.
 func (l *Senders) Check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool, outcome wire.PostOutcome) {
 	i := l.index(sender)
 	switch {
@@ -65,7 +65,7 @@ func (l *Senders) Record(sender wire.RoomID, post *wire.BatchedPost, outcome wir
 	l.renew(store.Sender{Room: sender, Last: post.Number, Outcome: outcome}, post, now)
 }
 
-// Expect keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile.
+// Expect keeps the sender of a post in the list, because the post will be sent again. Otherwise the horizon could pass that post meanwhile.
 func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Time) {
 	entry := store.Sender{Room: sender, Last: wire.PostNumber{Epoch: post.Number.Epoch, Counter: post.Number.Counter - 1}}
 	if i := l.index(sender); i >= 0 {
@@ -74,7 +74,8 @@ func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Ti
 	l.renew(entry, post, now)
 }
 
-// renew makes a sender the newest. If its clock is ahead, the post's own time counts as the arrival, so that the horizon will cover it.
+// renew moves a sender's entry to the end of the list. If the sender's clock is ahead, the post's own time counts as the arrival, so that
+// the horizon will cover the post.
 func (l *Senders) renew(entry store.Sender, post *wire.BatchedPost, now time.Time) {
 	if l.shared {
 		l.list = slices.Clone(l.list)
@@ -89,7 +90,7 @@ func (l *Senders) renew(entry store.Sender, post *wire.BatchedPost, now time.Tim
 	l.Forget(maxSenders, now)
 }
 
-// Forget drops the oldest senders until keep are left, but no recent one.
+// Forget drops the oldest senders until keep are left. It never drops a sender whose last post has arrived within senderMemory.
 func (l *Senders) Forget(keep int, now time.Time) {
 	for len(l.list) > keep && now.Sub(time.UnixMilli(l.list[0].Arrival)) > senderMemory {
 		l.horizon = max(l.horizon, l.list[0].Arrival)

@@ -32,8 +32,8 @@ type Buffer struct {
 	beforeChannel uint64 // sequence number of the last message before the newest channel started
 }
 
-// Renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
-// reports a gap. The numbers stay exact in JavaScript.
+// Renumber drops all messages and continues at a random sequence number. A client's earlier position then matches no message, so the node
+// reports a gap. The numbers are small enough to be exact in JavaScript.
 func (m *Buffer) Renumber() {
 	start := 1<<40 + rand.Uint64N(1<<28)*wire.SequenceStride - 1
 	*m = Buffer{last: start, acked: start}
@@ -174,6 +174,7 @@ func (q *queue[T]) compact() {
 	if q.head == 0 || 2*q.head < len(rest) {
 		return
 	}
+
 	q.head = 0
 	if cap(q.items) > 4*used { // the queue has grown during a backlog
 		q.items = append([]T(nil), rest...)
@@ -181,6 +182,7 @@ func (q *queue[T]) compact() {
 		q.items = q.items[:copy(q.items, rest)]
 		clear(q.items[len(rest):used])
 	}
+
 	if len(rest) == 0 {
 		spare := q.items
 		q.items = nil

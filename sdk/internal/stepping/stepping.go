@@ -1,5 +1,5 @@
-// Package stepping lets package sdktest run a backend's game loops tick by tick, and hurry its posts. Both pass through the context of
-// Backend.Run, so that the SDK's API does not show them. The package has no goroutines.
+// Package stepping lets package sdktest run a backend's game loops tick by tick, and commit its posts without delay. Both hooks pass through
+// the context of Backend.Run, so that the SDK's API does not show them. The package has no goroutines.
 package stepping
 
 import (
@@ -33,7 +33,7 @@ func DriverOf(ctx context.Context) Driver {
 	return driver
 }
 
-// HurryPosts makes each room of a backend that has unsent posts commit at once, and returns their number.
+// HurryPosts makes each of a backend's rooms with unsent posts commit at once, and returns the number of those rooms.
 type HurryPosts func() (rooms int)
 
 type hurryKey struct{}
@@ -43,7 +43,7 @@ func WithHurry(ctx context.Context, to *HurryPosts) context.Context {
 	return context.WithValue(ctx, hurryKey{}, to)
 }
 
-// OfferHurry does nothing unless the context comes from WithHurry.
+// OfferHurry stores hurry in the variable that was passed to WithHurry. It does nothing unless ctx comes from WithHurry.
 func OfferHurry(ctx context.Context, hurry HurryPosts) {
 	if to, wanted := ctx.Value(hurryKey{}).(*HurryPosts); wanted {
 		*to = hurry
