@@ -112,8 +112,8 @@ export class Seeker {
   #candidates() {
     const { targets, region, stayAtNode, nodes: { origin, learned } } = this.#context;
     const own = this.#tunnel.heartbeatTime.least, dialed = /** @type {Dialed} */ (this.#dialed);
-    /** @type {Map<string, NodeAddress>} */
 
+    /** @type {Map<string, NodeAddress>} */
     const nodes = new Map();
     if (isNearer(own, region.distance)) { // only another registration gives the backend this node's region
       nodes.set(this.#address, { origin: dialed.origin, at: dialed.learned ? dialed.remote : undefined });

@@ -153,7 +153,6 @@ export class PostReceiver {
       if (!mayRun) return THROWN;
     }
 
-
     if (trace.on && !hasCrashed) await trace.begin("post", { sender: key, index: post.counter }, true);
     if (!room.runsHandlers) return {};
     if (hasCrashed) log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.label}`);

@@ -240,7 +240,7 @@ export class TestApp {
       return { loaded, earlierRuns: alarmRuns.length };
     });
     await this.#journal.until(`the alarm of room ${quote(room)}`, () => alarmRuns.includes(loaded, earlierRuns));
-    if (!loaded.signal.aborted) await this.do(room, () => {}); // skipped if the room has left, because the request would bring a deleted room back
+    if (!loaded.signal.aborted) await this.do(room, () => {}); // skipped if the room has left: it would bring a deleted room back
   }
 
   /**
