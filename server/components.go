@@ -38,6 +38,7 @@ func (s *components) start(ctx context.Context, name string, run func(ctx contex
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &component{name: name, cancel: cancel, done: make(chan struct{})}
 	s.list = append(s.list, c)
+
 	go func() {
 		defer close(c.done)
 		err := run(ctx)
@@ -68,6 +69,7 @@ func (s *components) stop(ctx context.Context) error {
 		c.cancel()
 		chans.Wait(ctx, c.done)
 	}
+
 	last, cancel := context.WithTimeout(context.Background(), lastStopWait)
 	defer cancel()
 	var all []error

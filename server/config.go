@@ -145,6 +145,7 @@ func (s *Config) LoadFiles() (err error) {
 	if _, err := s.readOTLPHeader(); err != nil {
 		return err
 	}
+
 	if s.KeyFile != "" {
 		if _, err := trust.LoadKeys(s.KeyFile); err != nil {
 			return fmt.Errorf("load --key-file: %w", err)
@@ -155,6 +156,7 @@ func (s *Config) LoadFiles() (err error) {
 			return fmt.Errorf("load --geo-db: %w", err)
 		}
 	}
+
 	for _, file := range s.TLSKey {
 		if _, err := ReadSecret("--tls-key", file); err != nil {
 			return err

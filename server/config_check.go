@@ -60,7 +60,9 @@ func (s *Config) checkNames() error {
 		}
 		s.NodeID = host
 	}
-	s.NodeID, s.Region = strings.ToLower(usertext.Trim(s.NodeID)), strings.ToLower(usertext.Trim(s.Region))
+
+	s.NodeID = strings.ToLower(usertext.Trim(s.NodeID))
+	s.Region = strings.ToLower(usertext.Trim(s.Region))
 	switch {
 	case !adminapi.NodeName.MatchString(s.NodeID):
 		return fmt.Errorf("invalid --node-id %q: use 1 to 64 letters, digits, dots and dashes, starting and ending with a letter or digit", s.NodeID)
@@ -98,6 +100,7 @@ func (s *Config) checkACME() error {
 		}
 		s.ACMEDomain[i] = strings.ToLower(strings.TrimSuffix(domain, "."))
 	}
+
 	switch directory, err := url.Parse(s.ACMEServer); {
 	case len(s.ACMEDomain) > maxACMEDomains:
 		return fmt.Errorf("--acme-domain accepts at most %d names, got %d", maxACMEDomains, len(s.ACMEDomain))
@@ -118,6 +121,7 @@ func (s *Config) checkLimits() error {
 	if s.UsageSize < usage.MinBytes {
 		return errors.New("--usage-size must be at least 8MiB; use --usage off to record nothing")
 	}
+
 	switch {
 	case s.MaxMessage < 0 || s.MaxMessage > apps.MaxMessageLimit:
 		return fmt.Errorf("invalid --max-message %s: must be between 1B and 15MiB", s.MaxMessage)
@@ -149,9 +153,14 @@ func (s *Config) checkTimes() error {
 	case s.NicknameRetention != 0 && s.NicknameRetention.Duration() < time.Hour:
 		return fmt.Errorf("invalid --nickname-retention %s: must be at least 1h", s.NicknameRetention)
 	}
+
 	cfg := edge.Default()
-	cfg.BackendWait, cfg.Hold, cfg.FollowAfter = s.BackendWait.Duration(), s.Hold.Duration(), s.FollowAfter.Duration()
-	cfg.Grace, cfg.LegacyGrace, cfg.TunnelStall = s.Grace.Duration(), s.LegacyGrace.Duration(), s.TunnelStall.Duration()
+	cfg.BackendWait = s.BackendWait.Duration()
+	cfg.Hold = s.Hold.Duration()
+	cfg.FollowAfter = s.FollowAfter.Duration()
+	cfg.Grace = s.Grace.Duration()
+	cfg.LegacyGrace = s.LegacyGrace.Duration()
+	cfg.TunnelStall = s.TunnelStall.Duration()
 	return cfg.Validate()
 }
 
@@ -193,6 +202,7 @@ func (s *Config) checkCluster() error {
 	case s.AdvertiseAddr == "":
 		return nil
 	}
+
 	switch host, port, err := splitHost(s.AdvertiseAddr); {
 	case err != nil:
 		return fmt.Errorf("invalid --advertise-addr: %w", err)
@@ -208,6 +218,7 @@ func (s *Config) checkDNS() error {
 	if _, _, err := s.publicAddrs(""); err != nil {
 		return err
 	}
+
 	if s.DNSZone == "" {
 		switch {
 		case len(s.DNSNS) > 0:
@@ -219,6 +230,7 @@ func (s *Config) checkDNS() error {
 		}
 		return nil
 	}
+
 	if err := dns.CheckZone(s.DNSZone); err != nil {
 		return fmt.Errorf("invalid --dns-zone: %w", err)
 	}
@@ -234,6 +246,7 @@ func (s *Config) parseDNSFlags() (overrides dns.Overrides, servers []dns.NameSer
 		}
 		overrides = append(overrides, o)
 	}
+
 	for _, text := range s.DNSNS {
 		ns, err := dns.ParseNameServer(cleanPair(text))
 		if err != nil {
@@ -263,6 +276,7 @@ func (s *Config) checkAddresses() error {
 			return err
 		}
 	}
+
 	if s.PublicURL == "" {
 		return nil
 	}

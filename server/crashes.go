@@ -10,10 +10,10 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
 )
 
-// maxCrashingRooms limits the series of one app, whose bad deploy may affect all its rooms.
+// maxCrashingRooms limits the metric series of one app, because a bad deploy may affect all of its rooms.
 const maxCrashingRooms = 10
 
-// collectCrashingRooms emits the rooms of each app that have crashed a backend last.
+// collectCrashingRooms emits, for each app, the rooms that have most recently crashed a backend.
 func collectCrashingRooms(emit admin.Emit, router *edge.Router) {
 	for app, records := range router.CrashingRooms() {
 		records = slices.DeleteFunc(records, func(r crashes.Record) bool { return r.Lifted })

@@ -79,18 +79,23 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	s := n.cfg
 	n.history.CaughtUp()
 	n.warnOfIgnoredProfile()
+
 	p := &dataPlane{apps: s.appPolicy(n.cluster.Table())}
 	p.initAdmission(n.log)
-	p.memory, p.tunnels, p.departure = memory.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, p.load, n.log)
+	p.memory = memory.NewBudget(s.bufferMemory())
+	p.tunnels = &tunnel.Counters{}
+	p.departure = drain.NewDeparture(n.cluster, p.load, n.log)
 	p.regions = mesh.NewRegions(mesh.RegionsConfig{
 		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,
 		ClientURL: s.regionURL(n.tls != nil, n.cluster.Lease().NodeAddr, portOf(n.sockets.addr("client"))),
 	})
+
 	for _, step := range []func(*dataPlane) error{n.startUsage, n.subscribe, n.initTokens, n.initRouter, n.initClients, n.initUDPPorts, n.initDNS} {
 		if err := step(p); err != nil {
 			return nil, err
 		}
 	}
+
 	p.waker = alarms.New(alarms.Config{
 		Table: n.cluster.Table(), IsLeader: n.cluster.IsLeader, Wake: p.router.Wake, KeptVersion: p.router.KeptVersion, Log: n.log,
 	})
@@ -99,6 +104,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 		Node: s.NodeID, Mark: &n.mark, Cluster: n.cluster, Router: p.router, Clients: p.client, Log: n.log, StopTime: s.Drain.Duration(),
 	}
 	p.drain.PublishMark()
+
 	n.api.Join(adminapi.Services{
 		Router: p.router, Disconnects: &p.disconnects, Moves: p.moves, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
 		Scaling: p.scaling, Waker: p.waker, Usage: p.usage, DNS: p.dns, Processes: n.processes,
@@ -136,27 +142,43 @@ func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
 func (n *node) initRouter(p *dataPlane) (err error) {
 	s := n.cfg
 	cfg := edge.Default()
-	cfg.Region, cfg.OpenApps = s.Region, s.Apps == "open"
-	cfg.BackendWait, cfg.Hold = s.BackendWait.Duration(), s.Hold.Duration()
-	cfg.Grace, cfg.LegacyGrace = s.Grace.Duration(), s.LegacyGrace.Duration()
-	cfg.TunnelStall, cfg.FollowAfter = s.TunnelStall.Duration(), s.FollowAfter.Duration()
+	cfg.Region = s.Region
+	cfg.OpenApps = s.Apps == "open"
+	cfg.BackendWait = s.BackendWait.Duration()
+	cfg.Hold = s.Hold.Duration()
+	cfg.Grace = s.Grace.Duration()
+	cfg.LegacyGrace = s.LegacyGrace.Duration()
+	cfg.TunnelStall = s.TunnelStall.Duration()
+	cfg.FollowAfter = s.FollowAfter.Duration()
 	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
+
 	tunnels := tunnel.Default()
-	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
+	tunnels.Log = n.log
+	tunnels.Counters = p.tunnels
+	tunnels.Nodes = &p.directory
+
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
 	deps.DialLane = n.cluster.Links.DialBeside
-	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
+	deps.Lease = n.cluster.Deadline()
+	deps.OnAttached = n.onAttached
+	deps.OnHold = n.events.Held
 	deps.OnProcess = n.processes.Receive
 	deps.Names = &n.names
+
 	p.moves = moves.NewDispatcher(n.cluster, n.log)
-	deps.Follow, deps.Gate, deps.Probe = p.moves.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
-	deps.Targets, deps.Slots = p.moves, p.slots
+	deps.Follow = p.moves.Follow
+	deps.Gate = p.departure
+	deps.Probe = routerCalls{n.cluster.Nodes()}.probeBackend
+	deps.Targets = p.moves
+	deps.Slots = p.slots
 	deps.StartTargets = p.moves
+
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
 	if err != nil {
 		return err
 	}
+
 	p.moves.SetOwner(p.router.Owner())
 	p.stores = &stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}
 	return nil
@@ -172,7 +194,7 @@ func (n *node) onAttached(id wire.BackendID) {
 	n.events.Attached(id)
 }
 
-// initClients creates the public HTTP API and the server for client connections, which admit by the same tokens and policy.
+// initClients creates the public HTTP API and the server for client connections. Both admit clients by the same tokens and policy.
 func (n *node) initClients(p *dataPlane) (err error) {
 	s, isListed := n.cfg, n.cluster.Table().IsListed
 	apiConfig := api.Config{Listed: s.Apps == "listed", PublicURL: s.PublicURL, LoginsPerSecond: float64(s.LimitLoginsPerIP)}
@@ -188,11 +210,13 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certs.DevHash
 	}
+
 	n.hooks.ConfigureAPI(&apiConfig)
 	p.endpoints, err = api.New(apiConfig, public)
 	if err != nil {
 		return err
 	}
+
 	cfg := s.clientConfig()
 	cfg.PathPrefix = p.endpoints.PathPrefix()
 	deps := client.Deps{
@@ -202,10 +226,14 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	}
 	deps.Settings = func(app wire.AppID) entrance.AppSettings { return entrance.AppSettings(p.apps.Settings(app)) }
 	deps.Draining = func() bool { return p.router.Ready() != nil }
-	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
+	deps.Recorder = n.events
+	cfg.MeasureTraffic = p.usage != nil
 	deps.Route = func(host, _, _ string) *hostroute.Route { return n.hosts.Find(host) }
-	deps.AppRoutes, deps.ClusterHost = n.hosts.App, n.hosts.Own.ClusterHost
-	deps.MayBeOtherSite, deps.UsesVersions = n.hosts.MayBeOtherSite, p.router.UsesVersions
+	deps.AppRoutes = n.hosts.App
+	deps.ClusterHost = n.hosts.Own.ClusterHost
+	deps.MayBeOtherSite = n.hosts.MayBeOtherSite
+	deps.UsesVersions = p.router.UsesVersions
+
 	if p.usage != nil {
 		deps.OnRequest = p.usage.RecordRequest
 	}
@@ -215,12 +243,14 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	if s.ClientPortTunnels == "on" || s.ClientPortTunnels == "auto" && s.Apps != "open" { // with open apps, a firewall may be the only guard
 		deps.Tunnels = p.router
 	}
+
 	n.hooks.ConfigureClients(&cfg, &deps)
 	admitter.AppRoutes = deps.AppRoutes // after the hook, which adds the route of 'trunkline dev'
 	p.client, err = client.New(cfg, deps)
 	if err != nil {
 		return err
 	}
+
 	p.router.CountPostsIn(p.client.Apps())
 	return nil
 }
@@ -232,15 +262,20 @@ func (s *Config) appPolicy(table *placement.Table) apps.Policy {
 func (s *Config) clientConfig() client.Config {
 	cfg := client.Default()
 	cfg.FinishWithin = s.Drain.Duration()
-	cfg.PlainHTTP, cfg.URLTokens = s.TLS != "on", s.URLTokens
+	cfg.PlainHTTP = s.TLS != "on"
+	cfg.URLTokens = s.URLTokens
+
 	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
 	cfg.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check
 	cfg.ProxyHTTP, cfg.ProxyTCP = s.ProxyProtocol == "all", s.ProxyProtocol != "none"
-	cfg.ConnsPerIP, cfg.ConnsPerApp = s.LimitConnsPerIP, s.LimitConnsPerApp.resolve(descriptorLimit())
+
+	cfg.ConnsPerIP = s.LimitConnsPerIP
+	cfg.ConnsPerApp = s.LimitConnsPerApp.resolve(descriptorLimit())
 	if cfg.ConnsPerApp > 0 {
 		cfg.UnlistedConns = max(cfg.ConnsPerApp, ConnLimit(halfOfDescriptors).resolve(descriptorLimit()))
 	}
-	cfg.RequestsPerRoom, cfg.RequestTimeout = s.LimitRequestsPerRoom, cmp.Or(s.RequestTimeout.Duration(), cfg.RequestTimeout)
+	cfg.RequestsPerRoom = s.LimitRequestsPerRoom
+	cfg.RequestTimeout = cmp.Or(s.RequestTimeout.Duration(), cfg.RequestTimeout)
 	cfg.MessagesPerSecond, cfg.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	return cfg
 }
@@ -252,6 +287,7 @@ func (n *node) initUDPPorts(p *dataPlane) (err error) {
 	if err != nil || len(n.sockets.udp["udp"]) == 0 {
 		return err
 	}
+
 	if n.cfg.InsecureUDP {
 		n.log.Warn("UDP traffic is not encrypted because --insecure-udp is set", "addresses", n.sockets.addresses()["udp"])
 	}
@@ -264,6 +300,7 @@ func (n *node) initDNS(p *dataPlane) (err error) {
 	if s.DNSZone == "" {
 		return nil
 	}
+
 	cfg := dns.Config{
 		Zone: s.DNSZone, Node: s.NodeID, Nodes: p.regions.Nodes, Learned: p.regions.RTTs, Locations: s.locations,
 		Secret: n.cluster.MACKey(), Log: n.log, Now: time.Now, Wildcards: n.hosts.WildcardDomains,
@@ -272,6 +309,7 @@ func (n *node) initDNS(p *dataPlane) (err error) {
 		return err
 	}
 	cfg.Challenges = func(name string) []string { return certs.Challenges(n.cluster, name) }
+
 	p.dns, err = dns.New(cfg)
 	return err
 }

@@ -52,7 +52,7 @@ func (f *RouteFlags) Rules() []string { return hostroute.SplitRules(f.Room) }
 // Origins returns the items of --frame-ancestors.
 func (f *RouteFlags) Origins() []string { return hostroute.SplitOrigins(f.FrameAncestors) }
 
-// devRoute returns nil if the flags ask for no route.
+// devRoute returns the dev app's route, or nil if the flags ask for no route.
 func (f *RouteFlags) devRoute() (*dev.Route, error) {
 	spec := hostroute.Spec{
 		Rules: f.Rules(), DefaultRoom: f.DefaultRoom, ServerLogin: f.Login == admin.LoginServer, Exclusive: f.Exclusive,
@@ -78,12 +78,14 @@ func (c *DevConfig) Check() error {
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}
+
 	if _, ok := c.adminSocket(); ok {
 		return errors.New("invalid --admin-addr: 'trunkline dev' serves its console to browsers; use [HOST]:PORT")
 	}
 	if c.Bots < 0 || c.Bots > maxBots {
 		return fmt.Errorf("invalid --bots %d: must be between 0 and %d", c.Bots, maxBots)
 	}
+
 	route, routeErr := c.devRoute()
 	if route != nil && !route.HostPerRoom() && c.Static != "" {
 		return errors.New("--static cannot share localhost with --room or --default-room; let the app's server send the page, with --default-room")
@@ -98,6 +100,7 @@ func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 	if err != nil {
 		return err
 	}
+
 	if r.cert == nil && (c.TLS != "off" || c.QUIC) {
 		ca, remove, err := c.openCA(proc)
 		if err != nil {
@@ -107,6 +110,7 @@ func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 		ca.HasRoomHosts = slices.Contains(c.Rules(), hostroute.HostRule)
 		r.cert, r.caFile = ca, ca.File
 	}
+
 	return c.runNodes(ctx, r)
 }
 
@@ -120,6 +124,7 @@ func (c *DevConfig) openCA(proc Process) (ca *certs.DevCA, remove func(), err er
 	if err == nil {
 		return ca, func() {}, nil
 	}
+
 	proc.Log.Warn("using a temporary dev CA; TLS clients must trust a new one after each restart", "err", err)
 	if dir, err = os.MkdirTemp("", "trunkline-dev-"); err != nil {
 		return nil, nil, fmt.Errorf("create temporary CA directory: %w", err)
@@ -145,6 +150,7 @@ func (c *DevConfig) checkLoopback() error {
 			return fmt.Errorf("%s listens on %s, which other machines can reach; use 127.0.0.1, or pass --allow-remote to permit unauthenticated access", l.flag, cmp.Or(host, "all interfaces"))
 		}
 	}
+
 	if c.AllowRemote && slices.Equal(c.BindAddr, []string{"localhost"}) {
 		c.BindAddr = nil
 	}
@@ -157,6 +163,7 @@ func (c *DevConfig) certificateHosts() []string {
 	if public, err := url.Parse(c.PublicURL); err == nil && public.Hostname() != "" {
 		out = append(out, public.Hostname())
 	}
+
 	for _, l := range c.listenFlags() {
 		hosts, _ := l.hosts(c.BindAddr) // validated by Check
 		for _, h := range hosts {
@@ -165,6 +172,7 @@ func (c *DevConfig) certificateHosts() []string {
 			}
 		}
 	}
+
 	if name, err := os.Hostname(); err == nil && c.AllowRemote {
 		out = append(out, name)
 	}

@@ -29,6 +29,7 @@ func (c *DevConfig) checkNodes() error {
 			return fmt.Errorf("invalid --rtt region %.64q: must be us, eu or ap", region)
 		}
 	}
+
 	switch {
 	case c.Nodes < 1 || c.Nodes > maxDevNodes:
 		return fmt.Errorf("invalid --nodes %d: must be between 1 and %d", c.Nodes, maxDevNodes)
@@ -45,6 +46,7 @@ func (c *DevConfig) checkNodes() error {
 	case len(c.Join) > 0:
 		return errors.New("--nodes and --join are mutually exclusive; remove one of them")
 	}
+
 	for _, l := range c.listenFlags() {
 		if host, port, _ := net.SplitHostPort(l.addr); host != "" && host != "localhost" || port == "0" {
 			return fmt.Errorf("invalid %s %q: --nodes requires a fixed port on localhost; use :PORT with a nonzero port", l.flag, l.addr)
@@ -59,6 +61,7 @@ func (c *DevConfig) nodeConfigs() []Config {
 	if c.Nodes == 1 {
 		return []Config{c.Config}
 	}
+
 	var out []Config
 	for i := range c.Nodes {
 		s := c.Config
@@ -66,6 +69,7 @@ func (c *DevConfig) nodeConfigs() []Config {
 		s.NodeID = fmt.Sprintf("%s-%d", c.NodeID, i+1)
 		s.BindAddr = []string{host}
 		s.AdminAddr = host + ":" + portOf(s.AdminAddr)
+
 		if len(c.RTT) > 0 {
 			s.Region, s.Profile = c.RTT[i%len(c.RTT)], "multi-region"
 		}
@@ -75,6 +79,7 @@ func (c *DevConfig) nodeConfigs() []Config {
 		if s.PortsFile != "" && i > 0 {
 			s.PortsFile = fmt.Sprintf("%s.%d", s.PortsFile, i+1)
 		}
+
 		if i == 0 {
 			s.BootstrapExpect = 1
 		} else {
@@ -88,10 +93,12 @@ func (c *DevConfig) nodeConfigs() []Config {
 func (c *DevConfig) newCluster(configs []Config) *dev.Cluster {
 	members := make([]dev.Member, len(configs))
 	for i, cfg := range configs {
-		if members[i] = (dev.Member{Name: cfg.NodeID, Region: cfg.Region}); c.Nodes > 1 {
+		members[i] = dev.Member{Name: cfg.NodeID, Region: cfg.Region}
+		if c.Nodes > 1 {
 			members[i].IP = cfg.BindAddr[0]
 		}
 	}
+
 	cluster := dev.NewCluster(members, c.Bots, len(c.RTT) > 0)
 	cluster.Route, _ = c.devRoute()         // validated by Check
 	_ = cluster.Network.Set(c.devNetwork()) // likewise
@@ -102,6 +109,7 @@ func (c *DevConfig) newCluster(configs []Config) *dev.Cluster {
 func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	configs := c.nodeConfigs()
 	base.dev = c.newCluster(configs)
+
 	g, nodesCtx := errgroup.WithContext(ctx)
 	var signals []chan os.Signal
 	for i := range configs {
@@ -113,6 +121,7 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 		signals = append(signals, stop)
 		g.Go(func() error { return r.run(nodesCtx) })
 	}
+
 	var botsRunning sync.WaitGroup
 	defer botsRunning.Wait()
 	botsCtx, stopBots := context.WithCancel(nodesCtx)
@@ -120,6 +129,7 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	if c.Bots > 0 {
 		botsRunning.Go(func() { base.dev.RunBots(botsCtx, base.log) })
 	}
+
 	done := make(chan error, 1)
 	go func() { done <- g.Wait() }()
 	for {

@@ -38,6 +38,7 @@ func (n *node) initExport() error {
 	if s.OTLPEndpoint == "" {
 		return nil
 	}
+
 	endpoint, _ := url.Parse(s.OTLPEndpoint) // validated by Check
 	header, err := s.readOTLPHeader()
 	n.otlp = otlp.New(otlp.Config{
@@ -69,6 +70,7 @@ func (n *node) startUsage(p *dataPlane) (err error) {
 	if s.Usage == "off" {
 		return nil
 	}
+
 	cfg := usage.Config{
 		MaxBytes: int64(s.UsageSize), Node: s.NodeID, Region: s.Region, Key: n.cluster.MACKey(), Now: time.Now, Log: n.log,
 		Backends: n.usageBackends, Spread: n.spread, IsListed: n.cluster.Table().IsListed, IsBusy: p.load.IsBusy,
@@ -77,6 +79,7 @@ func (n *node) startUsage(p *dataPlane) (err error) {
 	if s.DataDir != "" {
 		cfg.Path = filepath.Join(s.DataDir, "usage.db")
 	}
+
 	if p.usage, err = usage.Open(cfg); err == nil {
 		n.components.start(context.Background(), "usage", p.usage.Run)
 	}

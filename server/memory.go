@@ -25,6 +25,7 @@ func (s *Config) bufferMemory() int64 {
 // /proc and /sys relative to root, which tests can replace.
 func memoryLimit(root string) int64 {
 	limit := debug.SetMemoryLimit(-1)
+
 	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"}
 	own, _ := os.ReadFile(path.Join(root, "proc/self/cgroup"))
 	if _, group, ok := bytes.Cut(own, []byte("0::")); ok {
@@ -37,12 +38,14 @@ func memoryLimit(root string) int64 {
 			limit = min(limit, n)
 		}
 	}
+
 	info, _ := os.ReadFile(path.Join(root, "proc/meminfo"))
 	if fields := bytes.Fields(info); len(fields) > 1 && string(fields[0]) == "MemTotal:" {
 		if n, err := strconv.ParseInt(string(fields[1]), 10, 64); err == nil {
 			limit = min(limit, n<<10)
 		}
 	}
+
 	if limit == math.MaxInt64 {
 		return 0
 	}

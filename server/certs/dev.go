@@ -60,6 +60,7 @@ func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create CA directory: %w", err)
 	}
+
 	lock, err := lockCA(filepath.Join(dir, "lock"))
 	if err != nil {
 		return nil, fmt.Errorf("lock CA directory: %w", err)
@@ -68,6 +69,7 @@ func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 		osfile.Unlock(lock)
 		_ = lock.Close()
 	}()
+
 	d := &DevCA{File: filepath.Join(dir, "ca.pem"), hosts: append([]string{"localhost", "127.0.0.1", "::1"}, hosts...)}
 	keyFile := filepath.Join(dir, "ca.key")
 	if !d.load(keyFile) {
@@ -75,6 +77,7 @@ func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 			return nil, fmt.Errorf("create CA: %w", err)
 		}
 	}
+
 	_, err = d.GetCertificate(nil)
 	return d, err
 }
@@ -86,6 +89,7 @@ func lockCA(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for end := time.Now().Add(lockTimeout); ; time.Sleep(10 * time.Millisecond) {
 		locked, err := osfile.Lock(f)
 		if locked {
@@ -126,6 +130,7 @@ func (d *DevCA) create(keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	keyDER, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	if err != nil {
 		return err
@@ -149,6 +154,7 @@ func (d *DevCA) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, er
 	if d.HasRoomHosts && hello != nil && strings.HasSuffix(strings.ToLower(hello.ServerName), ".localhost") {
 		return d.issueLeaf([]string{hello.ServerName})
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pair == nil || time.Until(d.pair.Leaf.NotAfter) < renewBefore {

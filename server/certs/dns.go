@@ -43,8 +43,8 @@ type dnsSolver struct {
 // ChallengeName returns the name at which an ACME server looks for the DNS-01 challenges of a domain and of its wildcard.
 func ChallengeName(domain string) string { return "_acme-challenge." + domain }
 
-// recordRoot returns the place of a challenge in the table. A domain outside the zone uses the zone's own TXT record, to which
-// its owner has added a CNAME record.
+// recordRoot returns the place of a challenge in the table. A domain outside the zone uses the zone's own TXT record, because the
+// domain's owner has added a CNAME record that points there.
 func (s dnsSolver) recordRoot(c acme.Challenge) string {
 	domain := c.Identifier.Value
 	if !InZone(domain, s.zone) {

@@ -41,13 +41,16 @@ func (h *hostOrders) update(ctx context.Context) {
 		if exists && version == order.version {
 			continue
 		}
-		if order.stop(); exists || h.forget(ctx, host) {
+
+		order.stop()
+		if exists || h.forget(ctx, host) {
 			delete(h.orders, host)
 		} else {
 			order.version = 0 // the next update tries again, or restarts the order
 			h.orders[host] = order
 		}
 	}
+
 	for host, version := range hosts {
 		if _, known := h.orders[host]; !known {
 			h.orders[host] = h.start(ctx, host, version)
@@ -63,6 +66,7 @@ func (h *hostOrders) start(ctx context.Context, host string, version uint64) hos
 		close(order.done)
 		return order
 	}
+
 	go func() {
 		defer close(order.done)
 		h.acme.obtainCertificate(ctx, config, host)
@@ -74,11 +78,13 @@ func (h *hostOrders) start(ctx context.Context, host string, version uint64) hos
 func (h *hostOrders) forget(ctx context.Context, host string) bool {
 	h.acme.failures.forget(host)
 	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
+
 	table, root := h.acme.cfg.Table, certmagic.StorageKeys.CertsSitePrefix(h.state.issuer.IssuerKey(), host)
-	isInFile := h.acme.hasRoute(host) && !h.acme.ordersHost(host) // other nodes may lack that file
+	isInFile := h.acme.hasRoute(host) && !h.acme.ordersHost(host) // a certificate file covers the host here, but other nodes may lack that file
 	if isInFile || len(table.Records(root)) == 0 {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
 	defer cancel()
 	// A node that lags must not delete the certificate of a route that was set again.

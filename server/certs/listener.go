@@ -28,6 +28,7 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	if !l.allowPlain(c.RemoteAddr()) {
 		return tls.Server(c, l.config), nil
 	}
+
 	return optionalTLSConn{c, sync.OnceValue(func() net.Conn {
 		buffered := bufferedConn{c, bufio.NewReader(c)}
 		if first, err := buffered.r.Peek(1); err == nil && pipe.IsTLS(first[0]) {

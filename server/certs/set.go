@@ -107,6 +107,7 @@ func (s *Set) Collect(emit metrics.Emit) {
 	if s.ACME != nil {
 		s.ACME.Collect(emit)
 	}
+
 	// Of several certificates with the same first name, the earliest expiry counts.
 	all := metrics.Certificates{Expiry: map[string]int64{}}
 	for _, c := range s.Certificates() {

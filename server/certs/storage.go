@@ -52,7 +52,9 @@ func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
 		}
 		data, ok = s.Record(key)
 	}
-	if !ok && strings.HasPrefix(key, "certificates/") { // ends a failing renewal, and frees its lock, once the host's route is deleted
+
+	// ErrNoRetry ends a failing renewal, and frees its lock, once the host's route is deleted.
+	if !ok && strings.HasPrefix(key, "certificates/") {
 		return nil, certmagic.ErrNoRetry{Err: fs.ErrNotExist}
 	}
 	if !ok {
@@ -80,6 +82,7 @@ func (s storage) List(_ context.Context, root string, recursive bool) ([]string,
 		}
 		out = append(out, name)
 	}
+
 	if len(out) == 0 {
 		return nil, fs.ErrNotExist
 	}

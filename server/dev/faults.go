@@ -48,7 +48,7 @@ func (c *Cluster) cutLink(r *http.Request) (any, error) {
 
 type linkHandler = func(ctx context.Context, conn net.Conn, from wire.LeaseID)
 
-// untilCut ends the context of serve when the link is cut, and refuses the link while it is.
+// untilCut wraps a link handler. The wrapper cancels the handler's context when the link is cut, and refuses the link during the cut.
 func (n *Node) untilCut(serve linkHandler) linkHandler {
 	return func(ctx context.Context, conn net.Conn, from wire.LeaseID) {
 		lease, _ := n.cluster.Table().Lease(from)
@@ -56,6 +56,7 @@ func (n *Node) untilCut(serve linkHandler) linkHandler {
 		if cut.Err() != nil {
 			return
 		}
+
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(cut, cancel)()

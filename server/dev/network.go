@@ -12,7 +12,7 @@ import (
 // MaxLag is the highest lag, and also the highest jitter.
 const MaxLag = 5 * time.Second
 
-// Network is the bad network in front of the clients of all nodes. The zero value is a perfect one. It is safe for concurrent use.
+// Network is the simulated bad network in front of all nodes' clients. The zero value is a perfect network. It is safe for concurrent use.
 type Network struct {
 	lastMile netsim.LastMile
 
@@ -38,6 +38,7 @@ func (n *Network) Set(to admin.DevNetwork) error {
 	case to.LossPercent < 0 || to.LossPercent > 100:
 		return fmt.Errorf("invalid lossPercent %v: must be between 0 and 100", to.LossPercent)
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.settings = to

@@ -62,7 +62,8 @@ func (n *Node) ConfigureCluster(cfg *cluster.Config) {
 	}
 }
 
-// ConfigureAdmin adds the dev app's tokens, the bad network and, with bots, the simulated faults. It must be called before the cluster runs.
+// ConfigureAdmin adds the dev app's tokens, the bad network and, with bots, the simulated faults. It must be called before the cluster
+// runs.
 func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	n.cluster = parts.Cluster
 	parts.Dev = &adminapi.Dev{Nodes: len(n.members), Mint: func(id auth.Identity) (string, error) {
@@ -79,8 +80,12 @@ func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 
 // ConfigureRouter lets a backend stay in a debugger, and adds the warnings about backends.
 func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
-	cfg.ExemptLoopback, cfg.WaitForDebugger, cfg.NameCrashesOnly = true, true, true
-	deps.Tunnel.LegacyIdle, deps.Tunnel.OnWrongPort = 24*time.Hour, n.warnOfWrongPort
+	cfg.ExemptLoopback = true
+	cfg.WaitForDebugger = true
+	cfg.NameCrashesOnly = true
+	deps.Tunnel.LegacyIdle = 24 * time.Hour
+	deps.Tunnel.OnWrongPort = n.warnOfWrongPort
+
 	onAttached := deps.OnAttached
 	deps.OnAttached = func(id wire.BackendID) {
 		onAttached(id)
@@ -97,11 +102,14 @@ func (n *Node) ConfigureAPI(cfg *api.Config) { cfg.ExemptLoopback = true }
 // ConfigureClients exempts this machine from the limits, helps a user who has chosen the wrong port, and adds the bad network
 // and the dev app's route.
 func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
-	cfg.ExemptLoopback, deps.OnWrongPort, deps.Handler = true, n.warnOfWrongPort, redirectBrowsers(deps.Handler, consoleURL(n.addr("admin")))
+	cfg.ExemptLoopback = true
+	deps.OnWrongPort = n.warnOfWrongPort
+	deps.Handler = redirectBrowsers(deps.Handler, consoleURL(n.addr("admin")))
 	deps.LastMile = &n.Network.lastMile
 	if n.Route == nil {
 		return
 	}
+
 	inTable, prefix := deps.Route, cfg.PathPrefix
 	deps.Route = func(host, path, query string) *hostroute.Route {
 		if route := inTable(host, path, query); route != nil || prefix != "" && strings.HasPrefix(path, prefix+"/") {
@@ -109,6 +117,7 @@ func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
 		}
 		return n.Route.find(host, path, query)
 	}
+
 	stored := deps.AppRoutes
 	deps.AppRoutes = func(app wire.AppID) hostroute.App {
 		if app == n.Route.route.App {
@@ -126,6 +135,7 @@ func (n *Node) Joined(ctx context.Context) error {
 		}
 		return nil
 	}
+
 	if err := create(placement.SecretOf(Secret), placement.AppSettings{}); err != nil || n.bots == nil {
 		return err
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Route is the dev app's route from --room. It applies to every host without a route of its own, because localhost is the only
-// name that resolves everywhere, and so it shares that host with the node. With the rule host, it takes only the names
-// under .localhost.
+// Route is the dev app's route from --room. It applies to every host without a route of its own, because localhost is the only name
+// that resolves everywhere. The route therefore shares that host with the node. With the rule "host", it takes only the names under
+// .localhost.
 type Route struct {
 	route *hostroute.Route
 	rules []string
 }
 
-// roomHosts is the host of a route with the rule host.
+// roomHosts is the wildcard host of a route with the rule "host".
 const roomHosts = "*.localhost"
 
 // NewRoute parses the flags of a route.
@@ -44,7 +44,7 @@ var (
 	// nodePaths matches the node's files, and its paths that have an app ID.
 	nodePaths = regexp.MustCompile(`^(/connect|/auth/v1|/lobby/v2|/rooms/v1)?/[0-9a-fA-F]{64}(/|$)|` +
 		`^/(trunkline\.js|auto\.js|webtransport\.json|livez|readyz|registerApp|discovery/v[12]/ping|\.well-known/jwks\.json)$|^` + wire.TunnelPath + `$`)
-	// nodePrefixes are the node's, unless a rule begins with one.
+	// nodePrefixes are paths that belong to the node, unless a rule of the route begins with the same prefix.
 	nodePrefixes = []string{"/room/", "/agent/", "/users/"}
 )
 
@@ -65,6 +65,7 @@ func (r *Route) isForNode(path, query string) bool {
 	if _, hasRoom := r.route.Room(path, query, func(string) string { return "any" }); hasRoom {
 		return nodePaths.MatchString(path)
 	}
+
 	// The node also keeps its redirect to the console, and the ping and the join of Hathora's clients.
 	params, _ := url.ParseQuery(query) // malformed parameters are skipped
 	return nodePaths.MatchString(path) || query == "" && (path == "/" || path == "/ws") || params.Has("token") && strings.Count(path, "/") == 1
@@ -89,6 +90,7 @@ func (r *Route) Example() string {
 			header = " with the header '" + arg + ": lobby'"
 		}
 	}
+
 	switch {
 	case r.route.ServerLogin:
 		return target + header

@@ -25,14 +25,16 @@ const (
 
 var errDroppedOut = errors.New("the node misses its lease renewals, and other nodes do not; check its disk, and that it can reach the leader")
 
-// Departure sends backends and SDK clients to other nodes while this node has dropped out of its cluster, so that they are
-// gone before its lease ends. It only asks and refuses. A tunnel moves by an ordinary registration, so all fencing rules apply.
+// Departure sends backends and SDK clients to other nodes while this node has dropped out of its cluster, so that they are gone
+// before its lease ends. It only asks them to leave, and refuses new ones. A tunnel moves by an ordinary registration, so all fencing
+// rules apply.
 //
-// If a peer is known to be renewed, everyone is asked to leave. Otherwise the cluster may have no quorum, and no node may be
-// better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the next
-// node first.
+// If another node is known to have renewed its lease, everyone is asked to leave. Otherwise the cluster may have no quorum, and no node
+// may be better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the
+// next node first.
 //
-// Other clients cannot try another node without ending their session. They stay for as long as this node can serve them, or no other can.
+// Clients without an SDK cannot try another node without ending their session. They stay for as long as this node can serve them, or
+// no other node can.
 type Departure struct {
 	detector detector
 	isLate   func() bool
@@ -51,8 +53,9 @@ func NewDeparture(c *cluster.Node, load *overload.Monitor, log *slog.Logger) Dep
 	return Departure{cluster.NewDropoutDetector(c), load.IsLate, log}
 }
 
-// dropout returns nil while input waits long for a processor. The load may be the only reason for the missing renewals, and the clients would take that
-// load to the other nodes. A node that is also cut off has little to do once its lease has ended.
+// dropout returns the node's current dropout, or nil. It also returns nil while input waits long for a processor: the load may be the
+// only reason for the missed renewals, and the clients would carry that load to the other nodes. A node that is also cut off has
+// little load left once its lease has ended.
 func (d Departure) dropout() *cluster.Dropout {
 	if d.isLate() {
 		return nil
@@ -72,7 +75,7 @@ func (d Departure) TakesTunnel() bool { return d.dropout() == nil }
 // HearsLeader implements edge.Gate.
 func (d Departure) HearsLeader() bool { return d.detector.HearsLeader() }
 
-// CheckReady fails only if another node is ready. Otherwise load balancers could be left with no node.
+// CheckReady fails during a dropout, but only if another node is ready. Otherwise load balancers could be left with no node.
 func (d Departure) CheckReady() error {
 	if out := d.dropout(); out != nil && out.PeerIsRenewed {
 		return errDroppedOut
@@ -94,14 +97,16 @@ func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client
 	return nil
 }
 
-// askToLeave returns when the dropout has ended.
+// askToLeave repeatedly asks backends and clients to move to other nodes. It returns when the dropout has ended.
 func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
 	out := d.dropout()
 	if out == nil {
 		return
 	}
+
 	d.log.Warn("this node misses its lease renewals, and asks its backends and clients to move to other nodes",
 		"peers_reached", len(out.Reached)-1, "peer_is_renewed", out.PeerIsRenewed)
+
 	var asked time.Time
 	for tick := time.Tick(departureTick); out != nil; out = d.dropout() {
 		if time.Since(asked) >= departureRepeat {
@@ -116,5 +121,6 @@ func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients 
 			return
 		}
 	}
+
 	d.log.Info("this node has stopped asking its backends and clients to move")
 }

@@ -76,10 +76,12 @@ func (d *Drainer) PublishMark() {
 func (d *Drainer) ForShutdown(ctx context.Context) {
 	defer d.Clients.AwaitResponses(ctx)
 	defer d.Router.Drain()
+
 	if _, held := d.Cluster.LeaseUntil(); !held { // the node passes no messages, so waiting would only extend the clients' pause
 		_ = d.Clients.Redirect(ctx, math.MaxInt, 0, true) // cannot fail without a spread
 		return
 	}
+
 	stop := owner.StopWithin(d.StopTime)
 	clientCtx, cancel := context.WithTimeout(ctx, d.StopTime)
 	defer cancel()
@@ -88,9 +90,11 @@ func (d *Drainer) ForShutdown(ctx context.Context) {
 		spread = d.StopTime / 2 // avoids a burst of reconnects at the other nodes
 	}
 	_ = d.Clients.Redirect(clientCtx, math.MaxInt, spread, true) // fails only if the context ends
+
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	requests.Go(func() { _ = d.Clients.Drain(clientCtx, 0) }) // likewise
+
 	// Drain backends last, so that they keep serving the clients that have not moved yet.
 	if d.mayHaveSuccessor() {
 		d.redirectTunnels(ctx, stop)
@@ -101,17 +105,19 @@ func (d *Drainer) ForShutdown(ctx context.Context) {
 	}
 }
 
-// mayHaveSuccessor answers from the table and gossip, so that a shutdown waits for no call.
+// mayHaveSuccessor reports whether another node may take the clients. It uses the table and gossip, so a shutdown waits for no RPC.
 func (d *Drainer) mayHaveSuccessor() bool {
 	return slices.ContainsFunc(d.Cluster.Members(), func(m cluster.Member) bool { return m.Node != d.Node && mayTakeClients(m) })
 }
 
-// mayTakeClients includes a suspect, because a node that has just joined is one until gossip has heard of it.
+// mayTakeClients reports whether a member may take clients. That includes a suspect member, because a node that has just joined is
+// suspect until gossip has heard of it.
 func mayTakeClients(m cluster.Member) bool {
 	return (m.Status == "live" || m.Status == "suspect") && !m.Draining && !m.Revoked && !m.WrongClock
 }
 
-// redirectTunnels overlaps its waits, so that a backend with a slow request or without another address delays no other backend.
+// redirectTunnels asks all attached backends to move to other nodes. The redirects overlap, so that a backend with a slow request or
+// without another address delays no other backend.
 func (d *Drainer) redirectTunnels(ctx context.Context, stop owner.StopTime) {
 	how := owner.Redirection{Requests: stop, Wait: shutdownTunnelWait}
 	var redirects sync.WaitGroup
@@ -133,6 +139,7 @@ func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 	if !d.hasReadyPeer(ctx) {
 		return func() {}
 	}
+
 	d.Mark.SetByOperator(true)
 	stop := owner.StopWithin(d.StopTime)
 	deadline := time.Now().Add(leaveClientWait)
@@ -140,12 +147,14 @@ func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 	for left, _ := d.Clients.Clients(); left > 0 && time.Now().Before(deadline); left, _ = d.Clients.Clients() {
 		time.Sleep(leaveClientWait / 50)
 	}
+
 	var tunnels sync.WaitGroup
 	defer tunnels.Wait()
 	tunnels.Go(func() { d.redirectTunnels(ctx, stop) })
 	clientCtx, endDrain := context.WithTimeout(ctx, d.StopTime)
 	defer endDrain()
 	_ = d.Clients.Drain(clientCtx, 0) // fails only if the context ends
+
 	return func() {
 		d.Clients.CancelDrain()
 		d.Mark.SetByOperator(false)
@@ -162,6 +171,7 @@ func (d *Drainer) Step(ctx context.Context, req admin.NodeDrainRequest) Response
 	case req.DryRun:
 		return d.describe()
 	}
+
 	if d.Mark.SetByOperator(!req.Cancel) == req.Cancel {
 		d.Log.Info("an operator changed the node's draining mark", "draining", !req.Cancel)
 	}
@@ -173,7 +183,8 @@ func (d *Drainer) Step(ctx context.Context, req admin.NodeDrainRequest) Response
 	return d.describe()
 }
 
-// hasReadyPeer asks the other nodes, because gossip may not show a drain that has just begun.
+// hasReadyPeer reports whether another node holds its lease and is not draining. It asks the nodes directly, because gossip may not
+// show a drain that has just begun.
 func (d *Drainer) hasReadyPeer(ctx context.Context) bool {
 	return slices.ContainsFunc(d.Cluster.Status(ctx), func(st cluster.NodeStatus) bool {
 		var other admin.NodeStatus
@@ -188,6 +199,7 @@ func (d *Drainer) redirectSome(ctx context.Context, req admin.NodeDrainRequest) 
 	if err := d.Cluster.TransferLeadership(transferCtx); err != nil {
 		d.Log.Warn("failed to transfer leadership", "err", err)
 	}
+
 	if req.Clients > 0 {
 		count, others := d.Clients.Clients()
 		if req.Force {

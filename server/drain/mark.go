@@ -18,7 +18,7 @@ type Mark struct {
 	publish              func(draining bool) // nil without a Drainer
 }
 
-// Reason returns nil unless the node is draining.
+// Reason returns why the node is draining, or nil if it is not.
 func (m *Mark) Reason() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -50,11 +50,12 @@ func (m *Mark) ByOperator() bool {
 // SetStopping marks the node for the rest of its life.
 func (m *Mark) SetStopping() { m.update(func() { m.stopping = true }) }
 
-// update publishes under the lock, so that the last change is also the last one published.
+// update applies a change and publishes the result. It publishes under the lock, so that the last change is also published last.
 func (m *Mark) update(change func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if change(); m.publish != nil {
+	change()
+	if m.publish != nil {
 		m.publish(m.byOperator || m.stopping)
 	}
 }

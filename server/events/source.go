@@ -42,6 +42,7 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 		Time: time.Now(), Kind: tableKinds[change.Kind], Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause,
 		Reason: reasonOf(a),
 	}}
+
 	ofRoom := change.Kind == placement.Assigned || change.Kind == placement.Unassigned
 	if ofRoom {
 		e.Room = change.Room.String()
@@ -53,6 +54,7 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	if !a.End.IsZero() {
 		e.WaitedMillis = float64(e.Time.Sub(a.End).Milliseconds())
 	}
+
 	// Every node applies the change, so only the leader logs it.
 	if (ofRoom || change.Kind == placement.BackendEnded) && a.Cause != admin.CauseAppDeleted && s.IsLeader() {
 		e.Scope = Logged
@@ -86,32 +88,43 @@ func (s *Source) Attached(id wire.BackendID) {
 	}
 }
 
-// Held is the value of [edge.Deps.OnHold].
+// Held publishes an event for each session of a hold, and records the pause in the history. It is the value of [edge.Deps.OnHold].
 func (s *Source) Held(h edge.Hold) {
 	if h.EpochEnded {
 		s.History.RecordPause(h.App, h.Room, h.Epoch, h.Until.Sub(h.Since))
 	}
+
 	if len(h.Sessions) == 0 {
 		return
 	}
+
 	assignments := map[wire.Epoch]admin.Assignment{}
 	for _, a := range s.History.Room(h.App, h.Room).Assignments {
 		assignments[wire.Epoch(a.Epoch)] = a
 	}
 	before, after := assignments[h.Epoch], assignments[h.Next]
+
 	for _, session := range h.Sessions {
 		e := s.sessionEvent(admin.EventHeld, h.Since, session)
 		e.Epoch, e.Backend = uint64(h.Epoch), before.BackendName
 		if !h.Until.IsZero() {
-			e.Kind, e.Time, e.WaitedMillis = admin.EventContinued, h.Until, millis(h.Until.Sub(h.Since))
+			e.Kind = admin.EventContinued
+			e.Time = h.Until
+			e.WaitedMillis = millis(h.Until.Sub(h.Since))
 			switch h.Next {
 			case h.Epoch:
 			case 0:
-				e.Kind, e.Backend, e.Previous, e.Cause = admin.EventUnserved, "", before.BackendName, before.Cause
+				e.Kind = admin.EventUnserved
+				e.Backend = ""
+				e.Previous = before.BackendName
+				e.Cause = before.Cause
 				e.Reason = reasonOf(before)
 			default:
-				e.Kind, e.Epoch, e.Backend = admin.EventMoved, uint64(h.Next), after.BackendName
-				e.Previous, e.Cause = before.BackendName, cmp.Or(before.Cause, admin.CauseUnknown)
+				e.Kind = admin.EventMoved
+				e.Epoch = uint64(h.Next)
+				e.Backend = after.BackendName
+				e.Previous = before.BackendName
+				e.Cause = cmp.Or(before.Cause, admin.CauseUnknown)
 				e.Reason = reasonOf(before)
 			}
 		}
@@ -123,7 +136,8 @@ func (s *Source) Held(h edge.Hold) {
 func (s *Source) Joined(j client.Join) {
 	e := s.sessionEvent(admin.EventJoined, time.Now(), j.SessionInfo)
 	e.Join = JoinTime{j.Handshake, j.Login, j.Backend}
-	if e.JoinMillis = millis(e.Join.Total()); j.Resumed {
+	e.JoinMillis = millis(e.Join.Total())
+	if j.Resumed {
 		e.Kind = admin.EventResumed
 	}
 	s.Publish(e)
@@ -143,18 +157,26 @@ func (s *Source) Measured(m client.Measurement) {
 // Disconnected implements [client.Recorder].
 func (s *Source) Disconnected(d client.Disconnect) {
 	e := s.sessionEvent(admin.EventLeft, d.Time, d.SessionInfo)
-	e.Disconnect, e.Code, e.Reason, e.Fault, e.LossPercent = &d, uint64(d.Code), d.Reason, string(d.Fault), 100*d.Loss
+	e.Disconnect = &d
+	e.Code = uint64(d.Code)
+	e.Reason = d.Reason
+	e.Fault = string(d.Fault)
+	e.LossPercent = 100 * d.Loss
 	if d.ByBackend { // the backend's own text may be game data
-		if e.Reason = "Closed by the backend"; d.Fault != client.FaultBackend {
+		e.Reason = "Closed by the backend"
+		if d.Fault != client.FaultBackend {
 			e.Reason = d.Code.Reason()
 		}
 	}
+
 	switch {
 	case d.Rejected:
 		if _, exists := s.Table.App(d.App); !exists { // a client without a token can name any app
 			e.Scope = Local
 		}
-		if e.Kind, e.SessionID = admin.EventRefused, ""; d.User == "" {
+		e.Kind = admin.EventRefused
+		e.SessionID = ""
+		if d.User == "" {
 			e.Room, e.RoomName, e.Backend = "", "", ""
 		}
 	case d.MayResume:
@@ -182,7 +204,7 @@ func (s *Source) backendOf(info entrance.SessionInfo) string {
 	return backend.BackendName
 }
 
-// DescribeSession returns a session of a node with the IDs that its events have.
+// DescribeSession converts a node's session to its API form, with the same IDs as in the session's events.
 func DescribeSession(nodeID string, s entrance.SessionInfo) admin.Session {
 	out := admin.Session{
 		User: s.User, Name: s.Name, NodeID: nodeID, Transport: s.Transport, RTTMillis: millis(s.RTT),
@@ -200,7 +222,7 @@ func DescribeSession(nodeID string, s entrance.SessionInfo) admin.Session {
 	return out
 }
 
-// roomOf returns 0 if the client has named no valid room.
+// roomOf returns the ID of a session's room, or 0 if the client has named no valid room.
 func roomOf(s entrance.SessionInfo) wire.RoomID {
 	id, _ := wire.RoomOf(s.App, s.Room)
 	return id

@@ -39,7 +39,7 @@ const (
 	Local
 )
 
-// Event is an [admin.Event] with the details that are neither stored nor exported. The stream sets App and Text if it is Logged.
+// Event extends [admin.Event] with details that are neither stored nor exported. The stream sets App and Text of a Logged event.
 type Event struct {
 	admin.Event
 	AppID wire.AppID
@@ -103,6 +103,7 @@ func (s *Stream) Publish(e Event) {
 		excess = s.count(&e)
 	}
 	s.mu.Unlock()
+
 	if excess > 0 {
 		e.Scope = Counted
 	}
@@ -117,7 +118,9 @@ func (s *Stream) Publish(e Event) {
 
 func deliver(subscribers []subscriber, e Event) {
 	if e.Scope == Logged {
-		e.App, e.Time, e.Text = e.AppID.String(), e.Time.UTC(), Describe(&e.Event)
+		e.App = e.AppID.String()
+		e.Time = e.Time.UTC()
+		e.Text = Describe(&e.Event)
 	}
 	for _, s := range subscribers {
 		if e.Scope <= s.upTo {
@@ -126,16 +129,19 @@ func deliver(subscribers []subscriber, e Event) {
 	}
 }
 
-// count returns at most 0 for an event within its subject's limit, 1 for the first one beyond it, and 2 for all later ones.
+// count counts an event against its subject's limit for this minute. It returns at most 0 for an event within the limit, 1 for the
+// first event beyond it, and 2 for all later ones.
 func (s *Stream) count(e *Event) (excess int) {
 	if minute := s.now().Truncate(time.Minute); !minute.Equal(s.minute) {
 		s.minute, s.logged = minute, map[uint64]uint8{}
 	}
+
 	kind, name := e.Subject()
 	hash, limit := maphash.Comparable(s.seed, subject{e.AppID, kind, name}), MaxPerMinute
 	if kind == OfAnonymous {
 		limit = MaxAnonymousPerMinute
 	}
+
 	seen := int(s.logged[hash])
 	if seen <= limit && (seen > 0 || len(s.logged) < maxLimitedSubjects) {
 		s.logged[hash]++

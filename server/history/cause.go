@@ -41,14 +41,15 @@ func causeOf(e *placement.Event) admin.Cause {
 	return admin.CauseUnknown
 }
 
-// blameHandler corrects the cause of a release that follows a handler's failure. known is the assignment before its end, or nil.
+// blameHandler corrects the cause of a release that follows a handler's failure. known is the assignment as recorded before its end,
+// or nil.
 func blameHandler(ended, known *admin.Assignment) {
 	if ended.Cause != admin.CauseReleased || known == nil {
 		return
 	}
 	switch known.FailedHandler {
 	case "":
-	case wire.HandlerCreate.String(), wire.HandlerLoad.String(): // these end in a refusal, so a later attempt has started the room
+	case wire.HandlerCreate.String(), wire.HandlerLoad.String(): // such a failure ends in a refusal, so a later attempt has started the room
 	default:
 		ended.Cause, ended.FailedHandler = admin.CauseHandlerFailed, known.FailedHandler
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// limits count assignments.
+// limits holds the maximum numbers of assignments that the history keeps.
 type limits struct {
 	room, app, node int
 	// Once the node's total reaches shared, an app may grow only while its count is below reserve.
@@ -69,8 +69,8 @@ type endedBackend struct {
 	rooms int
 }
 
-// New returns a History that observes table. It calls onChange, under the table's lock, for each current change of a room or
-// backend, with the assignment that the change begins or ends. For a backend, that has no epoch and no times. For a
+// New returns a History that observes table. It calls onChange, under the table's lock, for each current change of a room or backend,
+// with the assignment that the change begins or ends. For a change of a backend, the assignment has no epoch and no times. For a
 // failed handler, it has only the epoch.
 func New(table *placement.Table, onChange func(placement.Event, admin.Assignment)) *History {
 	h := &History{
@@ -98,10 +98,12 @@ func (h *History) CaughtUp() {
 func (h *History) observe(e placement.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	var at time.Time
 	if h.caughtUp {
 		at = now()
 	}
+
 	a := assignmentOf(e.Epoch, &e.Backend, e.Node)
 	switch e.Kind {
 	case placement.Assigned:
@@ -135,6 +137,7 @@ func (h *History) observe(e placement.Event) {
 		clear(h.ended)
 		return
 	}
+
 	if h.caughtUp {
 		h.onChange(e, a)
 	}
@@ -148,14 +151,16 @@ func assignmentOf(epoch wire.Epoch, b *placement.Backend, node string) admin.Ass
 
 // end copies the backend's end into a. A nil b means that the history has missed the end.
 func (b *endedBackend) end(a *admin.Assignment) {
-	if a.Cause = admin.CauseUnknown; b != nil {
+	a.Cause = admin.CauseUnknown
+	if b != nil {
 		a.End, a.Cause, a.NodeID = b.at, b.cause, b.node
 	}
 }
 
 func (h *History) releaseEnded(id wire.BackendID) {
 	if b := h.ended[id]; b != nil {
-		if b.rooms--; b.rooms == 0 {
+		b.rooms--
+		if b.rooms == 0 {
 			delete(h.ended, id)
 		}
 	}
@@ -173,6 +178,7 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 	if !h.table.IsListed(e.App) {
 		l.node, l.shared = l.node-l.listedOnly, l.shared-l.listedOnly
 	}
+
 	if p == nil && h.size >= l.node {
 		h.refusedAt = now()
 		return
@@ -181,20 +187,24 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 		p = &app{droppedAt: h.refusedAt}
 		h.apps[e.App] = p
 	}
+
 	r := p.findOrAdd(e)
 	before := len(r.assignments)
 	r.assignments = mergeAssignment(r.assignments, a)
 	if len(r.assignments) > h.limits.room {
-		r.assignments, r.droppedAt = slices.Delete(r.assignments, 0, 1), now()
+		r.assignments = slices.Delete(r.assignments, 0, 1)
+		r.droppedAt = now()
 		if start := r.assignments[0].Start; !start.IsZero() {
 			r.droppedAt = start
 		}
 	}
+
 	if a.Cause == "" {
 		p.rooms.Touch(e.Room, placedRooms)
 	} else {
 		p.rooms.Touch(e.Room, removedRooms)
 	}
+
 	if len(r.assignments) > before {
 		p.size++
 		h.size++
@@ -275,11 +285,13 @@ func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory)
 			}
 		}
 	}
+
 	for i, a := range out.Assignments {
 		if a.Cause == "" && a.Epoch != uint64(row.Epoch) && a.Start.Before(h.skippedAt) { // the table has skipped the end
 			out.Assignments[i].Cause = admin.CauseUnknown
 		}
 	}
+
 	if placed && found {
 		current := assignmentOf(row.Epoch, &backend, lease.Node)
 		if backend.Gone {
@@ -287,6 +299,7 @@ func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory)
 		}
 		out.Assignments = mergeAssignment(out.Assignments, current)
 	}
+
 	if droppedAt.After(skippedAt) {
 		out.Incomplete = &admin.Incomplete{Before: droppedAt, Reason: admin.IncompleteLimit}
 	} else if !skippedAt.IsZero() {

@@ -18,6 +18,7 @@ func Merge(histories []admin.RoomHistory) (out admin.RoomHistory) {
 			out.Incomplete = h.Incomplete
 		}
 	}
+
 	for i := range out.Assignments {
 		if a := &out.Assignments[i]; a.Cause == "" && i < len(out.Assignments)-1 { // only a node that lags has this assignment
 			a.Cause = admin.CauseUnknown
@@ -37,6 +38,7 @@ func mergeAssignment(sorted []admin.Assignment, a admin.Assignment) []admin.Assi
 	if !found {
 		return slices.Insert(sorted, i, a)
 	}
+
 	known := &sorted[i]
 	if known.Cause == "" || known.Cause == admin.CauseUnknown {
 		known.Cause, known.NodeID = cmp.Or(a.Cause, known.Cause), cmp.Or(a.NodeID, known.NodeID)

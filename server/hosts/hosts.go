@@ -19,14 +19,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// OwnNames are the names at which a node serves all apps. An app that had one of them would receive the others' tokens.
+// OwnNames are the host names at which a node serves all apps. An app that took one of them would receive the other apps' tokens.
 type OwnNames struct {
 	Hosts map[string]string // the origin of each name, such as a flag
 	Zone  string            // --dns-zone, or empty
 
 	Public    string   // the host and port of --public-url, or empty
 	Preferred string   // the name for clients if Public is empty; may be empty too
-	Certified []string // the names in certificate files, which lead to the shared host unless a route takes them
+	Certified []string // the names in certificate files; they lead to the shared host unless a route takes them
 }
 
 // ClusterHost returns a Host header that leads to the cluster, preferably the client's. It returns "" if no name is known.
@@ -42,6 +42,7 @@ func (o OwnNames) ClusterHost(header string) string {
 	case !isOwn:
 		name = o.Preferred
 	}
+
 	_, port, _ := net.SplitHostPort(header) // fails without a port
 	if port == "" {
 		return name
@@ -65,7 +66,8 @@ func (o OwnNames) Check(host string) error {
 		host, origin)
 }
 
-// checkWildcard accepts a domain inside the zone, because the names of nodes and regions are directly below the zone.
+// checkWildcard returns an error if a wildcard would take a name of the cluster. It accepts a domain inside the zone, because the names
+// of nodes and regions are directly below the zone.
 func (o OwnNames) checkWildcard(host, domain string) error {
 	if hostroute.Within(o.Zone, domain) {
 		return fmt.Errorf("%s would take the names of nodes and regions (--dns-zone); choose a domain for rooms alone, such as *.rooms.%s", host, o.Zone)
@@ -137,6 +139,7 @@ func (d *Directory) current() *index {
 	if i := d.parsed.Load(); i != nil && i.source == d.Table.Routes() {
 		return i
 	}
+
 	d.parsing.Lock()
 	defer d.parsing.Unlock()
 	if i, source := d.parsed.Load(), d.Table.Routes(); i == nil || i.source != source {
@@ -145,11 +148,13 @@ func (d *Directory) current() *index {
 	return d.parsed.Load()
 }
 
-// parse skips the routes for this node's own names, which another node with other flags may have accepted.
+// parse builds the index of the table's routes. It skips routes for this node's own names, which another node with other flags may have
+// accepted.
 func (d *Directory) parse(source *placement.Routes) *index {
 	i := &index{source: source, routes: map[string]*hostroute.Route{}, versions: map[string]uint64{}, apps: map[wire.AppID]hostroute.App{}}
 	i.wildcards = map[string]*hostroute.Route{}
 	byApp := map[wire.AppID][]*hostroute.Route{}
+
 	for _, r := range source.All {
 		route, err := hostroute.New(r.App, r.Rules, r.DefaultRoom, r.ServerLogin)
 		if err == nil {
@@ -160,12 +165,14 @@ func (d *Directory) parse(source *placement.Routes) *index {
 			d.Log.Warn("ignoring a route; remove it with 'trunkline apps route delete'", "host", r.Host, "app", r.App.String(), "err", err)
 			continue
 		}
+
 		route.Host, route.SharedDomain = r.Host, sharedDomain(r, source.All)
 		i.routes[r.Host], i.versions[r.Host] = route, r.Version
 		if domain, isWildcard := hostroute.CutWildcard(r.Host); isWildcard {
 			i.wildcards[domain] = route
 		}
 	}
+
 	for app, routes := range byApp {
 		i.apps[app] = hostroute.AppOf(routes)
 	}

@@ -35,9 +35,9 @@ func (l eventList) withOmitted(n int) eventList {
 	return l
 }
 
-// describeChanges returns the events between two observations, with causes before their effects. No event announces that a node
-// is silent, that a link between two other nodes is down, or how many sessions a room has on all nodes, so these come from the
-// observations.
+// describeChanges returns the events between two observations, with causes before their effects. Only the backends' events come from
+// the event stream. The others are derived from the observations, because no event announces that a node is silent, that a link
+// between two other nodes is down, or how many sessions a room has on all nodes.
 func describeChanges(before, after State, backends backlog) eventList {
 	return slices.Concat(
 		nodeEvents(before, after).limited(), linkEvents(before, after).limited(),
@@ -55,7 +55,8 @@ type backlog struct {
 func (b *backlog) add(e admin.LiveEvent) {
 	switch {
 	case e.Warning && b.warnings < maxEventsPerKind:
-		b.events, b.warnings = append(b.events, e), b.warnings+1
+		b.events = append(b.events, e)
+		b.warnings++
 	case !e.Warning && len(b.events)-b.warnings < maxEventsPerKind:
 		b.events = append(b.events, e)
 	default:
@@ -87,6 +88,7 @@ func nodeEvents(before, after State) (list eventList) {
 	for _, node := range before.Nodes {
 		remaining[node.NodeID] = node
 	}
+
 	for _, node := range after.Nodes {
 		previous, known := remaining[node.NodeID]
 		delete(remaining, node.NodeID)
@@ -107,6 +109,7 @@ func nodeEvents(before, after State) (list eventList) {
 			list.info(allApps, "Node %s is now the leader.", node.NodeID)
 		}
 	}
+
 	for name := range remaining {
 		list.info(allApps, "Node %s left the cluster.", name)
 	}
@@ -134,12 +137,14 @@ func roomEvents(before, after State) (list eventList) {
 	for _, room := range before.Rooms {
 		previousBackends[[2]string{room.App, room.Room}] = room.Backend
 	}
+
 	moved := make(map[uint64][]admin.Room)
 	for _, room := range after.Rooms {
 		if previous, known := previousBackends[[2]string{room.App, room.Room}]; known && previous != room.Backend {
 			moved[room.Backend] = append(moved[room.Backend], room)
 		}
 	}
+
 	for _, rooms := range moved {
 		sessions := 0
 		for _, room := range rooms {

@@ -28,9 +28,11 @@ func (f *feed) update(state State, complete bool) {
 	if before.Nodes == nil {
 		before = state
 	}
+
 	names := namesOf(before.Rooms, state.Rooms)
 	names.fillIn(state.Rooms)
 	f.failures.learnNames(names)
+
 	for _, event := range describeChanges(before, state, f.backlog) {
 		event.Time = now
 		f.events = recent.Append(f.events, event, admin.MaxLiveEvents)
@@ -38,7 +40,10 @@ func (f *feed) update(state State, complete bool) {
 	if state.Counters != nil {
 		f.samples = recent.Append(f.samples, f.newSample(now, state), admin.MaxLiveSamples)
 	}
-	f.state, f.complete, f.backlog = state, complete, backlog{}
+
+	f.state = state
+	f.complete = complete
+	f.backlog = backlog{}
 	f.updated.Broadcast()
 }
 
@@ -57,7 +62,7 @@ func (f *feed) newSample(now time.Time, state State) admin.Sample {
 	return sample
 }
 
-// ratesBetween skips the nodes that have restarted or that are missing from either observation.
+// ratesBetween sums the nodes' traffic rates between two observations. It skips nodes that have restarted or are missing from either.
 func ratesBetween(before, after map[string]Counters) *admin.Rates {
 	var rates admin.Rates
 	for node, current := range after {

@@ -32,7 +32,7 @@ const (
 // State.Nodes and the totals are required.
 type Observer func(ctx context.Context, app string, watched bool) State
 
-// State is one observation. The hub takes over its lists, and shares them between viewers.
+// State is one observation. The hub takes ownership of its lists, and shares them between viewers.
 type State struct {
 	Nodes         []admin.LiveNode
 	Links         []admin.LiveLink
@@ -98,6 +98,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	defer close(h.stopped)
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
+
 	for {
 		var updates sync.WaitGroup
 		for f, watched := range h.dueFeeds() {
@@ -109,6 +110,7 @@ func (h *Hub) Run(ctx context.Context) error {
 			})
 		}
 		updates.Wait()
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -122,6 +124,7 @@ func (h *Hub) Run(ctx context.Context) error {
 func (h *Hub) dueFeeds() map[*feed]bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	due := make(map[*feed]bool)
 	for app, f := range h.feeds {
 		switch watched := time.Since(f.readAt) < history; {
@@ -162,6 +165,7 @@ func (h *Hub) read(app string, after time.Time) (live admin.Live, updated <-chan
 		f = h.addFeed(app)
 	}
 	f.readAt = time.Now()
+
 	if f.complete {
 		return f.since(after), f.updated.Next()
 	}
@@ -175,6 +179,7 @@ func (h *Hub) addFeed(app string) *feed {
 		appFeeds := filter(slices.Collect(maps.Values(h.feeds)), func(f *feed) bool { return f.app != allApps })
 		h.deleteFeed(slices.MinFunc(appFeeds, func(a, b *feed) int { return a.readAt.Compare(b.readAt) }))
 	}
+
 	f, all, ofApp := &feed{app: app}, h.feeds[allApps], func(e admin.LiveEvent) bool { return e.App == app }
 	f.events = filter(all.events, ofApp)
 	f.failures = filter(all.failures, func(failure admin.LiveFailure) bool { return failure.App == app })

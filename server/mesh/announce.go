@@ -14,7 +14,7 @@ import (
 // announceInterval is the time between two updates of the nodes that SDKs learn.
 const announceInterval = 250 * time.Millisecond
 
-// Announce keeps the directory current from which SDKs learn the nodes, until ctx ends.
+// Announce regularly updates the directory from which SDKs learn the nodes, until ctx ends.
 func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Directory) error {
 	for tick := time.Tick(announceInterval); ; {
 		var nodes []nodelist.Node
@@ -24,6 +24,7 @@ func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Director
 				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: m.Status == "live" && !m.Draining && !m.WrongClock, RTT: m.RTT})
 			}
 		}
+
 		// A node that leaves gives up its lease first. Its SDKs then need the last list.
 		if slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return n.Self }) {
 			directory.Set(nodes)

@@ -59,6 +59,7 @@ func (r *Regions) Nodes() (out []dns.Node) {
 		if m.Revoked {
 			continue
 		}
+
 		live := m.Status == "live"
 		next := dns.Node{
 			Name: m.Node, Region: m.Region, IPv4: m.IPv4, IPv6: m.IPv6, ServesDNS: m.DNS, RTT: m.RTT, Live: live, Ready: live && !m.Draining && !m.WrongClock,
@@ -69,6 +70,7 @@ func (r *Regions) Nodes() (out []dns.Node) {
 		} else if r.probed.IsUnresponsive(m.Node) {
 			next.Ready = false
 		}
+
 		if last := len(out) - 1; last >= 0 && out[last].Name == m.Node { // a restarted node briefly has two leases
 			out = out[:last]
 		}
@@ -84,6 +86,7 @@ func (r *Regions) List() []api.Region {
 	if time.Since(r.listedAt) < dns.NodeCacheTTL {
 		return r.list
 	}
+
 	r.probed.MarkUsed()
 	urls := r.probed.RegionURLs(r.Nodes())
 	switch {
@@ -93,7 +96,9 @@ func (r *Regions) List() []api.Region {
 	default:
 		urls[r.cfg.Region] = r.cfg.ClientURL
 	}
-	r.listedAt, r.list = time.Now(), nil
+
+	r.listedAt = time.Now()
+	r.list = nil
 	for region, at := range urls {
 		r.list = append(r.list, api.Region{Name: region, URL: at})
 	}
@@ -114,10 +119,12 @@ func (r *Regions) Run(ctx context.Context, nameServer *dns.Server) error {
 			nodes = append(nodes, nearest.Node{Name: m.Name, Region: m.Region, RTT: m.RTT, Ready: m.Ready})
 		}
 		r.RTTs.SetNodes(nodes)
+
 		if head := log.Seen(log.Origin()); head != published {
 			published = head
 			r.rttTopic.Publish()
 		}
+
 		if nameServer != nil && nameServer.Queries() != queries {
 			queries = nameServer.Queries()
 			r.probed.MarkUsed()
@@ -132,14 +139,17 @@ func (r *Regions) Run(ctx context.Context, nameServer *dns.Server) error {
 func (r *Regions) probeAll(ctx context.Context, nameServer bool) {
 	ctx, cancel := context.WithTimeout(ctx, dns.ProbeInterval)
 	defer cancel()
+
 	var all []dns.Peer
 	byName := map[string]peer{}
 	for _, p := range otherNodes(r.cfg.Cluster) {
-		all, byName[p.Node] = append(all, dns.Peer{Name: p.Node, Region: p.Region, Start: uint64(p.ID)}), p
+		all = append(all, dns.Peer{Name: p.Node, Region: p.Region, Start: uint64(p.ID)})
+		byName[p.Node] = p
 		if p.polled {
 			r.probed.MarkUsed() // only a probe fetches that node's measurements
 		}
 	}
+
 	var probes sync.WaitGroup
 	for _, due := range r.probed.StartProbes(all, nameServer, int(r.cfg.Cluster.Lease().Number)) {
 		probes.Go(func() {
@@ -160,6 +170,7 @@ func (r *Regions) probe(ctx context.Context, due dns.Peer, p peer) error {
 	if err != nil {
 		return err
 	}
+
 	url, measurements, ok := bytes.Cut(report, []byte("\n"))
 	if !ok {
 		return errors.New("parse round-trip report: missing newline after the client URL")
@@ -167,7 +178,9 @@ func (r *Regions) probe(ctx context.Context, due dns.Peer, p peer) error {
 	if len(url) > maxClientURLBytes {
 		return fmt.Errorf("parse round-trip report: client URL has %d bytes, limit is %d", len(url), maxClientURLBytes)
 	}
-	if r.probed.RecordResponse(due, string(url)); !p.polled {
+
+	r.probed.RecordResponse(due, string(url))
+	if !p.polled {
 		return nil
 	}
 	return r.RTTs.Merge(p.Node, measurements)

@@ -40,11 +40,12 @@ var ErrNoLease = errors.New("the node has no lease; check that it can reach the 
 // pushLevel is the feature level from which a node pushes its records with MethodSpread.
 const pushLevel = 3
 
-// peer is the newest start of another node.
+// peer describes another node by the lease of its latest start.
 type peer struct {
 	placement.Lease
 	set *peers.Set
-	// polled marks a node below pushLevel. It and its peers fetch each other's records with MethodLogins, MethodUsage and MethodRTTs.
+	// polled marks a node below pushLevel. Such a node and its peers fetch each other's records with MethodLogins, MethodUsage and
+	// MethodRTTs.
 	polled bool
 }
 
@@ -101,6 +102,7 @@ func Replicate(ctx context.Context, c *cluster.Node, topics *spread.Node, store 
 			return polled, changed
 		})
 	})
+
 	watchLeases(ctx, c.Table(), func() {
 		var pushing []spread.Peer
 		for _, p := range otherNodes(c) {
@@ -124,9 +126,11 @@ func watchLeases(ctx context.Context, table *placement.Table, changed func()) {
 		if !first {
 			changes, complete = table.Changes(index, changes[:0])
 		}
-		if index = latest; !complete || slices.ContainsFunc(changes, func(c placement.Change) bool { return c.Kind == placement.NodesChanged }) {
+		index = latest
+		if !complete || slices.ContainsFunc(changes, func(c placement.Change) bool { return c.Kind == placement.NodesChanged }) {
 			changed()
 		}
+
 		chans.Sleep(ctx, pause)
 		chans.Wait(ctx, next)
 	}
