@@ -70,9 +70,9 @@ type Deps struct {
 	OnProcess func(ProcessReport)
 	// Follow, if set, calls Owner.Move with a backend in the region of the room's users, or returns owner.ErrNoTarget.
 	Follow func(context.Context, owner.FollowRequest) error
-	// Targets, if set, finds the next backend of a room that its own cannot load or commit.
+	// Targets, if set, finds the next backend of a room that its current backend cannot load or commit.
 	Targets owner.Targets
-	// StartTargets, if set together with Targets, does the same for a room whose process fails to start.
+	// StartTargets, if set together with Targets, finds the next backend of a room whose process fails to start.
 	StartTargets owner.StartTargets
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *memory.Budget
@@ -108,9 +108,11 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("invalid router configuration: %w", err)
 	}
+
 	e := env.New(cfg, deps.Placer, deps.Log)
 	r := &Router{env: e, startIndex: e.Table.Index(), startBackends: e.Table.AllBackends()}
 	r.changed.wake = make(chan struct{}, 1)
+
 	e.Tunnel = deps.Tunnel
 	e.Memory = deps.Memory
 	e.BackendChanged = r.changed.add
@@ -121,6 +123,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e.Slots = deps.Slots
 	e.Names = cmp.Or(deps.Names, new(roomnames.Directory))
 	e.Gate = cmp.Or(deps.Gate, e.Gate)
+
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)
 		return ok
@@ -137,6 +140,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.owner.Targets = deps.Targets
 	r.owner.StartTargets = deps.StartTargets
 	r.owner.Apps = new(entrance.AppLimits)
+
 	r.hathora = hathora.New(e, r.rooms, &r.owner.Leaves, r.bridge)
 	r.owner.Legacy = r.hathora
 	r.owner.RoomsEnd = r.hathora.RoomsEnd
@@ -161,7 +165,7 @@ func (b pathSelector) RoomRemoved(key room.Key, row room.Row) { b.owner.ExpireIf
 // Owner returns the part that serves this node's backends, and moves their rooms.
 func (r *Router) Owner() *owner.Owner { return r.owner }
 
-// CountPostsIn makes each open post count against the limits that the app's sessions and requests share. It must precede Run.
+// CountPostsIn makes each open post and fetch count against the limits that the app's sessions and requests share. It must precede Run.
 func (r *Router) CountPostsIn(apps *entrance.AppLimits) { r.owner.Apps = apps }
 
 // Run watches the table and serves the links until ctx is canceled. It then closes all tunnels and waits for all goroutines.
@@ -171,12 +175,14 @@ func (r *Router) Run(ctx context.Context) error {
 	r.env.Go(r.watch)
 	r.env.Go(r.watchWaits)
 	r.env.Go(func(ctx context.Context) { _ = r.bridge.Links.Run(ctx) }) // always returns nil
+
 	for chans.Sleep(ctx, time.Second) {
 		r.env.CallWithRecover(r.rooms.Sweep)
 		r.env.CallWithRecover(r.bridge.Sweep)
 		r.env.CallWithRecover(r.owner.Sweep)
 		r.env.CallWithRecover(r.hathora.Sweep)
 	}
+
 	r.env.Stop()
 	for _, conn := range r.owner.Conns() {
 		conn.Close("node is stopping")
@@ -196,7 +202,7 @@ func (r *Router) Join(ctx context.Context, q entrance.JoinRequest) (entrance.Ses
 	return r.rooms.Join(ctx, &q)
 }
 
-// Request implements entrance.Router. A draining node still answers a request. Its client then reconnects, which costs no request.
+// Request implements entrance.Router. A draining node still answers a request. The client then reconnects, so no request is lost.
 func (r *Router) Request(ctx context.Context, q *entrance.JoinRequest, to entrance.Responder) (entrance.Attempt, *entrance.Refusal) {
 	if r.env.Draining.Load() && r.env.Stopping.Load() {
 		return nil, refusalDraining
@@ -204,6 +210,7 @@ func (r *Router) Request(ctx context.Context, q *entrance.JoinRequest, to entran
 	if !r.TakesClientsOf(q.App, q.Room) {
 		return nil, refusalDroppedOut
 	}
+
 	attempt, refusal := r.rooms.Request(ctx, q, to)
 	if refusal != nil {
 		return nil, refusal
@@ -234,8 +241,8 @@ func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) 
 	}
 }
 
-// ProbeBackend reports whether a backend has a tunnel of generation gen to this node and responds to a probe. It does not
-// wait for a quiet backend, because the caller would take its timeout for a failure of this node.
+// ProbeBackend reports whether a backend has a tunnel of generation gen to this node and responds to a probe. It does not wait for a
+// quiet backend, because the caller would mistake the resulting timeout for a failure of this node.
 func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen wire.Gen) bool {
 	t := r.owner.Tunnel(backend)
 	return t != nil && t.Gen == gen && !t.Conn.IsQuiet() && t.Conn.Probe(ctx) == nil

@@ -25,6 +25,7 @@ func (r *Router) Attachment(id wire.BackendID) (a Attachment) {
 	if t := r.owner.Tunnel(id); t != nil {
 		a = Attachment{Connected: true, Remote: t.RemoteAddr, Version: t.Version, RTT: t.Conn.RTT(), Grace: t.CurrentGrace(), Queued: t.Conn.Queued()}
 	}
+
 	rooms := r.owner.Rooms(id)
 	if out := r.bridge.Find(id); out != nil {
 		rooms = out.Rooms()

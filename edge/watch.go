@@ -17,6 +17,7 @@ func (r *Router) watch(ctx context.Context) {
 	table := r.env.Table
 	index := r.startIndex
 	var changes []placement.Change
+
 	for {
 		next := table.Changed()
 		latest := table.Index()
@@ -31,9 +32,11 @@ func (r *Router) watch(ctx context.Context) {
 		}
 		r.env.CallWithRecover(func() { r.enforceBans(changes) })
 		index = latest
+
 		for id, app := range r.changed.take() {
 			r.env.CallWithRecover(func() { r.reconcileBackend(app, id) })
 		}
+
 		select {
 		case <-next:
 		case <-r.changed.wake:
@@ -73,6 +76,7 @@ func (r *Router) enforceBans(changes []placement.Change) {
 			apps[changes[i].App] = true
 		}
 	}
+
 	if len(apps) == 0 {
 		return
 	}
@@ -112,10 +116,12 @@ func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 	if !settled {
 		return
 	}
+
 	r.bridge.Reconcile(id)
 	for _, s := range r.rooms.Waiters.Subscribers(app) {
 		s.BackendsChanged()
 	}
+
 	if live {
 		r.owner.Leaves.Send(owner.ProcessOf(&entry), nil)
 		r.hathora.SendSynced(&entry)

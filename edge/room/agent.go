@@ -16,10 +16,10 @@ import (
 // control messages.
 
 // An agentPeer is what the session of a plain WebSocket client knows about its backend. Other sessions have a nil agentPeer, for
-// which each method gives the answer that changes nothing. The methods do not require the room's lock.
+// which each method returns a neutral result. The methods do not require the room's lock.
 //
-// A client may begin with an upgrade that the backend answers. Until then it is never resumed, and the state machine of a request
-// decides on it.
+// A client may begin with an upgrade request that the backend answers. Until that answer, the session is never resumed, and a
+// delivery.Request decides what happens to it.
 type agentPeer struct {
 	modes  *agentModes // shared by all sessions of the node; never changes
 	app    wire.AppID  // never changes
@@ -28,10 +28,10 @@ type agentPeer struct {
 	backend  atomic.Uint64                    // the wire.BackendID on which the session has last opened; 0 before
 	mode     atomic.Uint32                    // that backend's wire.AgentMode; 0 unless it is an agent that has sent a hello
 	upgrade  atomic.Pointer[delivery.Request] // nil unless the client awaits its response head
-	unmarked atomic.Bool                      // that head lacks wire.ResponseMarked, so no later message is a control message
+	unmarked atomic.Bool                      // the response head lacks wire.ResponseMarked, so no later message is a control message
 }
 
-// newAgentPeer returns nil unless the transport is wire.AgentTransport.
+// newAgentPeer returns the agentPeer for a new session, or nil unless the transport is wire.AgentTransport.
 func newAgentPeer(q *entrance.JoinRequest, modes *agentModes) *agentPeer {
 	if q.Transport != wire.AgentTransport {
 		return nil
@@ -47,7 +47,7 @@ func cameToRoom(q *entrance.JoinRequest) bool {
 	return head.Decode(q.Request) == nil && head.Flags&wire.RequestAgentPath == 0
 }
 
-// knownMode returns 0 unless the session's backend is an agent that has sent its hello.
+// knownMode returns the mode of the session's agent, or 0 unless the backend is an agent that has sent its hello.
 func (p *agentPeer) knownMode() wire.AgentMode {
 	if p == nil {
 		return 0
@@ -66,13 +66,13 @@ func (p *agentPeer) meet(backend wire.BackendID) {
 	}
 }
 
-// receive reports whether a message from the backend goes on to the client. The agent's hello does not. The first other reliable
-// message ends an upgrade, and none precedes it.
+// receive reports whether a message from the backend is forwarded to the client. The agent's hello is not. During an upgrade, unreliable
+// messages are dropped, and the first reliable message other than the hello ends the upgrade.
 func (p *agentPeer) receive(message []byte, unreliable bool) (passes bool) {
 	return p == nil || p.inspect(message, unreliable)
 }
 
-// inspect is apart from receive, so that the compiler inlines the case of other clients.
+// inspect is the part of receive for plain WebSocket clients. It is separate so that the compiler can inline receive.
 func (p *agentPeer) inspect(message []byte, unreliable bool) (passes bool) {
 	kind, payload := wire.CutAgentControl(message)
 	switch {
@@ -85,6 +85,7 @@ func (p *agentPeer) inspect(message []byte, unreliable bool) (passes bool) {
 	case unreliable:
 		return false
 	}
+
 	var head wire.ResponseHead
 	_, _ = head.Cut(message) // the client port rejects a malformed head
 	p.unmarked.Store(head.Flags&wire.ResponseMarked == 0)
@@ -92,12 +93,12 @@ func (p *agentPeer) inspect(message []byte, unreliable bool) (passes bool) {
 	return true
 }
 
-// takesDatagrams reports whether the client's unreliable messages may pass. A backend that is no agent would mistake a control
-// message for the client's.
+// takesDatagrams reports whether the client's unreliable messages may pass. A backend that is not an agent would mistake a control
+// message for a message from the client.
 func (p *agentPeer) takesDatagrams() bool { return p == nil || p.knownMode() != 0 }
 
 // isCloseWithoutAgent reports whether message is from PassClose, and the room has since moved to a backend that has sent no hello.
-// That backend might take the message for the client's. It learns of the close from Leave instead.
+// That backend might mistake it for a message from the client, and learns of the close from Leave instead.
 func (p *agentPeer) isCloseWithoutAgent(message []byte) bool {
 	kind, _ := wire.CutAgentControl(message)
 	return kind == wire.AgentClose && p != nil && !p.unmarked.Load() && p.knownMode() == 0
@@ -138,14 +139,14 @@ type previousBackend struct {
 	wasUnreachable bool // its acknowledgements may have been lost with its owner node
 }
 
-// forbidsResend reports whether the previous agent's server may have unacknowledged messages, which a resend would duplicate. An
-// agent acknowledges every message that it took before it releases the room or stops in order.
+// forbidsResend reports whether the previous agent's server may have received unacknowledged messages, which a resend would duplicate.
+// An agent acknowledges every message that it took before it releases the room or shuts down gracefully.
 func (p *agentPeer) forbidsResend(previous previousBackend) bool {
 	leftCleanly := previous.live || previous.stoppedInOrder && p.knownMode() != 0
 	return p != nil && (previous.wasUnreachable || !leftCleanly)
 }
 
-// opensAsNew reports whether the next backend can treat the session as new. It is untouched if no message has passed either way.
+// opensAsNew reports whether the next backend can treat the session as new. untouched means that no message has passed either way.
 func (p *agentPeer) opensAsNew(untouched bool) bool { return p != nil && untouched }
 
 // mustReconnect reports whether the next agent would close the session.
@@ -168,7 +169,7 @@ func (p *agentPeer) codeForClient(code wire.Code) wire.Code {
 	return code
 }
 
-// kickReason returns the reason for a close by the backend. Only a plain WebSocket client can get an empty one.
+// kickReason returns the reason for a close by the backend. Only a plain WebSocket client can get an empty reason.
 func (p *agentPeer) kickReason(code wire.Code, reason string) string {
 	if p == nil && reason == "" {
 		return code.Reason()
@@ -176,7 +177,8 @@ func (p *agentPeer) kickReason(code wire.Code, reason string) string {
 	return reason
 }
 
-// endingOfUpgraded replaces the codes with which a later backend refuses the head of a WebSocket that is already open.
+// endingOfUpgraded returns the close reason for an upgraded WebSocket. If a later backend refuses the request head of a WebSocket that is
+// already open, the client gets wire.CodeRestart instead of that backend's code.
 func (p *agentPeer) endingOfUpgraded(why *entrance.Refusal) *entrance.Refusal {
 	if !p.isUpgrading() && (why.Code == wire.CodeUnhandled || why.Code == wire.CodeNoRequests) {
 		return &entrance.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
@@ -199,6 +201,7 @@ func (s *Session) AwaitAgent() bool {
 	if s.agent == nil {
 		return false
 	}
+
 	r := s.room
 	deadline := time.Now().Add(r.env.Config.Hold)
 	for s.agent.knownMode() == 0 {
@@ -208,6 +211,7 @@ func (s *Session) AwaitAgent() bool {
 		why := s.closeReason
 		s.prepareWait(&a)
 		r.Unlock()
+
 		switch {
 		case why != nil:
 			s.closeConnection(why)
@@ -243,7 +247,7 @@ type agentModes struct {
 	known env.Expiring[agentKey, wire.AgentMode]
 }
 
-// agentKey is the key of a mode, because an agent's default differs between /agent/ and the other URLs.
+// agentKey identifies a remembered mode. It includes atRoom, because an agent's default differs between /agent/ and the other URLs.
 type agentKey struct {
 	app     wire.AppID
 	backend wire.BackendID
@@ -257,7 +261,7 @@ func (m *agentModes) init(e *env.Env) {
 
 func (m *agentModes) add(key agentKey, mode wire.AgentMode) { m.known.Add(key, mode, agentModeTTL) }
 
-// get returns 0 for a backend that has sent no hello.
+// get returns the remembered mode, or 0 for a backend that has sent no hello.
 func (m *agentModes) get(key agentKey) wire.AgentMode {
 	mode, _ := m.known.Get(key)
 	return mode

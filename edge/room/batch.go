@@ -40,13 +40,13 @@ type Batch struct {
 	Env *env.Env
 
 	permit            lease.Permit  // of the app that all outputs belong to
-	outputs           []*Output     // those with unflushed bytes, each once
+	outputs           []*Output     // the outputs with unflushed bytes, each once
 	acksDue           []*Session    // clients without an SDK, for which Flush acknowledges
 	messages, bytes   int           // delivered to single users of large rooms since the last flush
 	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
 	background        chan struct{} // closed when all background flushes have finished; nil if there are none
 	readAhead         int           // bytes delivered since the background flushes started
-	longestQueue      int           // the most unflushed bytes that one output has had since then
+	longestQueue      int           // the most unflushed bytes that one output has had since those flushes started
 }
 
 // NewBatch returns an empty Batch for the outputs of one app.
@@ -72,7 +72,7 @@ func (b *Batch) RecordDelivery(payload []byte, recipients int) {
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
 }
 
-// Flush flushes all outputs, or leaves some to the background. The caller reads on meanwhile, so a client's next messages
+// Flush flushes all outputs, or leaves some to a background goroutine. The caller keeps reading meanwhile, so a client's next messages
 // can join the same write. Flush blocks while the node has no permit. The caller must hold no lock.
 func (b *Batch) Flush() {
 	for {
@@ -94,16 +94,19 @@ func (b *Batch) TryFlush() bool {
 	if len(b.outputs) > 0 && !b.permit.Held() {
 		return false
 	}
+
 	inline, later := b.splitOutputs()
 	if len(later) > 0 {
 		b.flushInBackground(slices.Clone(later))
 	}
 	flushOutputs(inline)
+
 	clear(b.outputs)
 	b.outputs = b.outputs[:0]
 	b.messages = 0
 	b.bytes = 0
 	b.hasLargeBroadcast = false
+
 	for _, s := range b.acksDue {
 		s.Received(s.toClient.Delivered())
 	}
@@ -112,7 +115,7 @@ func (b *Batch) TryFlush() bool {
 	return true
 }
 
-// splitOutputs decides which outputs the reader flushes itself. These include all that can throttle it.
+// splitOutputs decides which outputs the reader flushes itself. These include every output that can throttle the reader.
 func (b *Batch) splitOutputs() (inline, later []*Output) {
 	n := len(b.outputs)
 	if b.hasLargeBroadcast {
@@ -120,6 +123,7 @@ func (b *Batch) splitOutputs() (inline, later []*Output) {
 	} else if b.spreadsOverClients() {
 		n = 0
 	}
+
 	for i := n; i < len(b.outputs); i++ {
 		if b.outputs[i].Throttle != nil {
 			b.outputs[n], b.outputs[i] = b.outputs[i], b.outputs[n]
@@ -135,8 +139,8 @@ func (b *Batch) spreadsOverClients() bool {
 	return b.messages > longBatchMessages && b.bytes > longBatchBytes && (b.background != nil || b.messages < 2*len(b.outputs))
 }
 
-// limitReadAhead blocks until the background flushes finish, if the batch has reached MaxReadAhead or maxTotalReadAhead since
-// they started. It returns false if the permit expires first, because those flushes then wait for it.
+// limitReadAhead blocks until the background flushes finish, if the batch has reached MaxReadAhead or maxTotalReadAhead since they
+// started. It returns false if the permit expires first, because those flushes then wait for the permit too.
 func (b *Batch) limitReadAhead() bool {
 	for (b.longestQueue >= MaxReadAhead || b.readAhead >= maxTotalReadAhead) && b.background != nil && !b.Env.Stopped() {
 		if !b.permit.Held() {
@@ -149,6 +153,7 @@ func (b *Batch) limitReadAhead() bool {
 		case <-b.Env.Done():
 		}
 	}
+
 	select {
 	case <-b.background:
 		b.background = nil
@@ -166,6 +171,7 @@ func (b *Batch) flushInBackground(outputs []*Output) {
 		b.readAhead = 0
 		b.longestQueue = 0
 	}
+
 	b.Env.Go(func(context.Context) {
 		defer close(done)
 		if previous != nil {
@@ -186,6 +192,7 @@ func flushOutputs(outputs []*Output) {
 		o.unflushed.Store(0) // clear before flushing, so that a concurrent delivery causes another flush
 		o.To.Flush()
 	}
+
 	var deadline time.Time
 	for _, o := range outputs {
 		if o.Throttle != nil {

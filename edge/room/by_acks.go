@@ -24,12 +24,12 @@ import (
 // When a tunnel ends, its owner node reports the unacknowledged messages to all nodes. So the count follows a client to any
 // node. A report counts only once its backend is gone: a backend that returns with its rooms has not crashed.
 //
-// So the search has three parts. The owner node's byAcks reports a tunnel's end, the InFlightLog of each node keeps the reports, and
-// each session's byAcks applies them on the client's node. isolation.go has the turns.
+// The search has three parts. The owner node's byAcks reports a tunnel's end, the InFlightLog of each node keeps the reports, and each
+// session's byAcks applies them on the client's node. isolation.go makes the suspect messages take turns.
 
 const (
 	crashTTL = 10 * time.Minute
-	// maxCrashes limits the crashes that are kept for one client, and maxCrashedClients the clients.
+	// maxCrashes limits the crashes that are kept for one client, and maxCrashedClients limits the number of such clients.
 	maxCrashes        = 8
 	maxCrashedClients = 100_000
 )
@@ -64,7 +64,7 @@ func withCrash(crashes []crash, c crash) []crash {
 	return crashes[max(0, len(crashes)-maxCrashes):]
 }
 
-// InFlightLog has the reports of all owner nodes. It is safe for concurrent use.
+// InFlightLog keeps the owner nodes' reports of messages that were in flight when a tunnel ended. It is safe for concurrent use.
 type InFlightLog struct {
 	env *env.Env // never changes after init
 
@@ -94,6 +94,7 @@ func (l *InFlightLog) sweep() {
 func (l *InFlightLog) Add(app wire.AppID, backend wire.BackendID, report []InFlight) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	complete, known := l.reported.Get(backend)
 	complete = complete || !known
 	for _, f := range report {
@@ -102,6 +103,7 @@ func (l *InFlightLog) Add(app wire.AppID, backend wire.BackendID, report []InFli
 		fits := l.crashes.Add(key, withCrash(earlier, crash{f, backend}), crashTTL)
 		complete = complete && fits
 	}
+
 	l.reported.Take(backend)
 	l.reported.Add(backend, complete, crashTTL)
 }
@@ -123,9 +125,11 @@ func (l *InFlightLog) judge(app wire.AppID, s *tunnel.Session, unreported []cras
 	l.mu.Lock()
 	crashes, _ := l.crashes.Get(appSender{app, SenderOf(s)})
 	l.mu.Unlock()
+
 	for _, c := range unreported {
 		crashes = withCrash(crashes, c)
 	}
+
 	var lastInCrash uint64
 	for _, c := range crashes {
 		if _, live := l.env.LiveBackend(c.backend); live {
@@ -145,11 +149,11 @@ func (l *InFlightLog) judge(app wire.AppID, s *tunnel.Session, unreported []cras
 // byAcks is one session's state in this search, on its client's node.
 type byAcks struct {
 	unreported []crash   // the crashes that are missing from the InFlightLog, oldest first; guarded by the room's lock
-	turn       Isolation // has the Isolator of the session's path while a suspect message is in flight; needs no lock
+	turn       Isolation // holds the Isolator of the session's path while a suspect message is in flight; needs no lock
 }
 
-// noteCrash records the end of the backend in previous, unless its owner node has reported it. That node may have died too, or
-// may run an older version. A crash proves nothing against a suspect message that has passed beside others.
+// noteCrash records the end of the backend in previous, unless its owner node has reported that end. The owner node may have died too,
+// or may run an older version. A crash proves nothing against a suspect message that was sent together with others.
 func (x *byAcks) noteCrash(log *InFlightLog, previous Row, messages *delivery.ToBackend) {
 	wasShared := x.turn.shared.Swap(false)
 	first, count := messages.InFlight()

@@ -13,7 +13,7 @@ import (
 
 // An Endpoint is the client's end of a Channel: a [Session] or a [Request]. Callers hold the room's lock, except for Deliver and Acked.
 type Endpoint interface {
-	// Description returns what the backend learns. The path sets its Channel and Gen.
+	// Description returns the description of the caller that the backend gets. The path sets its Channel and Gen.
 	Description() *tunnel.Session
 	// Deliver queues a message for the client.
 	Deliver(b *Batch, payload []byte, unreliable bool)
@@ -50,7 +50,7 @@ func (c *caller) Description() *tunnel.Session { return &c.Info }
 
 func (c *caller) position() *int { return &c.index }
 
-// without removes item from the list that its position refers to, and moves the last one into its place.
+// without removes item from list, in which item.position is its index. It moves the last element into the gap.
 func without[T interface{ position() *int }](list []T, item T) []T {
 	at := *item.position()
 	last := len(list) - 1
@@ -59,7 +59,7 @@ func without[T interface{ position() *int }](list []T, item T) []T {
 	return slices.Delete(list, last, last+1)
 }
 
-// prepareWait lets the events of c interrupt the wait that follows a.
+// prepareWait gives a the caller's wake channel, so that the caller's events interrupt the wait before the next try.
 func (c *caller) prepareWait(a *SendState) {
 	if c.wake == nil {
 		c.wake = make(chan struct{}, 1)
@@ -76,7 +76,7 @@ func (c *caller) openChannel(e Endpoint, next uint64, previous Channel) {
 	chans.Wake(c.wake)
 }
 
-// startOver closes a channel that no handler has seen. The caller gets new IDs, so that the channel's last frames cannot concern it.
+// startOver closes a channel that no handler has seen. The caller gets new IDs, so that late frames of the old channel cannot affect it.
 func (c *caller) startOver() {
 	c.channel.Close(wire.CodeGoingAway)
 	c.Info.Conn.Seq = c.room.registry.lastConn.Add(1)

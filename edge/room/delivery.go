@@ -32,7 +32,7 @@ func (s *Session) moveTo(row, previous Row) {
 	}
 }
 
-// reopenUpgrade opens a session that awaits its response head as a new one, if it may still wait.
+// reopenUpgrade reopens a session that awaits its response head as a new session, unless the interruption has ended it.
 func (s *Session) reopenUpgrade() {
 	s.Interrupted()
 	if s.closeReason == nil {
@@ -47,6 +47,7 @@ func (s *Session) reopen(previous Row) {
 	moved := previous.Epoch != r.row.Epoch
 	_, live := r.env.LiveBackend(previous.Backend)
 	left := previousBackend{live: live, stoppedInOrder: r.gracefulShutdown, wasUnreachable: s.toClient.WasUnreachable()}
+
 	fate := delivery.Repeatable
 	if !previous.acks() {
 		fate = delivery.Written
@@ -57,6 +58,7 @@ func (s *Session) reopen(previous Row) {
 	if s.closeReason != nil {
 		return
 	}
+
 	if moved && !left.stoppedInOrder && !left.live {
 		s.byAcks.noteCrash(&r.registry.InFlight, previous, &s.toBackend)
 	}
@@ -64,10 +66,12 @@ func (s *Session) reopen(previous Row) {
 	if s.closeReason == nil {
 		s.applyToBackend(s.toBackend.Retry())
 	}
+
 	s.applyToClient(s.toClient.Reopen(r.row.backendKind(), moved))
 	if s.closeReason != nil {
 		return
 	}
+
 	s.Info.Resumed = !moved || !s.agent.opensAsNew(s.isUntouched())
 	if old := s.channel; moved {
 		old.Close(wire.CodeGoingAway)
@@ -85,6 +89,7 @@ func (s *Session) applyCrashes() {
 	loss, then := s.toBackend.Drop(drop, s.clientKind())
 	s.applyToBackend(loss)
 	s.applyToBackend(then)
+
 	if loss.Action != delivery.Gap {
 		return
 	}
@@ -142,12 +147,14 @@ func (s *Session) startResend(first uint64) {
 		s.closeUndelivered()
 		return
 	}
+
 	s.room.env.Stats.ResentToBackends.Add(uint64(count))
 	if wasRunning {
 		return
 	}
+
 	if s.wake != nil {
-		close(s.wake) // a blocked reader now waits for the resend's end, which leaves the next channel to resend
+		close(s.wake) // a blocked reader now waits for the resend's end, and the resend gets a new wake channel
 		s.wake = nil
 	}
 	s.room.env.Go(s.resend)
@@ -180,6 +187,7 @@ func (s *Session) resendNext(a *SendState) (conn Flusher, finished bool) {
 		s.kept.endResend()
 		return nil, true
 	}
+
 	downlink := s.channel.Downlink()
 	a.Space = s.room.permit.Expired()
 	sent := false
@@ -190,6 +198,7 @@ func (s *Session) resendNext(a *SendState) (conn Flusher, finished bool) {
 		s.prepareWait(a)
 		return nil, false
 	}
+
 	s.kept.resent()
 	if downlink.NoAcks {
 		s.kept.dropThrough(s.toBackend.Next() - 1)
@@ -236,11 +245,12 @@ func (s *Session) Sequence(next, first uint64) {
 func (s *Session) Gap() { s.applyToClient(s.toClient.Missed()) }
 
 // Lost tells the client that the backend has given up message seq. A client without an SDK can learn that only from a close code.
-// The backend may repeat the notice, which the client gets once. Callers use Room.Update.
+// The backend may repeat the notice, but the client gets it only once. Callers use Room.Update.
 func (s *Session) Lost(b *Batch, seq uint64) {
 	if first, _ := s.toBackend.InFlight(); seq < first || s.closeReason != nil {
 		return
 	}
+
 	if s.usesSDK {
 		s.out.Lost(seq, seq+1)
 		b.Add(&s.output)
@@ -260,8 +270,8 @@ func (s *Session) AckNow(seq uint64) {
 	})
 }
 
-// sweepsPerQuestion spaces the heartbeats that ask an SDK client for an acknowledgement. Each costs as much as a message and its
-// reply, and frees less than 32 KiB.
+// sweepsPerQuestion spaces the heartbeats that ask an SDK client for an acknowledgement. Each such heartbeat costs as much as a message
+// and its reply, and lets the backend free less than 32 KiB.
 const sweepsPerQuestion = 4
 
 // Sweep acknowledges the messages of a quiet session, so that the backend can free them.
@@ -270,6 +280,7 @@ func (s *Session) Sweep() {
 	if s.usesSDK && s.sweeps%sweepsPerQuestion != 1 {
 		return
 	}
+
 	ackDue := s.toClient.Tick()
 	if !ackDue {
 		return
@@ -298,8 +309,8 @@ func (s *Session) Received(seq uint64) {
 	})
 }
 
-// leaveFlushToReader lets an acknowledgement share the write of the reader's turn. Only an SDK client's reader calls Received.
-// It needs the permit, because missingLease takes a pending flush as proof of one.
+// leaveFlushToReader defers the flush of an acknowledgement, so that it shares the write that the client's reader makes next. For an SDK
+// client, only the reader calls Received. Deferring needs the permit, because missingLease takes a pending flush as proof of the permit.
 func (s *Session) leaveFlushToReader() {
 	r := s.room
 	if s.usesSDK && len(r.flushes) == 1 && (s.unflushed == r.flushes[0] || s.unflushed == nil && r.permit.Held()) {

@@ -31,7 +31,7 @@ type Subscriber interface {
 	BackendsChanged()
 }
 
-// A waitingRoom is a Subscriber that is a room. Any other is a create.
+// A waitingRoom is a Subscriber that is a room. Any other Subscriber is a create.
 type waitingRoom interface {
 	playersWithoutBackend() (n int, waits bool)
 }
@@ -107,9 +107,11 @@ func (w *Waiters) Demand() map[wire.AppID]Demand {
 	for _, app := range w.rejections.recent() {
 		all[app] = Demand{Rejected: true}
 	}
+
 	w.mu.Lock()
 	apps := slices.Collect(maps.Keys(w.byApp))
 	w.mu.Unlock()
+
 	for _, app := range apps {
 		d := all[app]
 		for _, s := range w.Subscribers(app) {

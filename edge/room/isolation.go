@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// suspectTimeout is the longest time that a suspect message occupies a backend's Isolator. It outlasts the tunnel of a backend
-	// that the message blocks. Otherwise other messages would follow, and be dropped with it.
+	// suspectTimeout is the longest time that a suspect message occupies a backend's Isolator. It is longer than the node takes to close
+	// the tunnel of a backend that the message blocks. Otherwise other messages would follow, and be dropped together with the message.
 	suspectTimeout = tunnel.SilentBackendTimeout + 2500*time.Millisecond
-	// maxIsolation limits the total time of the turns, because each lasts until its message is committed.
+	// maxIsolation limits the total time of the turns, because each turn lasts until its message is committed.
 	maxIsolation = 1500 * time.Millisecond
 	// isolationRest is the time without suspect messages after which an Isolator starts over.
 	isolationRest = 30 * time.Second
 )
 
-// An Isolator lets one backend have one suspect message at a time, until that has taken maxIsolation. It is safe for concurrent use.
+// An Isolator passes suspect messages to one backend one at a time. It gives up once the turns have taken maxIsolation in total. It is
+// safe for concurrent use.
 type Isolator struct {
 	// Turn is a semaphore. After sending to it, a message must call Isolation.Begin.
 	Turn chan struct{}
@@ -26,7 +27,7 @@ type Isolator struct {
 	mu       sync.Mutex    // guards the fields below
 	spent    time.Duration // the total time of the turns that have ended since the last rest
 	lastTurn time.Time     // when the last turn began, or zero before the first
-	gaveUp   bool          // spent had reached maxIsolation by then
+	gaveUp   bool          // spent had reached maxIsolation when the last turn began
 }
 
 // NewIsolator returns an Isolator for a tunnel or a flow.
@@ -61,7 +62,7 @@ func (g *Isolator) endTurn() {
 // Isolation is a session's turn at an Isolator. It is safe for concurrent use.
 type Isolation struct {
 	release atomic.Pointer[func()] // nil without a turn
-	shared  atomic.Bool            // the session's last suspect message has passed beside others
+	shared  atomic.Bool            // the session's last suspect message was sent together with others
 }
 
 // Begin records that the session has acquired g.Turn. The turn ends with End, or after suspectTimeout.
@@ -72,6 +73,7 @@ func (i *Isolation) Begin(g *Isolator) {
 		<-g.Turn
 		return
 	}
+
 	release := sync.OnceFunc(g.endTurn)
 	i.release.Store(&release)
 	time.AfterFunc(suspectTimeout, release)
@@ -108,18 +110,18 @@ func (w *turnWait) semaphore() chan<- struct{} {
 	return w.at.Turn
 }
 
-// acquired gives the turn to the message's session. It must follow a send to the semaphore.
+// acquired gives the turn to the message's session. It must be called after a send to the semaphore.
 func (w *turnWait) acquired(session *Isolation) {
 	session.Begin(w.at)
 	w.waitedAt = w.at
 }
 
-// timedOut lets a message that waits pass without a turn.
+// timedOut lets a waiting message pass without a turn.
 func (w *turnWait) timedOut() {
 	if w.at != nil {
 		w.waitedAt = w.at
 	}
 }
 
-// end precedes the next try, whatever has ended the wait.
+// end finishes the wait, whatever has ended it. It must be called before the next try.
 func (w *turnWait) end() { w.at = nil }

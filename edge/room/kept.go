@@ -42,10 +42,12 @@ func (k *keptMessages) add(seq uint64, payload []byte) {
 		k.head = len(k.buf)
 		k.first = seq
 	}
+
 	size := lengthSize + len(payload)
 	for k.head < len(k.buf) && len(k.buf)-k.head+size > MaxKept {
 		k.dropOldest()
 	}
+
 	if rest := k.buf[k.head:]; cap(k.buf)-len(k.buf) < size {
 		k.setBuffer(append(memory.TakeBuffer(2*len(rest)+size), rest...))
 	}
@@ -87,6 +89,7 @@ func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 	if seq < k.first || seq > k.next {
 		return nil, false
 	}
+
 	for rest := bytes.Clone(k.buf[k.head:]); len(rest) > 0; {
 		end := lengthSize + int(binary.BigEndian.Uint32(rest))
 		messages = append(messages, rest[lengthSize:end])
@@ -95,8 +98,8 @@ func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 	return messages[seq-k.first:], true
 }
 
-// beginResend queues the messages from first on, in place of those that a running resend has left. If message first was dropped, it
-// empties the queue and returns false.
+// beginResend queues the messages from sequence number first on, and replaces whatever a running resend still had queued. If message
+// first was dropped, it empties the queue and returns false.
 func (k *keptMessages) beginResend(first uint64) (count int, ok bool) {
 	k.queue, ok = k.copyFrom(first)
 	if ok && k.finished == nil {

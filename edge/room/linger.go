@@ -11,7 +11,8 @@ const lingerTime = time.Second
 // A lingerer is a room that is kept without clients.
 type lingerer interface{ endLinger() }
 
-// lingeringRooms ends each room's lingering in time. It is safe for concurrent use, also under a room's lock.
+// lingeringRooms tracks the lingering rooms, and ends their lingering after lingerTime. It is safe for concurrent use, also under a
+// room's lock.
 type lingeringRooms struct {
 	since sync.Map // maps each lingerer to the time.Time at which it began
 }

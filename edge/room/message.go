@@ -98,7 +98,7 @@ type SendState struct {
 	Refusal *entrance.Refusal // if not nil, the caller must close the session
 	Space   <-chan struct{}   // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
 
-	wake    <-chan struct{} // the caller's events; nil while the message waits behind a resend
+	wake    <-chan struct{} // signaled by the caller's events; nil while the message waits behind a resend
 	timeout time.Duration   // how long to wait before the next try, or 0 for no limit
 	turn    turnWait        // zero unless the message is suspect
 }
@@ -117,6 +117,7 @@ func (s *Session) Down(payload []byte) error {
 			s.closeConnection(why) // close the connection here, because the caller does not know the close code
 			return errClosed
 		}
+
 		s.Flush()
 		retry := s.waitToRetry(&a, true)
 		if !retry {
@@ -131,6 +132,7 @@ func (s *Session) trySend(payload []byte, a *SendState) bool {
 	r := s.room
 	r.Lock()
 	defer r.Unlock()
+
 	downlink := s.channel.Downlink()
 	if s.closeReason != nil {
 		a.Refusal = s.closeReason
@@ -147,14 +149,17 @@ func (s *Session) trySend(payload []byte, a *SendState) bool {
 		s.prepareWait(a)
 		return false
 	}
+
 	if downlink != nil && s.usesSDK && s.out.RepeatPending() {
 		return true // drop the message, because the client is about to resend it
 	}
+
 	sent := s.send(downlink, payload, a)
 	if !sent {
 		s.prepareWait(a)
 		return false
 	}
+
 	s.unflushed = downlink.Conn
 	if s.usesSDK && downlink.NoAcks {
 		s.ackDue = s.toBackend.Next() - 1
@@ -180,10 +185,12 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 		a.timeout = r.env.Config.Hold
 		return false
 	}
+
 	maySend := r.CheckSend(downlink, s.Info.Kind, payload, a)
 	if !maySend {
 		return false
 	}
+
 	s.toBackend.Sent(seq)
 	if !s.usesSDK && s.kept.resendDone() == nil && r.row.acks() { // keep the message before its acknowledgement can arrive
 		s.kept.add(seq, payload)
@@ -202,16 +209,19 @@ func (r *Room) CheckSend(downlink *Downlink, kind tunnel.SessionKind, payload []
 		a.Space = nil
 		return false
 	}
+
 	if refusal := downlink.checkSize(kind, payload); refusal != nil {
 		a.Refusal = refusal
 		return false
 	}
+
 	a.Space = downlink.CheckSpace(len(payload))
 	if a.Space == nil {
 		r.stuckSince = time.Time{}
 		stats.FramesDown.Add(1)
 		return true
 	}
+
 	// Limit the wait. The node does not read from a blocked client, so it would never notice a disconnect.
 	stats.WaitsForSpace.Add(1)
 	now := time.Now()
@@ -219,6 +229,7 @@ func (r *Room) CheckSend(downlink *Downlink, kind tunnel.SessionKind, payload []
 		a.Since = now
 		r.stuckSince = now
 	}
+
 	a.Since = cmp.Or(a.Since, now)
 	r.stuckSince = cmp.Or(r.stuckSince, now)
 	a.timeout = r.env.Config.Hold - min(now.Sub(a.Since), now.Sub(r.stuckSince))
@@ -236,6 +247,7 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)
 	}
+
 	for {
 		var heartbeat <-chan time.Time
 		if isReader {
@@ -260,7 +272,9 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 		case <-s.room.env.Done():
 			a.Refusal = Refusal(wire.CodeRestart)
 		}
-		if a.Since.IsZero() && !a.turn.isWaiting() { // a hold ends for many clients at once; an isolated message is timed
+
+		// A hold ends for many clients at once, so each waits for a slot. An isolated message does not, because its turn is timed.
+		if a.Since.IsZero() && !a.turn.isWaiting() {
 			s.room.env.Slots.Pass()
 		}
 		a.Space = nil
@@ -270,8 +284,8 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 	}
 }
 
-// nextHeartbeat returns the timer of a waiting reader's next heartbeat. Consecutive waits share one schedule, because the client
-// may hear nothing between them.
+// nextHeartbeat returns the timer of a waiting reader's next heartbeat. Consecutive waits share one schedule, because the client may
+// receive nothing else between them.
 func (s *Session) nextHeartbeat() <-chan time.Time {
 	if time.Since(s.heartbeatDue) > heartbeatInterval {
 		s.heartbeatDue = time.Now().Add(heartbeatInterval)
@@ -294,9 +308,11 @@ func (s *Session) TakeUnflushed() (conn Flusher) {
 	if s.ackDue == 0 {
 		return conn
 	}
+
 	if conn != nil { // a message that the node acknowledges itself must have left the node
 		conn.Flush()
 	}
+
 	queued := s.out.Acked(s.ackDue)
 	if queued {
 		s.out.Flush()
@@ -347,15 +363,18 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *memory.Shared, unrel
 			s.out.Gap(d.From, d.To)
 		}
 	}
+
 	passes := s.agent.receive(payload, unreliable)
 	if !passes {
 		return
 	}
+
 	if shared != nil {
 		s.out.DeliverShared(shared, unreliable)
 	} else {
 		s.out.Deliver(payload, unreliable)
 	}
+
 	if !unreliable {
 		ackDue := s.toClient.Queued(len(payload))
 		if ackDue && s.usesSDK {
@@ -373,12 +392,14 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 	if action == delivery.Skip {
 		return
 	}
+
 	if isNew {
 		s.byAcks.turn.End()
 	}
 	if !s.usesSDK {
 		s.kept.dropThrough(seq)
 	}
+
 	queued := s.out.Acked(seq)
 	if queued {
 		b.Add(&s.output)
@@ -391,6 +412,7 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 		b.messages++
 		b.bytes += len(payload) + frameOverhead
 	}
+
 	head := r.users[string(user)]
 	for s := head; s != nil; s = s.next {
 		if !s.agent.isUpgrading() {
@@ -408,6 +430,7 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 		shared = r.env.Memory.Share(r.memoryConsumer(), payload)
 		defer shared.Release()
 	}
+
 	for _, s := range r.sessions {
 		if s.accepted && s.Info.Channel != except && !s.agent.isUpgrading() {
 			s.deliver(b, payload, shared, unreliable)

@@ -75,11 +75,13 @@ func (r *Room) CloseBanned() {
 			r.users[user].Close(why.Code, why.Reason)
 		}
 	}
-	for _, q := range slices.Backward(r.requests) { // an end moves only the last request
+
+	for _, q := range slices.Backward(r.requests) { // backward, because end moves the last request into the gap
 		if why := r.registry.CheckBan(r.App, q.Info.User); why != nil {
 			q.end(why)
 		}
 	}
+
 	r.joining = slices.DeleteFunc(r.joining, func(s newcomer) bool {
 		why := r.registry.CheckBan(r.App, s.Info.User)
 		if why != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file keeps a room's clients connected to a backend. Its functions stand in the order of a failover: the room drops its
-// path, is placed again, and opens a new path. delivery.go continues with each session's part.
+// This file keeps a room's clients connected to a backend. Its functions follow the order of a failover: the room drops its path, is
+// placed again, and opens a new path. delivery.go continues with each session's part.
 
 func (r *Room) reconcileFully() {
 	for stepped := true; stepped; {
@@ -24,18 +24,20 @@ func (r *Room) reconcileFully() {
 	}
 }
 
-// reconcile takes one step toward making the room match the table and the backend's tunnel, and reports whether there was one.
+// reconcile takes one step toward making the room match the table and the backend's tunnel, and reports whether it took a step.
 //
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() (stepped bool) {
 	if r.removed {
 		return false
 	}
+
 	row := r.registry.Row(r.Key)
 	dropped := r.dropEnded(row)
 	if dropped {
 		return true
 	}
+
 	ready := r.path != nil && r.path.Ready()
 	if ready {
 		ready = r.checkPermit()
@@ -44,6 +46,7 @@ func (r *Room) reconcile() (stepped bool) {
 	if expired {
 		return true
 	}
+
 	switch {
 	case r.path == nil && r.HasClients() && !r.frozen:
 		return r.findBackend(row)
@@ -65,6 +68,7 @@ func (r *Room) dropEnded(row Row) (stepped bool) {
 	staleHosted := r.Hosted != nil && r.Hosted.Stale(row)
 	stalePath := r.path != nil && r.path.Stale(row)
 	sessionsLackPath := r.path == nil && len(r.sessions) > 0
+
 	switch {
 	case (staleHosted || stalePath) && !r.subscribed: // first, so that the room still sees backend changes afterward
 		r.setSubscribed(true)
@@ -106,7 +110,7 @@ func (r *Room) backendEnded() bool {
 // closeReconnectingClients closes the clients that the next agent would close anyway, and reports whether there were any.
 // A hold would only let them send messages that no server receives.
 func (r *Room) closeReconnectingClients() (closedAny bool) {
-	for _, s := range slices.Backward(r.sessions) { // a close moves only the last session
+	for _, s := range slices.Backward(r.sessions) { // backward, because Close moves the last session into the gap
 		if s.agent.mustReconnect(s.isUntouched()) {
 			s.Close(wire.CodeRestart, "The agent has ended; reconnect")
 			closedAny = true
@@ -115,13 +119,14 @@ func (r *Room) closeReconnectingClients() (closedAny bool) {
 	return closedAny
 }
 
-// findBackend is the step of reconcile for a room that has clients and no path. It tries to open one again after the room has
-// subscribed, in case a backend attached just before the subscription.
+// findBackend is the step of reconcile for a room that has clients and no path. It tries to open a path, and tries again after the room
+// has subscribed, in case a backend attached just before the subscription.
 func (r *Room) findBackend(row Row) (stepped bool) {
 	opened := r.tryOpenPath(row)
 	if opened {
 		return true
 	}
+
 	switch {
 	case !r.subscribed:
 		r.setSubscribed(true)
@@ -150,8 +155,8 @@ func (r *Room) BackendsChanged() {
 	r.Update(func() { r.placeTried = false })
 }
 
-// hasOnlyNeedlessWakes reports whether only wakes wait for a room that has lost its reminder, as after a failed create. They would
-// load what the backend is about to delete.
+// hasOnlyNeedlessWakes reports whether only wakes wait for a room that has lost its reminder, as after a failed create. Such wakes would
+// load a room that the backend is about to delete.
 func (r *Room) hasOnlyNeedlessWakes() bool {
 	hasClient := len(r.sessions) > 0 ||
 		slices.ContainsFunc(r.requests, func(q *Request) bool { return q.Info.Kind != tunnel.Wake }) ||
@@ -163,7 +168,7 @@ func (r *Room) hasOnlyNeedlessWakes() bool {
 	return !hasReminder
 }
 
-// placeRequest describes the room and those who wait for it on this node.
+// placeRequest returns the request to place the room, based on the clients that wait for it on this node.
 func (r *Room) placeRequest() placement.PlaceRequest {
 	q := placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, Version: r.versionToPlace(), KeepRemoved: true}
 	if len(r.sessions) > 0 {
@@ -198,6 +203,7 @@ func (r *Room) versionToPlace() string {
 	for _, c := range r.joining {
 		newcomers = append(newcomers, c.requiredVersion())
 	}
+
 	hasBackend := func(version string) bool { return r.env.Table.HasVersion(r.App, version) }
 	return chooseVersion(sessions, newcomers, r.registry.Versions.Kept(r.Key), hasBackend)
 }
@@ -207,6 +213,7 @@ func (r *Room) startPlacement(q placement.PlaceRequest) {
 	r.placing = true
 	r.placeTried = true
 	slots := r.registry.Waiters.placementSlots(r.App)
+
 	r.env.Go(func(ctx context.Context) {
 		again := false
 		refusal := Refusal(wire.CodeInternal) // both values apply if r.place panics
@@ -232,6 +239,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 	case <-ctx.Done():
 		return false, nil
 	}
+
 	_, err := r.env.Placer.Place(ctx, q)
 	switch {
 	case err == nil:
@@ -242,11 +250,13 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 	case errors.Is(err, placement.ErrTooManyRooms):
 		return false, &entrance.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its room limit"}
 	}
+
 	r.env.Stats.ProposalsFailed.Add(1)
 	mayLog := r.env.MayLog("place", r.App.String())
 	if mayLog {
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
+
 	if _, sessions := r.NameAndSessions(); sessions > 0 { // the hold limits the retries
 		return chans.Sleep(ctx, backoff.Jitter(maxBackoff)), nil
 	}
@@ -259,13 +269,16 @@ func (r *Room) tryOpenPath(row Row) bool {
 	if !allowed || !row.Placed() || row.Pending {
 		return false
 	}
+
 	r.path = r.registry.backends.Path(r, row)
 	if r.path == nil {
 		return false
 	}
+
 	previous := r.row
 	r.row = row
 	r.stuckSince = time.Time{}
+
 	for _, s := range slices.Clone(r.sessions) {
 		s.moveTo(row, previous)
 	}

@@ -68,6 +68,7 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 	g.denied.ShareBy(e, func(k Key) wire.AppID { return k.App })
 	g.newRooms.init(&e.Config, e.Table)
 	g.agentModes.init(e)
+
 	for i := range g.shards {
 		g.shards[i].rooms = make(map[Key]*Room)
 	}

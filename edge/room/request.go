@@ -14,7 +14,7 @@ import (
 // NoRequestsReason accompanies wire.CodeNoRequests if the backend's SDK or agent is too old.
 const NoRequestsReason = "The room's backend is too old for HTTP requests and for WebSockets at /room/; upgrade its SDK or agent"
 
-// Request is one attempt at an HTTP request. It is no player, and is never resumed. It reports what happens to its channel to
+// Request is one attempt at an HTTP request. It does not count as a player, and is never resumed. It reports the events of its channel to
 // the request's state machine. The methods that implement entrance.Attempt must be called without the room's lock.
 type Request struct {
 	caller
@@ -38,7 +38,7 @@ func (q *Request) enter() {
 	q.openChannel(q, 1, nil)
 }
 
-// reopen moves the request to the room's new path, if it may still wait.
+// reopen moves the request to the room's new path, unless the interruption has ended it or the new backend cannot serve it.
 func (q *Request) reopen(row Row) {
 	q.Interrupted()
 	if refusal := q.checkBackend(row); refusal != nil {
@@ -59,10 +59,11 @@ func (q *Request) Send(ctx context.Context, message []byte) bool {
 			return true
 		}
 		if why := a.Refusal; why != nil {
-			// The backend has not got this message, so the refusal is not its answer to one.
+			// The backend has not received this message, so the refusal is not marked as the backend's.
 			q.room.Update(func() { q.end(&entrance.Refusal{Code: why.Code, Reason: why.Reason}) })
 			return false
 		}
+
 		q.Flush()
 		var timeout <-chan time.Time
 		if a.timeout > 0 {
@@ -89,6 +90,7 @@ func (q *Request) trySend(message []byte, a *SendState) bool {
 		a.Refusal = q.closeReason
 		return false
 	}
+
 	downlink := q.channel.Downlink()
 	a.Space = r.permit.Expired()
 	maySend := false
@@ -99,6 +101,7 @@ func (q *Request) trySend(message []byte, a *SendState) bool {
 		q.prepareWait(a)
 		return false
 	}
+
 	q.sent++
 	q.fate.Sent()
 	q.channel.Send(q.sent, message, false)

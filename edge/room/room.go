@@ -12,10 +12,10 @@
 // These files follow a client from its join to a failover:
 //
 //   - join.go: a session or request waits for a ready path, and gets its channel. caller.go has what both share.
-//   - denial.go: who is turned away at once, because a backend has just not found the room.
-//   - session.go and request.go: their life in the room. wake.go has the request that loads a room for its alarm, and post.go
-//     the one that carries another room's posts. question.go has the one that asks a room for an operator.
-//   - message.go: a message in either direction. A [Batch], in batch.go, flushes those to the clients.
+//   - denial.go: which callers are refused at once, because a backend has recently failed to find the room.
+//   - session.go and request.go: a session's or request's life in the room. Three files have special requests: wake.go loads a room for
+//     its alarm, post.go carries another room's posts, and question.go asks a room an operator's question.
+//   - message.go: a message in either direction. A [Batch], in batch.go, flushes the messages to the clients.
 //   - reconcile.go: the room drops its path, is placed again and opens a new one.
 //   - delivery.go: a session moves to the new path, and carries out what package delivery decides.
 //   - operator.go: bans, and what an operator does to sessions.
@@ -146,8 +146,8 @@ type Room struct {
 	removed  bool               // the room has left the registry; nothing joins it any more, and reconcile does nothing
 
 	// Each client is in one of the three lists.
-	joining  []newcomer // those without a channel, oldest first
-	sessions []*Session // in any order; each is at its index
+	joining  []newcomer // the callers without a channel, oldest first
+	sessions []*Session // in any order; each is at the position in its field index
 	requests []*Request // likewise
 	users    userIndex  // the sessions that have a user
 
@@ -159,7 +159,7 @@ type Room struct {
 
 	subscribed bool      // the room is in Registry.Waiters; between Updates, it then has clients, has no path and is not frozen
 	placing    bool      // a goroutine is asking the cluster for a backend
-	placeTried bool      // one has started since the last join, and since the app's backends last changed
+	placeTried bool      // a placement has started since the last join, and since the app's backends last changed
 	backoff    pathRetry // delays the next path after the owner node has rejected one
 	outage     outage    // times the wait for a backend, and has the room's only timer
 
@@ -192,6 +192,7 @@ func (r *Room) unlockAndFlush() {
 	r.flushes = nil
 	r.deferred = nil
 	r.Unlock()
+
 	for _, f := range flushes {
 		r.env.CallWithRecover(f.Flush)
 	}
@@ -220,7 +221,7 @@ func (r *Room) FlushLater(f Flusher) {
 // AfterUnlock schedules f to run after the current Update unlocks the room.
 func (r *Room) AfterUnlock(f func()) { r.deferred = append(r.deferred, f) }
 
-// checkPermit reports whether this node may pass the room's frames. If not, it has a later Sweep reconcile all rooms.
+// checkPermit reports whether this node may pass the room's frames. If not, it makes a later Sweep reconcile all rooms.
 func (r *Room) checkPermit() (permitted bool) {
 	permitted = r.permit.Held()
 	if !permitted {
@@ -276,7 +277,7 @@ func (r *Room) Freeze() { r.frozen = true }
 // Frozen reports whether the room's row is being removed.
 func (r *Room) Frozen() bool { return r.frozen }
 
-// Unfreeze resumes the sessions and joins that Freeze paused. A non-nil denial rejects the waiting joins that it concerns.
+// Unfreeze resumes the sessions and joins that Freeze paused. A non-nil denial rejects the waiting joins to which it applies.
 func (r *Room) Unfreeze(denial *Denial) {
 	r.frozen = false
 	if denial != nil {
@@ -295,7 +296,7 @@ func (r *Room) Linger() {
 // Lingers reports whether a request has used the room recently.
 func (r *Room) Lingers() bool { return r.lingers }
 
-// endLinger locks the room.
+// endLinger lets the room be removed once it has no clients. It locks the room.
 func (r *Room) endLinger() { r.Update(func() { r.lingers = false }) }
 
 // SetNameFromJoin sets the room's name from an encoded wire.JoinBody, unless the room is already named.
@@ -306,13 +307,13 @@ func (r *Room) SetNameFromJoin(join []byte) {
 	}
 }
 
-// setName keeps the first name. The room's ID is none.
+// setName names the room, unless it already has a name. A name that equals the room's ID is ignored.
 func (r *Room) setName(name string) {
 	if r.name != "" || name == "" || name == r.ID.String() {
 		return
 	}
 
-	r.name = strings.Clone(name) // it may be part of a whole request
+	r.name = strings.Clone(name) // the name may be a substring of a whole request
 	r.env.Names.Hold(r.App, r.ID, r.name)
 }
 
@@ -327,14 +328,15 @@ func (r *Room) NameAndSessions() (name string, sessions int) {
 	return r.name, len(r.sessions)
 }
 
-// playersWithoutBackend locks the room. waits is also true if only requests wait. A placed room counts as load of its backend,
-// even while that backend is unreachable.
+// playersWithoutBackend counts the players who wait for the room to be placed, and locks the room. waits is also true if only requests
+// wait. A placed room has no such players: it counts as load of its backend, even while that backend is unreachable.
 func (r *Room) playersWithoutBackend() (n int, waits bool) {
 	r.Lock()
 	defer r.Unlock()
 	if r.registry.Row(r.Key).Placed() {
 		return 0, false
 	}
+
 	for _, s := range r.joining {
 		if !s.Info.Kind.IsRequest() {
 			n++

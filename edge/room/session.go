@@ -20,7 +20,7 @@ type Session struct {
 	kept    *keptMessages // nil for an SDK client
 	usesSDK bool          // the client can resend messages and handle gaps
 
-	sweeps uint8 // calls of Sweep, which alone uses it
+	sweeps uint8 // counts the calls of Sweep; only Sweep uses it
 
 	// The room's lock guards these fields.
 	accepted     bool     // the backend has accepted the current channel; only accepted sessions receive broadcasts
@@ -33,7 +33,7 @@ type Session struct {
 	toBackend delivery.ToBackend // the client's messages
 	toClient  delivery.ToClient  // the backend's messages
 
-	byAcks byAcks // finds a message that crashes backends which cannot be traced; zero until one has crashed
+	byAcks byAcks // finds a message that crashes backends which cannot be traced; zero until a backend has crashed
 
 	// Only the goroutine that reads from the client uses these fields.
 	unflushed    Flusher   // the connection that the next Flush must write to, or nil
@@ -45,6 +45,7 @@ type Session struct {
 func newSession(q *entrance.JoinRequest, modes *agentModes) *Session {
 	s := &Session{out: q.Out, usesSDK: q.Native, agent: newAgentPeer(q, modes)}
 	s.output.To = q.Out
+
 	numbering := delivery.Unnumbered
 	if q.Resumed && !q.Resumes {
 		numbering = delivery.Uncounted
@@ -72,6 +73,7 @@ func (s *Session) enter() {
 	if r.outage.Told() != wire.NotWaiting {
 		r.tellWaitTo(s.out)
 	}
+
 	if s.Info.Resumed && s.usesSDK {
 		s.applyCrashes()
 	}
@@ -106,7 +108,7 @@ func (s *Session) Pause() {
 	s.Interrupted()
 }
 
-// Interrupted implements Endpoint. Only an upgrade cannot resume.
+// Interrupted implements Endpoint. It ends only a session with a pending upgrade, because any other session can resume.
 func (s *Session) Interrupted() {
 	ends := s.agent.interrupt()
 	if ends {
@@ -126,7 +128,7 @@ func (s *Session) Resume() {
 	chans.Wake(s.wake)
 }
 
-// RoundTripChanged passes the client's new round trip to its backend, and keeps it for the next one.
+// RoundTripChanged passes the client's new round trip to its backend, and keeps it for the room's next backend.
 func (s *Session) RoundTripChanged(micros uint32) {
 	s.room.Update(func() {
 		s.roundTrip = micros
@@ -140,8 +142,8 @@ func (s *Session) tellRoundTrip() {
 	}
 }
 
-// IsMovable implements entrance.Session. It takes the room's lock, so that a gap which the backend's count has revealed is queued
-// before the answer.
+// IsMovable implements entrance.Session. It takes the room's lock, so that a gap which the backend's sequence number has revealed is
+// queued for the client before IsMovable returns.
 func (s *Session) IsMovable() (movable bool) {
 	s.room.Update(func() {
 		runs := s.room.outage.Told() == wire.NotWaiting
@@ -204,12 +206,14 @@ func (s *Session) remove(why *entrance.Refusal) {
 	if s.closeReason != nil {
 		return
 	}
+
 	s.closeReason = why
 	s.room.removeSession(s)
 	if s.held {
 		s.room.reportLeave(s)
 	}
 	chans.Wake(s.wake)
+
 	code := why.Code
 	if s.canResume() && !why.ByBackend && code.Reconnect() != wire.ReconnectNever { // the backend takes any other code as final
 		code = wire.CodeAbnormal
@@ -219,7 +223,8 @@ func (s *Session) remove(why *entrance.Refusal) {
 	}
 }
 
-// chargeHead counts a large head against the memory budget, or with sign -1 releases it. A WebSocket keeps its head for the next backend.
+// chargeHead counts a large request head against the memory budget, or releases it if sign is -1. A WebSocket keeps its request head for
+// the room's next backend.
 func (s *Session) chargeHead(sign int) {
 	if size := len(s.Info.Join); s.Info.Kind == tunnel.Upgrade && size > unchargedSize {
 		s.out.Charge(sign * size)

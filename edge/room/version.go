@@ -26,8 +26,9 @@ const reasonVersionsDisabled = "Backend versions need feature level 2; " + place
 // namedVersion is the backend version that a client has named. It is safe for concurrent use.
 type namedVersion struct {
 	text    string // empty if the client has named none; never changes
-	inQuery bool   // it came as a query parameter, which counts only in an app that uses versions; never changes
-	// ignored is set once the client has reached a backend without a requirement. It then gets none if its app begins to use versions.
+	inQuery bool   // the version came as a query parameter, which counts only in an app that uses versions; never changes
+	// ignored is set once the client has reached a backend without requiring a version. The client then stays free of any requirement,
+	// even if its app begins to use versions.
 	ignored atomic.Bool
 }
 
@@ -53,7 +54,8 @@ func (c *caller) checkVersion(row Row) *entrance.Refusal {
 	return &entrance.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
 }
 
-// settleVersion is called when the client reaches a backend.
+// settleVersion is called when the client reaches a backend. It records in the table that the room requires its version, or marks the
+// client as having no requirement.
 func (c *caller) settleVersion() {
 	if c.requiredVersion() == "" {
 		c.version.ignored.Store(true)
@@ -81,8 +83,8 @@ func (g *Registry) recordRequiredVersion(r *Room, epoch wire.Epoch) {
 	})
 }
 
-// chooseVersion returns the version that a room's next backend must have, or "" for any. sessions and newcomers have what each of
-// them requires, where "" is any version. Requests count as newcomers. hasBackend reports whether a backend has a version.
+// chooseVersion returns the version that a room's next backend must have, or "" for any. sessions and newcomers list the version that
+// each such client requires, where "" is any version. Requests count as newcomers. hasBackend reports whether a backend has a version.
 func chooseVersion(sessions, newcomers []string, kept KeptVersion, hasBackend func(version string) bool) string {
 	if required := cmp.Or(sessions...); required != "" {
 		return required
@@ -90,11 +92,13 @@ func chooseVersion(sessions, newcomers []string, kept KeptVersion, hasBackend fu
 	if kept.ForPlayers || cmp.Or(newcomers...) == "" {
 		return kept.Version
 	}
+
 	for _, required := range newcomers {
 		if required != "" && hasBackend(required) {
 			return required
 		}
 	}
+
 	// A join that requires a version without backends must not block the room's other clients.
 	othersWait := len(sessions) > 0 || slices.Contains(newcomers, "")
 	if othersWait {
@@ -152,6 +156,7 @@ func (v *Versions) Kept(key Key) KeptVersion {
 	if !needs.Required || hasRow && !row.Free {
 		return KeptVersion{}
 	}
+
 	playersLeave := time.UnixMilli(needs.ReservedUntil) // no session waits longer than Config.Hold
 	if hasRow {
 		playersLeave = v.NoteBackendGone(row.Backend).Add(hold)
@@ -160,6 +165,7 @@ func (v *Versions) Kept(key Key) KeptVersion {
 	if table.HasVersion(key.App, needs.Version) {
 		return kept
 	}
+
 	kept.Lapses = v.missingSince(appVersion{key.App, needs.Version}).Add(hold)
 	if kept.ForPlayers && playersLeave.After(kept.Lapses) {
 		kept.Lapses = playersLeave
@@ -204,6 +210,7 @@ func (v *Versions) sweep() {
 	for _, b := range v.env.Table.AllBackends() {
 		v.NoteBackend(b)
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	maps.DeleteFunc(v.seenUntil, func(_ appVersion, until time.Time) bool { return time.Since(until) >= v.env.Config.Hold })

@@ -28,7 +28,8 @@ func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *entrance.Ref
 	if why != nil {
 		return 0, why
 	}
-	q.Send(ctx, nil) // the cause of a failure reaches result or ctx
+
+	q.Send(ctx, nil) // if this fails, result or ctx reports the cause
 	q.Flush()
 	select {
 	case why = <-result:
@@ -36,6 +37,7 @@ func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *entrance.Ref
 		why = refusalWakeTimeout
 	}
 	q.Cancel(wire.CodeGoingAway, "")
+
 	if why != nil && why != refusalWakeTimeout {
 		_, code := fate.Ended(why.Code, why.ByBackend) // the caller has its own schedule for repeats
 		why = &entrance.Refusal{Code: code, Reason: cmp.Or(why.Reason, code.Reason()), ByBackend: why.ByBackend}
