@@ -24,6 +24,7 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 		nc.Close()
 		return nil, nil, err
 	}
+
 	_ = nc.SetReadDeadline(time.Now().Add(cfg.RegisterTimeout))
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	reg, t, err := readRegistration(nc, r, cfg)
@@ -43,6 +44,7 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 		nc.Close()
 		return nil, nil, e
 	}
+
 	_ = nc.SetReadDeadline(time.Time{})
 	cfg.Counters.ofKind(reg.Kind).Accepted.Add(1)
 	return reg, t, nil
@@ -67,6 +69,7 @@ func readRegistration(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, T
 	if err != nil {
 		return nil, nil, err
 	}
+
 	switch first := b[0]; {
 	case first == '{' || first == 0:
 		reg, err := readLegacyRegistration(r, &cfg)

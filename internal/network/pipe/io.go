@@ -26,6 +26,7 @@ func (rd *Reader) Fill(n int) (_ []byte, failed error) {
 			defer c.retakeSlot(&failed)
 		}
 	}
+
 	rd.need = n
 	for rd.w-rd.r < n {
 		rd.err = nil
@@ -108,6 +109,7 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 	rd.makeSpace()
 	rd.base.rawFD = int32(fd)
 	rd.base.shortRead = false
+
 	got := 0
 	var err error
 	for err == nil && rd.w < len(rd.buf) {
@@ -116,7 +118,7 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 		rd.w += n
 		got += n
 		if got == 0 && rd.base.shortRead && errors.Is(err, ErrWouldBlock) {
-			// The end of the stream may have come with these bytes, and is no new event.
+			// The end of the stream may have arrived with these bytes, and then causes no new event. So read again.
 			rd.base.shortRead = false
 			err = nil
 		}
@@ -155,6 +157,7 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 		}
 		return c.Stream().Read(p)
 	}
+
 	if c.shortRead || len(p) == 0 {
 		return 0, ErrWouldBlock
 	}
@@ -232,8 +235,9 @@ func (w *Writer) flushAndUnlock() error {
 // FlushShared is like Flush but first calls runtime.Gosched, so that other goroutines can add to the batch. Under load, one
 // system call then carries many messages. If the batch did not grow, later calls skip Gosched with exponential backoff.
 //
-// Whoever fills the batch during that wait writes it at once, while it is still in the processor's cache. While the run queue is
-// long, a new goroutine waits and writes. The caller may be a link's reader, which would otherwise pass one join in each pass of that queue.
+// A goroutine that fills the batch during that wait writes it at once, while it is still in the processor's cache. While the run queue is
+// long, a new goroutine does the waiting and writing. The caller may be a link's reader, which would otherwise handle only one join in
+// each pass of that queue.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
 	switch {
@@ -256,10 +260,12 @@ func (w *Writer) FlushShared() error {
 	}
 }
 
-// yieldAndFlush lets other goroutines run, and then writes the batch, which had own bytes. The caller has set w.yielding.
+// yieldAndFlush lets other goroutines run, and then writes the batch. own is the batch's size before the yield. The caller has set
+// w.yielding.
 func (w *Writer) yieldAndFlush(own int) error {
 	start := time.Now()
 	runtime.Gosched()
+
 	w.mu.Lock()
 	w.yielding = false
 	w.slowYields = time.Since(start) > slowYield
@@ -312,6 +318,7 @@ func (w *Writer) writeAndUnlock() error {
 		if mustPause {
 			return w.pauseAndUnlock()
 		}
+
 		out, pooled, encode := w.takeNextWrite()
 		w.inFlight = len(out)
 		w.mu.Unlock()
@@ -321,6 +328,7 @@ func (w *Writer) writeAndUnlock() error {
 		}
 		w.sendAndLock(out, pooled)
 	}
+
 	w.flushing = false
 	if w.err != nil {
 		memory.ReturnBuffer(w.buf)
@@ -329,6 +337,7 @@ func (w *Writer) writeAndUnlock() error {
 	if w.backlog != nil {
 		w.releaseBacklog()
 	}
+
 	err := w.err
 	linger := w.linger
 	w.linger = 0
@@ -339,7 +348,7 @@ func (w *Writer) writeAndUnlock() error {
 	return err
 }
 
-// sendAndLock completes the write that is in flight.
+// sendAndLock writes out, locks w.mu, and records the result of the write.
 func (w *Writer) sendAndLock(out []byte, pooled bool) {
 	err := w.send(out)
 	if pooled {
@@ -386,6 +395,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 		c.mu.Unlock()
 		return 0, net.ErrClosed
 	}
+
 	if c.writing || !c.usesSocket() {
 		return c.enqueueAndUnlock(p, len(p))
 	}
@@ -400,6 +410,7 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	if len(p) <= maxTLSRecord {
 		return upper.Write(p)
 	}
+
 	c.mu.Lock()
 	exclusive := !c.writing && c.usesSocket()
 	c.writing = c.writing || exclusive // makes Write collect the TLS records in c.pending
@@ -408,12 +419,14 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	if !exclusive {
 		return n, err
 	}
+
 	c.mu.Lock()
 	out := c.pending
 	c.pending = nil
 	c.queued.Add(-int64(len(out)))
 	c.Charge(-chargedSize(out))
 	c.mu.Unlock()
+
 	_, writeErr := c.writeNow(out)
 	if err == nil {
 		err = writeErr
@@ -430,6 +443,7 @@ func (c *Conn) writeNow(p []byte) (int, error) {
 		c.fail(err)
 		return len(p) - len(rest), err
 	}
+
 	c.mu.Lock()
 	c.writing = false
 	if len(rest) == 0 && len(c.pending) == 0 && !c.closing {

@@ -15,10 +15,12 @@ func (c *Conn) EnterLoop(g *loop.Group) bool {
 	if g == nil || !isTCP || c.writing || c.err != nil || c.simulated.IsActive() {
 		return false
 	}
+
 	socket := g.Adopt(tc)
 	if socket == nil {
 		return false
 	}
+
 	c.Conn = socket
 	c.socket = socket
 	c.simulated = c.simulated.Rewrap(socket)

@@ -85,6 +85,7 @@ func (rd *Reader) readBlocking() error {
 			}
 		}
 	}
+
 	rd.makeSpace()
 	n, err := rd.c.Read(rd.buf[rd.w:])
 	rd.w += n
@@ -109,10 +110,12 @@ func (c *Conn) PeekByte() (_ byte, failed error) {
 	if c.peeked >= 0 {
 		return byte(c.peeked), nil
 	}
+
 	hadSlot := c.ReleaseSlot()
 	if hadSlot {
 		defer c.retakeSlot(&failed)
 	}
+
 	var b [1]byte
 	if c.raw == nil {
 		if _, err := io.ReadFull(c.Conn, b[:]); err != nil {
@@ -121,6 +124,7 @@ func (c *Conn) PeekByte() (_ byte, failed error) {
 		c.peeked = int16(b[0])
 		return b[0], nil
 	}
+
 	var n int
 	var peekErr error
 	err := c.raw.Read(func(fd uintptr) bool {
@@ -131,6 +135,7 @@ func (c *Conn) PeekByte() (_ byte, failed error) {
 			}
 		}
 	})
+
 	switch {
 	case err != nil:
 		return 0, err
@@ -162,7 +167,7 @@ func (c *Conn) ReleaseSlot() (hadSlot bool) {
 	return true
 }
 
-// retakeSlot follows a read for which the slot was released. After a failed one, the connection only has to close.
+// retakeSlot takes a slot again after a read for which it was released. After a failed read it takes none, because only a close follows.
 func (c *Conn) retakeSlot(readErr *error) {
 	if *readErr == nil {
 		c.TakeSlot(c.slots)

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 )
 
-// This file lets 'trunkline dev' put a bad network in front of an open connection. Until that network has a fault, the connection
-// keeps its fast path, so that dev runs the same code as a production node.
+// This file lets 'trunkline dev' put a bad network in front of an open connection. Until that network has a delay or loss, the
+// connection keeps its fast path, so that dev runs the same code as a production node.
 
 // Simulate puts the peer behind network. Only the reader may call it, after any PeekByte, and it
 // must set the read deadline again. Until Simulate returns, other goroutines may only call Close.

@@ -31,6 +31,7 @@ func TCPInfoOf(c syscall.Conn) (info TCPInfo, ok bool) {
 	if err != nil {
 		return TCPInfo{}, false
 	}
+
 	var buf [tcpInfoSize]byte
 	_ = raw.Control(func(fd uintptr) {
 		size := uint32(len(buf))
@@ -38,11 +39,13 @@ func TCPInfoOf(c syscall.Conn) (info TCPInfo, ok bool) {
 			uintptr(unsafe.Pointer(&buf)), uintptr(unsafe.Pointer(&size)), 0)
 		ok = errno == 0 && size >= tcpInfoRTT+4
 	})
+
 	u32 := func(at int) uint32 { return binary.NativeEndian.Uint32(buf[at:]) }
 	rtt := u32(tcpInfoRTT)
-	if least := u32(tcpInfoMinRTT); least != 0 { // the average includes the peer's delays of acknowledgements
+	if least := u32(tcpInfoMinRTT); least != 0 { // prefer the minimum, because the average includes the peer's delayed acknowledgements
 		rtt = min(rtt, least)
 	}
+
 	millis := func(at int) time.Duration { return time.Duration(u32(at)) * time.Millisecond }
 	return TCPInfo{Closing: buf[tcpInfoState] != tcpEstablished, LastDataSent: millis(tcpInfoLastDataSent), LastAck: millis(tcpInfoLastAck), Stats: Stats{
 		RTT:     time.Duration(rtt) * time.Microsecond,

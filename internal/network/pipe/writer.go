@@ -48,6 +48,7 @@ func (w *Writer) Append(b, p []byte, m *memory.Shared) []byte {
 	if w.err != nil || len(p) == 0 {
 		return b
 	}
+
 	l := w.ensureBacklog()
 	m.Retain()
 	l.nextInserts = append(l.nextInserts, insert{offset: len(b), p: p, msg: m})
@@ -90,18 +91,21 @@ func (w *Writer) pauseAndUnlock() error {
 		w.buf = nil
 		w.addBacklogged(n)
 	}
+
 	pending := len(w.buf) + int(w.base.backlogged.Load())
 	// Charge even an empty backlog, because the budget can evict only connections with a nonzero charge.
 	if size := backlogOverhead + cap(w.buf) + cap(l.buf); size != l.charged {
 		w.base.Charge(size - l.charged)
 		l.charged = size
 	}
+
 	before := w.err
 	if before == nil {
 		w.err = w.checkLimits(pending)
 	}
 	err := w.err
 	w.mu.Unlock()
+
 	if before == nil && err != nil {
 		_ = w.base.fail(err) // fail calls w.resume
 	}
@@ -143,6 +147,7 @@ func (w *Writer) releaseBacklog() {
 	}
 	releaseInserts(l.nextInserts)
 	l.releaseBatch()
+
 	if l.charged > 0 {
 		w.base.Charge(-l.charged)
 	}

@@ -92,6 +92,7 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	if u.Scheme != "ws" && u.Scheme != "wss" {
 		return nil, fmt.Errorf("invalid scheme %q: must be ws or wss", u.Scheme)
 	}
+
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{Timeout: o.ConnectTimeout}).DialContext
 	}
@@ -99,6 +100,7 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if u.Scheme == "wss" { // the first write performs the handshake
 		config := cmp.Or(o.TLS, new(tls.Config)).Clone()
 		config.ServerName = cmp.Or(config.ServerName, u.Hostname())
@@ -130,6 +132,7 @@ func upgrade(nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	if _, err := nc.Write(request(u, key, o)); err != nil {
 		return nil, err
 	}
+
 	limited := &io.LimitedReader{R: nc, N: maxResponse}
 	r := bufio.NewReader(limited)
 	header, err := readResponse(r)
@@ -143,6 +146,7 @@ func upgrade(nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	protocol, err := checkResponse(header, key, o)
 	early, _ := r.Peek(r.Buffered())
 	return &Conn{nc, io.MultiReader(bytes.NewReader(early), nc), protocol, header}, err
@@ -173,6 +177,7 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 		if words[0] == "" {
 			continue
 		}
+
 		status, err := strconv.Atoi(words[1])
 		if err != nil || status < 100 || status > 999 || !strings.HasPrefix(strings.ToUpper(words[0]), "HTTP/") {
 			return nil, HandshakeError("the response is not HTTP")
@@ -180,6 +185,7 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 		if status/100 != 1 {
 			return nil, StatusError(status)
 		}
+
 		header, err := readHeader(r)
 		if err != nil || status == http.StatusSwitchingProtocols {
 			return header, err
@@ -195,6 +201,7 @@ func readRefusal(status int, r io.Reader) *Refusal {
 	if err != nil {
 		return refusal
 	}
+
 	refusal.Header = response.Header
 	refusal.Body, _ = io.ReadAll(io.LimitReader(response.Body, maxRefusal))              // the body may end with the deadline or a reset
 	if len(refusal.Body) == maxRefusal && refusal.Header.Get("Content-Encoding") != "" { // a part cannot be decoded
@@ -214,6 +221,7 @@ func readHeader(r *bufio.Reader) (http.Header, error) {
 		if err != nil || line == "" {
 			return header, err
 		}
+
 		if line[0] != ' ' && line[0] != '\t' { // otherwise the line continues the previous field
 			name, line, _ = strings.Cut(line, ":")
 		}

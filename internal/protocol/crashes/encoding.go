@@ -26,9 +26,11 @@ func Decode(part []byte) (r Report, ok bool) {
 	if len(part) < headerSize || (len(part)-headerSize)%recordSize != 0 {
 		return r, false
 	}
+
 	r.Records = make([]Record, (len(part)-headerSize)/recordSize)
 	_, _ = binary.Decode(part, binary.BigEndian, &r.Header) // the size is checked
 	_, _ = binary.Decode(part[headerSize:], binary.BigEndian, r.Records)
+
 	for i := range r.Records {
 		if record := &r.Records[i]; record.Unused != [2]byte{} { // version 0.4.0 has a hash in place of these fields
 			record.Findings = 0

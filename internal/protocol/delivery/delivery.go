@@ -55,7 +55,7 @@ const (
 //   - The messages after acked and up to sent are in flight. No other message is resent.
 //   - acked never falls. It exceeds sent if an acknowledgement overtakes a resend, and nothing is in flight then.
 //   - After a rewind, no message passes before the first one that the backend lacks.
-//   - A message leaves the flight unacknowledged only through Drop, or if it was written to a legacy backend.
+//   - A message stops being in flight without an acknowledgement only through Drop, or if it was written to a legacy backend.
 type ToBackend struct {
 	sent        uint64
 	acked       atomic.Uint64
@@ -99,8 +99,8 @@ func (b *ToBackend) Offer(seq uint64) Action {
 // Sent records that message seq is on its way.
 func (b *ToBackend) Sent(seq uint64) { b.sent, b.state = seq, flowing }
 
-// Acked decides on the backend's acknowledgement: Send or Skip. A repeated one passes, because the client awaits it for a resent
-// message. isNew is false for that one. Acked is lock-free.
+// Acked decides on the backend's acknowledgement: Send or Skip. A repeated acknowledgement is sent too, because the client awaits it for
+// a resent message, but isNew is then false. Acked is lock-free.
 func (b *ToBackend) Acked(seq uint64) (_ Action, isNew bool) {
 	if seq == 0 || seq < b.acked.Load() {
 		return Skip, false
@@ -152,6 +152,7 @@ func (b *ToBackend) Drop(seq uint64, client Client) (loss, then Decision) {
 	if seq < first {
 		return loss, then
 	}
+
 	b.acked.Store(seq)
 	if client == Plain {
 		then.Action = Close
@@ -238,6 +239,7 @@ func (c *ToClient) Message() Decision {
 		c.duplicates.Add(-1)
 		return Decision{Action: Skip}
 	}
+
 	seq := c.delivered.Add(1)
 	if c.client == SDK && c.suspected.Load() {
 		c.suspected.Store(false)
@@ -272,12 +274,14 @@ func (c *ToClient) Acked(seq uint64) Action {
 func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
 	want, mayResend, state := c.Delivered()+1, !c.is(Uncounted), Numbered
 	sameSession := max(next, want)-min(next, want) < wire.SequenceStride
+
 	c.suspected.Store(false)
 	c.duplicates.Store(0)
 	c.losses &^= InTransit
 	if !sameSession && mayResend { // a new session may already have messages, such as the room's state
 		loss, sameSession, want = c.skipTo(first, false), true, first
 	}
+
 	switch {
 	case loss.Action == Close:
 	case sameSession && next <= want:
@@ -287,6 +291,7 @@ func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
 	default: // the backend cannot resend the missing messages
 		loss, want = c.skipTo(next, sameSession), next
 	}
+
 	c.enter(state)
 	c.confirmed = want - 1
 	if first < want && want-first < wire.SequenceStride { // the acknowledgement on the previous channel may be lost
@@ -330,6 +335,7 @@ func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 	mayHaveLost := c.backend == Legacy || c.WasUnreachable()
 	c.backend = backend
 	c.losses &^= Unreachable
+
 	if moved {
 		if c.TakesAcks() {
 			c.enter(Unnumbered)
@@ -338,6 +344,7 @@ func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 		c.duplicates.Store(0)
 		c.accepted, mayHaveLost = false, c.client == SDK
 	}
+
 	if mayHaveLost {
 		return c.suspect()
 	}
@@ -356,7 +363,8 @@ func (c *ToClient) ChannelReady() Decision {
 	return c.suspect()
 }
 
-// suspect leaves a possible loss to a native backend, whose count may show that nothing is missing.
+// suspect handles a possible loss. With a native backend it defers the decision, because that backend's count may show that nothing is
+// missing.
 func (c *ToClient) suspect() Decision {
 	if c.backend == Legacy {
 		return c.Missed()

@@ -2,7 +2,7 @@ package delivery
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// MaxLostAttempts is low, because the request itself may be what crashes its backends.
+// MaxLostAttempts limits the attempts that end without a response. It is low, because the request itself may be crashing its backends.
 const MaxLostAttempts = 3
 
 // Idempotence says whether a second backend may handle a request that a first one may have handled.
@@ -101,6 +101,7 @@ func (q *Request) Ended(code wire.Code, byBackend bool) (Verdict, wire.Code) {
 	if code == wire.CodeUndelivered {
 		q.lost++
 	}
+
 	switch {
 	case q.answered:
 		return Abort, code
@@ -126,7 +127,7 @@ func (a attempt) interpret(code wire.Code, byBackend bool) wire.Code {
 		}
 		return wire.CodeUnhandled
 	case wire.CodeNoBackend, wire.CodeTryLater:
-		// The backend's side refuses a message with these codes, which rules a handler out only if it was the first one.
+		// The backend's side refuses a message with these codes. That proves that no handler has started only if it was the first message.
 		if a.mayBeSeen() && (!byBackend || a.sent > 1) {
 			return wire.CodeUndelivered
 		}

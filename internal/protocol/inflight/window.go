@@ -1,6 +1,6 @@
 // Package inflight has the window within which the body of a request, a response or a large message is sent. It starts no goroutines.
 //
-// A fixed window allows one window for each round trip, which is too little for a distant peer. A Window therefore follows twice
+// A fixed window allows one window for each round trip, which is too little for a distant peer. A Window therefore grows to twice
 // what the receiver takes in the shortest round trip. That exceeds the initial size only if the receiver is both distant and fast.
 package inflight
 
@@ -65,11 +65,13 @@ func (w *Window) Acked(seq uint64) {
 	if seq <= w.lastAcked || len(w.unacked) == 0 {
 		return
 	}
+
 	n := min(seq-w.lastAcked, uint64(len(w.unacked)))
 	cost := 0
 	for _, m := range w.unacked[:n] {
 		cost += m.cost
 	}
+
 	w.setUsed(w.used - cost)
 	if w.Grows {
 		w.resize(cost, w.unacked[n-1].at)
@@ -78,13 +80,14 @@ func (w *Window) Acked(seq uint64) {
 	w.lastAcked += n
 }
 
-// Close leaves what the window has borrowed to other windows.
+// Close returns what the window has borrowed, so that other windows can use it.
 func (w *Window) Close() {
 	w.unacked = nil
 	w.setUsed(0)
 }
 
-// resize follows what was acknowledged in the last round trip. An average over a longer time would lag behind TCP's slow start.
+// resize sets the size from what was acknowledged in the last round trip. An average over a longer time would lag behind TCP's slow
+// start.
 func (w *Window) resize(cost int, sentAt time.Time) {
 	now := time.Now()
 	elapsed := max(now.Sub(sentAt), 1)
@@ -95,6 +98,7 @@ func (w *Window) resize(cost int, sentAt time.Time) {
 		w.size = 0
 		return
 	}
+
 	w.recent = append(w.recent, message{cost, now})
 	w.delivered += cost
 	for now.Sub(w.recent[0].at) > w.roundTrip {
@@ -105,7 +109,7 @@ func (w *Window) resize(cost int, sentAt time.Time) {
 }
 
 func (w *Window) setUsed(used int) {
-	// A window that has not grown is exceeded by its last message, which is no loan.
+	// Even a window that has not grown is exceeded by its last message, so that excess does not count as borrowed.
 	free := w.Initial + wire.MaxFragment + wire.RequestMessageCost
 	if change := max(used, free) - max(w.used, free); change != 0 {
 		borrowed.Add(int64(change))

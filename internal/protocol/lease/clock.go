@@ -49,6 +49,7 @@ func (c *clock) suspendedFor(wallLead time.Duration) time.Duration {
 	if (wallLead - last.wallLead).Abs() < jumpThreshold {
 		return last.suspended
 	}
+
 	next := &measurement{wallLead, last.suspended}
 	if suspended := c.measure() - c.atStart; suspended-last.suspended >= jumpThreshold {
 		next.suspended = suspended

@@ -1,6 +1,6 @@
 // Package lease tracks how long a node or a backend may still act. Its clock keeps running while the machine is suspended.
 //
-// The holder of a lease compares its [Deadline] with the clock before it acts. A timer would not do, because a paused process
+// The holder of a lease compares its [Deadline] with the clock before it acts. A timer would not suffice, because a paused process
 // can run other goroutines first when it resumes. The package starts no goroutines.
 package lease
 

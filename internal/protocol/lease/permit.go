@@ -3,7 +3,7 @@ package lease
 import "time"
 
 // A Permit is a node's right to pass the frames of one app. It ends with the node's lease, unless the app has waived that
-// protection. A waiver bridges only a lease that has run out: after [Deadline.End], the node knows that its rooms may move.
+// protection. A waiver covers only a lease that has expired by itself: after [Deadline.End], the node knows that its rooms may move.
 //
 // The zero value never expires. A Permit is safe for concurrent use.
 type Permit struct {

@@ -73,9 +73,11 @@ func (s *snapshot) list(reached netip.AddrPort) (addrs []netip.AddrPort) {
 	if listener < 0 {
 		return nil
 	}
+
 	nodes := slices.Clone(s.nodes)
 	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(a.distance(), b.distance()) })
+
 	for _, n := range nodes {
 		for _, addr := range n.Addrs[listener] {
 			if addr != reached && scopeOf(addr.Addr()) == scopeOf(reached.Addr()) && !slices.Contains(addrs, addr) {

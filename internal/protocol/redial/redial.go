@@ -48,7 +48,8 @@ func (s *Schedule) Next(limit time.Duration) (addr string, wait time.Duration) {
 		s.delay = backoff.Next(s.delay, MinDelay, limit)
 	}
 	s.delay = min(s.delay, limit)
-	if s.attempts++; s.attempts == 1 && s.delay > 0 {
+	s.attempts++
+	if s.attempts == 1 && s.delay > 0 {
 		wait = backoff.Jitter(s.delay)
 	}
 	return s.Rotate(), wait
@@ -63,12 +64,14 @@ func (s *Schedule) Rotate() string {
 
 // Prefer makes addr the next address to dial, with others as fallbacks.
 func (s *Schedule) Prefer(addr string, others []string) {
-	s.addrs, s.index = append([]string{addr}, others...), 0
+	s.addrs = append([]string{addr}, others...)
+	s.index = 0
 }
 
 // Reset starts a new round with a short delay.
 func (s *Schedule) Reset() {
-	s.attempts, s.delay = 0, MinDelay/2
+	s.attempts = 0
+	s.delay = MinDelay / 2
 }
 
 // Follow adjusts the schedule for a close code's reconnect policy. ReconnectNow retries the same address, and ReconnectLater

@@ -15,7 +15,7 @@ const (
 	warnAfter = 20 * time.Second
 )
 
-// link is the state of one topic and one start of a peer. Node.mu guards its mutable fields.
+// link is the replication state of one topic with one run of a peer. Node.mu guards its mutable fields.
 type link struct {
 	topic *Topic
 	peer  Peer
@@ -39,24 +39,33 @@ func (l *link) startPush() {
 func (l *link) startPull() { l.start(&l.pull, l.pullAll) }
 
 func (l *link) start(t *task, work func() error) {
-	if t.due = true; !t.running && l.ctx.Err() == nil {
+	t.due = true
+	if !t.running && l.ctx.Err() == nil {
 		t.running = true
 		l.topic.node.tasks.Go(func() { l.run(t, work) })
 	}
 }
 
 func (l *link) run(t *task, work func() error) {
-	n, delay, succeeded, warned := l.topic.node, minRetry, time.Now(), false
+	n := l.topic.node
+	delay := minRetry
+	succeeded := time.Now()
+	warned := false
+
 	for err := error(nil); l.next(t, err); {
 		if err = work(); err == nil || l.ctx.Err() != nil {
-			delay, succeeded, warned = minRetry, time.Now(), false
+			delay = minRetry
+			succeeded = time.Now()
+			warned = false
 			continue
 		}
+
 		l.topic.failures.Add(1)
 		if !warned && time.Since(succeeded) >= warnAfter {
 			warned = true
 			n.log.Warn("cannot exchange records with a peer; retrying", "records", l.topic.name, "peer", l.peer.Name, "err", err)
 		}
+
 		chans.Sleep(l.ctx, delay)
 		delay = backoff.Next(delay, minRetry, maxRetry)
 	}
@@ -67,7 +76,8 @@ func (l *link) next(t *task, err error) bool {
 	l.topic.node.mu.Lock()
 	defer l.topic.node.mu.Unlock()
 	t.failing = err != nil
-	t.running, t.due = (t.due || t.failing) && l.ctx.Err() == nil, false
+	t.running = (t.due || t.failing) && l.ctx.Err() == nil
+	t.due = false
 	return t.running
 }
 
@@ -82,6 +92,7 @@ func (l *link) advance(seq uint64) (sent uint64, wanted bool) {
 func (l *link) pushAll() error {
 	log := l.topic.log
 	origin, head := log.Origin(), log.Seen(log.Origin())
+
 	for sent, wanted := l.advance(0); wanted && sent < head; {
 		page, err := log.Read(Vector{origin: sent}, false)
 		if err != nil || len(page.Data) == 0 {
@@ -91,6 +102,7 @@ func (l *link) pushAll() error {
 		if err != nil {
 			return err
 		}
+
 		if response.Gap {
 			page.Last = head
 		}
@@ -99,7 +111,8 @@ func (l *link) pushAll() error {
 	return nil
 }
 
-// pullAll compares the vectors before it waits for its turn, so that a dead peer delays no other pull.
+// pullAll fetches the records that the peer has and this node lacks. It compares the vectors before it waits for its turn to pull, so
+// that a dead peer delays no other pull.
 func (l *link) pullAll() error {
 	log := l.topic.log
 	seen, err := log.Vector()
@@ -110,12 +123,14 @@ func (l *link) pullAll() error {
 	if err != nil || len(compared.Ahead) == 0 {
 		return err
 	}
+
 	select {
 	case l.topic.pulling <- struct{}{}:
 		defer func() { <-l.topic.pulling }()
 	case <-l.ctx.Done():
 		return nil
 	}
+
 	for {
 		if seen, err = log.Vector(); err != nil || len(compared.Ahead.beyond(seen)) == 0 {
 			return err
@@ -133,14 +148,18 @@ func (l *link) pullAll() error {
 func (l *link) call(req request, data []byte) (resp response, _ []byte, err error) {
 	ctx, cancel := context.WithTimeout(l.ctx, callTimeout)
 	defer cancel()
+
 	t := l.topic
-	req.Topic, req.Start = t.name, t.node.start.Load()
+	req.Topic = t.name
+	req.Start = t.node.start.Load()
 	if data, err = l.peer.Call(ctx, encode(req, data)); err == nil {
 		data, err = decode(data, &resp)
 	}
+
 	if resp.Unwanted {
 		t.node.mu.Lock()
-		l.unwanted, t.backups = true, nil
+		l.unwanted = true
+		t.backups = nil
 		t.node.mu.Unlock()
 	}
 	return resp, data, err

@@ -48,6 +48,7 @@ func (n *Node) Serve(peer string, message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n.mu.Lock()
 	var l *link
 	t := n.topics[req.Topic]
@@ -55,12 +56,14 @@ func (n *Node) Serve(peer string, message []byte) ([]byte, error) {
 		l = t.links[peer]
 	}
 	n.mu.Unlock()
+
 	switch {
 	case t == nil:
 		return encode(response{Unwanted: true}, nil), nil
 	case l == nil || l.peer.Start != req.Start: // the peer would miss the records between its pull and the first push
 		return nil, fmt.Errorf("replicate %s: this start of node %s is not known yet", t.name, peer)
 	}
+
 	resp, data, err := l.serve(req, data)
 	if err != nil {
 		return nil, fmt.Errorf("replicate %s: %w", t.name, err)

@@ -95,11 +95,13 @@ func (n *Node) SetPeers(start uint64, peers []Peer) {
 	for _, p := range peers {
 		byName[p.Name] = p
 	}
+
 	n.mu.Lock()
 	n.start.Store(start)
 	n.peers = byName
 	topics := slices.Collect(maps.Values(n.topics))
 	n.mu.Unlock()
+
 	for _, t := range topics {
 		t.setPeers(byName)
 	}
@@ -110,9 +112,11 @@ func (n *Node) Run(ctx context.Context) error {
 	for chans.Sleep(ctx, repairInterval/2+rand.N(repairInterval)) {
 		n.repair()
 	}
+
 	n.mu.Lock()
 	n.stop()
 	n.mu.Unlock()
+
 	stopped := make(chan struct{})
 	go func() { n.tasks.Wait(); close(stopped) }()
 	select {
@@ -122,13 +126,14 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-// repair uses the same peer for all topics, so that they share a connection.
+// repair pulls all topics from one random peer. It uses the same peer for all, so that the pulls share a connection.
 func (n *Node) repair() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.peers) == 0 {
 		return
 	}
+
 	name := slices.Collect(maps.Keys(n.peers))[rand.N(len(n.peers))]
 	for _, t := range n.topics {
 		if l := t.links[name]; l != nil {

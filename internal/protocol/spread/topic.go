@@ -79,6 +79,7 @@ func (t *Topic) setPeers(peers map[string]Peer) {
 	head := t.log.Seen(t.log.Origin())
 	t.node.mu.Lock()
 	defer t.node.mu.Unlock()
+
 	var gone []Peer
 	for name, l := range t.links {
 		if p, live := peers[name]; !live || p.Start != l.peer.Start {
@@ -87,6 +88,7 @@ func (t *Topic) setPeers(peers map[string]Peer) {
 			gone = append(gone, l.peer)
 		}
 	}
+
 	for name, p := range peers {
 		if t.links[name] != nil {
 			continue
@@ -97,6 +99,7 @@ func (t *Topic) setPeers(peers map[string]Peer) {
 		l.startPull()
 		l.startPush() // for a record that was published since head was read
 	}
+
 	t.backups = nil
 	for _, p := range gone {
 		for _, l := range t.backupsOf(p) {
@@ -105,7 +108,8 @@ func (t *Topic) setPeers(peers map[string]Peer) {
 	}
 }
 
-// backupsOf ranks the peers by a hash, so that all nodes find the same backups. It prefers other regions.
+// backupsOf returns the links to the peers that back up origin's records. It ranks the peers by a hash, so that all nodes find the same
+// backups, and it prefers other regions.
 func (t *Topic) backupsOf(origin Peer) []*link {
 	ranks := map[*link]uint64{}
 	var links []*link
@@ -114,11 +118,13 @@ func (t *Topic) backupsOf(origin Peer) []*link {
 			continue
 		}
 		sum := sha256.Sum256([]byte(origin.Name + "\x00" + name))
-		if ranks[l] = binary.BigEndian.Uint64(sum[:]) >> 1; l.peer.Region == origin.Region {
+		ranks[l] = binary.BigEndian.Uint64(sum[:]) >> 1
+		if l.peer.Region == origin.Region {
 			ranks[l] |= 1 << 63
 		}
 		links = append(links, l)
 	}
+
 	slices.SortFunc(links, func(a, b *link) int { return cmp.Compare(ranks[a], ranks[b]) })
 	return links[:min(backupCount, len(links))]
 }

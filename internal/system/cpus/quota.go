@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// readQuota returns the lowest quota of the process's cgroup and its ancestors, or infinity. Go knows the quota too, but only tells it
+// readQuota returns the lowest quota of the process's cgroup and its ancestors, or infinity. Go knows the quota too, but reports it only
 // rounded up, and never below 2. The paths are relative to root, which tests can replace.
 func readQuota(root string) float64 {
 	lowest := math.Inf(1)
@@ -36,11 +36,13 @@ func lowestQuota(mount, group string, files ...string) float64 {
 		content, _ := os.ReadFile(path.Join(mount, group, file))
 		text += string(content)
 	}
+
 	lowest := math.Inf(1)
 	var quota, period float64
 	if _, err := fmt.Sscan(text, &quota, &period); err == nil && quota > 0 && period > 0 {
 		lowest = quota / period
 	}
+
 	if parent := path.Dir(group); parent != group {
 		return min(lowest, lowestQuota(mount, parent, files...))
 	}

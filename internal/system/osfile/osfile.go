@@ -26,6 +26,7 @@ func OpenPrivate(path string, flag int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	switch info, statErr := f.Stat(); {
 	case statErr != nil:
 		err = statErr
@@ -85,6 +86,7 @@ func Replace(path string, write func(*os.File) error) error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
+
 	if err = errors.Join(write(f), f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
@@ -101,6 +103,7 @@ func MakePrivateDir(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+
 	switch info, err := os.Lstat(path); {
 	case err != nil:
 		return err

@@ -42,6 +42,7 @@ func (d *Dev) checkVoters(ctx context.Context, want int) error {
 	if err := json.Unmarshal(body, &raft); err != nil {
 		return fmt.Errorf("decode Raft peers: %w", err)
 	}
+
 	voters := 0
 	for _, peer := range raft.Peers {
 		if peer.Voter {
@@ -60,6 +61,7 @@ func Get(ctx context.Context, url string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err

@@ -65,6 +65,7 @@ func (g *Group) StartNodes(ctx context.Context, dir string, n int, stored bool, 
 	if err != nil {
 		return nil, err
 	}
+
 	var nodes []*Dev
 	for i := range n {
 		id := fmt.Sprintf("node-%d", i+1)
@@ -75,6 +76,7 @@ func (g *Group) StartNodes(ctx context.Context, dir string, n int, stored bool, 
 		if i > 0 {
 			args = append(args, "--join", nodes[0].Node)
 		}
+
 		d, err := g.StartDev(ctx, subdir, args...)
 		if err != nil {
 			return nil, err
@@ -93,6 +95,7 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	if err != nil {
 		return nil, fmt.Errorf("start trunkline dev: %w", err)
 	}
+
 	file := filepath.Join(subdir, "ports.json")
 	line := slices.Concat(g.Launcher, []string{g.Trunkline}, DevArgs(file), flags)
 	p, err := g.Start(ctx, Command{
@@ -102,6 +105,7 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	if err != nil {
 		return nil, err
 	}
+
 	ports, err := ReadPorts(file)
 	if err != nil {
 		return nil, fmt.Errorf("start trunkline dev: %w%s", err, p.tail.errorSuffix())
@@ -116,6 +120,7 @@ func ReadPorts(file string) (Ports, error) {
 	if err != nil {
 		return Ports{}, err
 	}
+
 	var p struct {
 		Client, Tunnel, TCP, UDP, Admin, Node [1]string // encoding/json drops the elements that do not fit in an array
 		CAFile                                string
@@ -123,6 +128,7 @@ func ReadPorts(file string) (Ports, error) {
 	if err := json.Unmarshal(text, &p); err != nil {
 		return Ports{}, fmt.Errorf("parse ports file %s: %w", file, err)
 	}
+
 	if p.Client[0] == "" {
 		return Ports{}, fmt.Errorf("ports file %s has no client address", file)
 	}

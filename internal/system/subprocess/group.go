@@ -79,6 +79,7 @@ func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	if !c.WaitReady {
 		return p, nil
 	}
+
 	select {
 	case p.readyLine = <-ready:
 	case <-p.done:
@@ -100,10 +101,14 @@ func (g *Group) startChild(c Command, onLine func(string)) (p *Process, err erro
 			return nil, err
 		}
 	}
+
 	p = new(Process)
 	cmd := exec.Command(path, c.Args...)
-	cmd.Dir, cmd.Env = c.Dir, append(os.Environ(), c.Env...)
-	cmd.Stdout, cmd.Stderr = io.MultiWriter(&p.tail, LineWriter(onLine)), &p.tail
+	cmd.Dir = c.Dir
+	cmd.Env = append(os.Environ(), c.Env...)
+	cmd.Stdout = io.MultiWriter(&p.tail, LineWriter(onLine))
+	cmd.Stderr = &p.tail
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.stopped {

@@ -39,13 +39,15 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 }
 
 func (p *Process) start(cmd *exec.Cmd) (err error) {
-	p.cmd, p.done = cmd, make(chan struct{})
+	p.cmd = cmd
+	p.done = make(chan struct{})
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, sysProcAttr())
 	if cmd.Stdin == nil {
 		if p.Stdin, err = cmd.StdinPipe(); err != nil {
 			return err
 		}
 	}
+
 	started := make(chan error)
 	go func() {
 		defer close(p.done)

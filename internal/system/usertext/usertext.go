@@ -116,6 +116,7 @@ func ReadFile(path string) (string, error) {
 		return "", err
 	}
 	defer func() { _ = f.Close() }()
+
 	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err != nil {
 		return "", err
@@ -123,6 +124,7 @@ func ReadFile(path string) (string, error) {
 	if len(data) > maxFileBytes {
 		return "", fmt.Errorf("%s is larger than %d bytes; check the path", path, maxFileBytes)
 	}
+
 	text, err := Clean(data)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
@@ -144,6 +146,7 @@ func NewReader(stream io.Reader) io.Reader {
 	if len(start) == 1 && start[0] != '\n' {
 		start, _ = r.Peek(2)
 	}
+
 	order, isUTF16 := detectUTF16(start)
 	if isUTF16 && bytes.IndexByte(start, 0) >= 0 {
 		start, _ = r.Peek(4)
@@ -153,6 +156,7 @@ func NewReader(stream io.Reader) io.Reader {
 	if isUTF16 {
 		return encodings.UTF16(order, encodings.UseBOM).NewDecoder().Reader(r)
 	}
+
 	if string(start) == bom[:2] {
 		if start, _ = r.Peek(len(bom)); string(start) == bom {
 			_, _ = r.Discard(len(bom))

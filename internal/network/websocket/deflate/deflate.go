@@ -39,7 +39,7 @@ type Cache struct {
 	order  []pieceKey // oldest first
 }
 
-// pieceKey includes the app, so that the time of a call tells no app what another one sends.
+// pieceKey includes the app, so that the timing of a cache hit cannot reveal to one app what another one sends.
 type pieceKey struct {
 	app  wire.AppID
 	hash uint64
@@ -71,6 +71,7 @@ func (c *Cache) findOrAdd(key pieceKey) *piece {
 	if p := c.pieces[key]; p != nil {
 		return p
 	}
+
 	switch len(c.order) {
 	case 0:
 		c.pieces = map[pieceKey]*piece{}
@@ -79,6 +80,7 @@ func (c *Cache) findOrAdd(key pieceKey) *piece {
 		delete(c.pieces, c.order[0])
 		c.order = c.order[1:]
 	}
+
 	p := new(piece)
 	c.pieces[key] = p
 	c.order = append(c.order, key)
@@ -97,6 +99,7 @@ func deflate(content []byte) []byte {
 	defer compressors.Put(w)
 	space := memory.TakeBuffer(MaxCompressed(len(content)))
 	defer memory.ReturnBuffer(space)
+
 	out := bytes.NewBuffer(space)
 	w.Reset(out)
 	_, _ = w.Write(content) // a buffer never fails

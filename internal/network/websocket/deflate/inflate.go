@@ -54,11 +54,13 @@ func (f *Inflater) Inflate(w io.Writer, message []byte, limit int) error {
 	if len(message) == 0 {
 		return nil
 	}
+
 	d := decompressors.Get().(*decompressor)
 	defer decompressors.Put(d)
 	d.source.Reset(io.MultiReader(bytes.NewReader(message), strings.NewReader(streamEnd)))
 	defer d.source.Reset(nil)
 	_ = d.flate.(flate.Resetter).Reset(d.source, f.window) // never fails
+
 	buffer := memory.TakeBuffer(wsflate.MaxLZ77WindowSize)
 	defer memory.ReturnBuffer(buffer)
 	for {
@@ -66,6 +68,7 @@ func (f *Inflater) Inflate(w io.Writer, message []byte, limit int) error {
 		if n > limit {
 			return ErrTooBig
 		}
+
 		limit -= n
 		f.remember(buffer[:n])
 		_, err := w.Write(buffer[:n])
@@ -78,7 +81,7 @@ func (f *Inflater) Inflate(w io.Writer, message []byte, limit int) error {
 	}
 }
 
-// remember adds p to the window, whose size it must not exceed.
+// remember adds p to the window. p must not be larger than the window.
 func (f *Inflater) remember(p []byte) {
 	if f.keepsWindow {
 		excess := max(0, len(f.window)+len(p)-wsflate.MaxLZ77WindowSize)

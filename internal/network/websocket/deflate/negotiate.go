@@ -14,14 +14,15 @@ const Header = "Sec-WebSocket-Extensions"
 // browsers send.
 const Offer = "permessage-deflate; server_no_context_takeover; client_max_window_bits, permessage-deflate; client_max_window_bits"
 
-// Accept returns a server's value of Header for the client's, or "" to decline. The answer makes all messages independent of each
-// other. An offer that limits the server's window is declined, because all clients get the same compressed bytes.
+// Accept returns the server's answer to a client's offers, as a value of Header, or "" to decline. The answer makes all messages
+// independent of each other. An offer that limits the server's window is declined, because all clients get the same compressed bytes.
 func Accept(offers string) string {
 	const answer = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 	options, wellFormed := httphead.ParseOptions([]byte(offers), nil)
 	if !wellFormed {
 		return ""
 	}
+
 	for _, option := range options {
 		switch p, ok := parse(option); {
 		case !ok:
