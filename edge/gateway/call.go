@@ -2,7 +2,7 @@
 // headers each side may see, and which status stands for a close code.
 //
 // All apps share the origin of /room/, so no cookie passes there, and a response can neither run script nor change the origin's
-// settings. An app's own host belongs to that app. A room's own host has a login for browsers, and is isolated from those of other
+// settings. An app's own host belongs to that app. A room's own host has a login for browsers, and is isolated from the hosts of other
 // rooms. The package has no I/O and no goroutine.
 package gateway
 
@@ -32,7 +32,7 @@ type Sites struct {
 	ClusterHost func(header string) string
 }
 
-// Site is the place at which a request has arrived.
+// Site is the host at which a request has arrived: the shared host, or the host of an app's route.
 type Site struct {
 	Route *hostroute.Route // nil on the shared host
 }
@@ -62,7 +62,7 @@ func (s Sites) withoutPrefix(path string) string {
 	return path
 }
 
-// ServerLogin reports whether the app's server checks logins, and the node no token.
+// ServerLogin reports whether the app's server checks logins itself, in which case the node checks no token.
 func (s Site) ServerLogin() bool { return s.Route != nil && s.Route.ServerLogin }
 
 // isRoomHost reports whether the host belongs to one room.
@@ -85,18 +85,18 @@ type Call struct {
 	TokenInURL bool
 	// TokenInCookie means that the token is a browser's login at a room's host.
 	TokenInCookie bool
-	// Link is set if the node answers the request itself, with that login.
+	// Link is set if the node answers the request itself, with a redirect that sets the login cookie.
 	Link *Link
 	// BackendVersion is the version that the room's backend must have, or empty.
 	BackendVersion string
-	// VersionInQuery means that BackendVersion may also be a parameter of the app's own. Its length is then unchecked.
+	// VersionInQuery means that BackendVersion comes from the query, where it may be the app's own parameter. Its length is then unchecked.
 	VersionInQuery bool
 	Home           string // the region that the client names as the room's home, or empty
 
 	request     *http.Request
 	sites       Sites
 	path, query string // for the backend
-	hasQuery    bool   // the query may be empty nevertheless
+	hasQuery    bool   // the target has a "?", even if the query after it is empty
 
 	tokenInHeader bool // Authorization is for the node
 	inNamedFrame  bool // a page of one of the route's frame ancestors opens the room in a frame
@@ -120,16 +120,19 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	case !site.ServerLogin() && !site.isRoomHost():
 		c.takeToken()
 	}
+
 	version, inQuery := c.requiredVersion()
 	c.BackendVersion, c.VersionInQuery = strings.Clone(version), inQuery
 	if len(version) > wire.MaxVersionText && !inQuery {
 		return c, LongVersion
 	}
+
 	home, err := ParseRegion(r.Header.Get(RegionHeader))
 	if err != nil {
 		return c, badRegion
 	}
 	c.Home = home
+
 	name, p := c.takeRoom()
 	c.Room = strings.Clone(name) // a session must not retain the whole URL
 	if p == nil && site.isRoomHost() && !site.ServerLogin() {
@@ -147,6 +150,7 @@ func (c *Call) takeRoom() (name string, p *Problem) {
 		name, _ = url.PathUnescape(segment) // isPlainPath has checked the escapes
 		return name, nil
 	}
+
 	if c.Route.HostPerRoom {
 		name, err := c.Route.RoomOfHost(c.request.Host)
 		if err != nil {
@@ -154,6 +158,7 @@ func (c *Call) takeRoom() (name string, p *Problem) {
 		}
 		return name, nil
 	}
+
 	r, ambiguous := c.request, false
 	name, ok := c.Route.Room(c.path, c.query, func(header string) string {
 		if strings.EqualFold(header, "Host") {
@@ -171,8 +176,8 @@ func (c *Call) takeRoom() (name string, p *Problem) {
 	return name, nil
 }
 
-// isPlainPath reports whether every server finds the same segments at the start of a path. Some decode a slash before
-// they resolve "..".
+// isPlainPath reports whether all servers would agree on the leading segments of a path. It checks the decoded path, because some servers
+// decode a slash before they resolve "..".
 func isPlainPath(path string, allowDots bool) bool {
 	if !strings.ContainsAny(path, "%.") {
 		return true
@@ -195,6 +200,7 @@ func (c *Call) takeURLToken(isForNode func(token string) bool) {
 	if !strings.Contains(c.query, "token=") {
 		return
 	}
+
 	var others []string
 	for pair := range strings.SplitSeq(c.query, "&") {
 		if token, ok := strings.CutPrefix(pair, "token="); !ok || !isForNode(token) {
@@ -218,7 +224,8 @@ func bearerOf(authorization string) string {
 	return first
 }
 
-// requiredVersion takes the version from a header, or else from the query. With the server's own login, the query is the server's.
+// requiredVersion takes the backend version from a header, or else from the query. If the app's server checks logins itself, the whole
+// query belongs to that server, and only the header counts.
 func (c *Call) requiredVersion() (version string, inQuery bool) {
 	if header := c.request.Header.Get("Trunkline-Backend-Version"); header != "" {
 		decoded, err := url.PathUnescape(header) // a header cannot hold every text

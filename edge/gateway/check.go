@@ -22,7 +22,8 @@ var (
 	LongURL   = &Problem{Status: http.StatusRequestURITooLong, Code: "bad_request", Message: "The URL exceeds the limit of 16 KiB."}
 	LargeHead = &Problem{Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The headers exceed the limit of 16 KiB or 100 lines."}
 
-	// largeCookies is LargeHead for a person. Any page can set cookies for its parent domain, and so for the hosts of other rooms.
+	// largeCookies is LargeHead as plain text for a person whose browser sends too many cookies. That can happen because any page can set
+	// cookies for its parent domain, and so for the hosts of other rooms.
 	largeCookies = &Problem{
 		Status: LargeHead.Status, Code: LargeHead.Code, asText: true,
 		Message: "Your browser has sent more cookies than this site accepts. Delete the cookies of this site and of its parent domain " +
@@ -48,12 +49,13 @@ func problemOfLargeHead(acceptsPage bool, cookieBytes int) *Problem {
 	return LargeHead
 }
 
-// CheckSize rejects a head that would exceed the limits of package http1, in whichever version it has arrived.
+// CheckSize rejects a request head that would exceed the limits of package http1, whichever HTTP version the request uses.
 func CheckSize(r *http.Request) *Problem {
 	size := len(r.Method) + len(r.RequestURI) + len("  HTTP/1.1\r\n")
 	if size > http1.MaxHead {
 		return LongURL
 	}
+
 	size += len("Host: \r\n\r\n") + len(r.Host)
 	lines := 1
 	for name, values := range r.Header {
@@ -65,6 +67,7 @@ func CheckSize(r *http.Request) *Problem {
 	for name := range r.Trailer {
 		size += len(name) + len(", ")
 	}
+
 	if size > http1.MaxHead || lines > http1.MaxHeaders {
 		return problemOfLargeHead(strings.Contains(r.Header.Get("Accept"), "text/html"), len(list(r.Header, "Cookie")))
 	}
@@ -100,7 +103,7 @@ func IsUpgrade(r *http.Request) bool {
 	return httpguts.HeaderValuesContainsToken(r.Header["Upgrade"], "websocket")
 }
 
-// CheckUpgrade rejects a request that is no opening handshake of RFC 6455.
+// CheckUpgrade rejects a request that is not a valid opening handshake of RFC 6455.
 func CheckUpgrade(r *http.Request) *Problem {
 	key, err := base64.StdEncoding.DecodeString(list(r.Header, "Sec-Websocket-Key"))
 	switch {

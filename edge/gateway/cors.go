@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the node's part in CORS. Where cookies pass, only the app's server may allow credentials, because its answer to a
-// preflight is what protects them against other sites.
+// This file has the node's part in CORS. Where cookies reach the backend, only the app's server may allow credentials, because its answer
+// to a preflight is what protects those cookies against other sites.
 
 const (
 	allowOrigin   = "Access-Control-Allow-Origin"
@@ -34,8 +34,8 @@ func IsPreflight(r *http.Request) bool {
 	return r.Method == http.MethodOptions && r.Header["Origin"] != nil && r.Header["Access-Control-Request-Method"] != nil
 }
 
-// AnswersPreflight reports whether a server's response is meant for a preflight. Many servers allow an origin in every response, and
-// know no preflights.
+// AnswersPreflight reports whether a server's response is a real answer to a preflight. Access-Control-Allow-Origin alone does not show
+// that, because many servers add it to every response without handling preflights.
 func AnswersPreflight(head *wire.ResponseHead) bool {
 	isSpecific := head.Headers.Get(allowMethods) != nil || head.Headers.Get(allowHeaders) != nil
 	return head.Status < http.StatusMultipleChoices && head.Headers.Get(allowOrigin) != nil && isSpecific
@@ -44,8 +44,8 @@ func AnswersPreflight(head *wire.ResponseHead) bool {
 // HasCookies reports whether a cookie can identify the caller to the backend, by itself or through a proxy's login.
 func (s Site) HasCookies(from Peer) bool { return s.Route != nil || from.ViaProxy }
 
-// AllowPreflight sets the headers of the node's own answer to the preflight r. Even with credentials, the page can read the
-// response only if that allows them too.
+// AllowPreflight sets the headers of the node's own answer to the preflight r. Even if it allows credentials, the page can read the
+// later response only if that response allows credentials too.
 func AllowPreflight(header http.Header, r *http.Request, credentials bool) {
 	header.Set("Access-Control-Max-Age", "600")
 	header.Set("Vary", "Access-Control-Request-Method, Access-Control-Request-Headers")

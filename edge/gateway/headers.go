@@ -12,13 +12,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// consoleCookie is the console's login. Browsers send it to every port of its host.
+// consoleCookie is the name of the console's login cookie. Browsers send it to every port of the console's host.
 const consoleCookie = "trunkline_console"
 
-// nameBuffer is longer than each name that this file knows.
+// nameBuffer holds a folded header name. It is longer than every name that this file compares with.
 type nameBuffer [40]byte
 
-// fold returns a header's name in lower case, with hyphens for all punctuation, because CGI and its heirs confuse these.
+// fold returns a header's name in lower case, with hyphens for all punctuation, because CGI and its successors conflate such names.
 func (b *nameBuffer) fold(name string) []byte {
 	folded := b[:min(len(name), len(b))]
 	for i := range folded {
@@ -34,7 +34,7 @@ func (b *nameBuffer) fold(name string) []byte {
 	return folded
 }
 
-// isOfConnection reports whether a header describes only one connection, or the framing on it.
+// isOfConnection reports whether a header is hop-by-hop: it describes only one connection, or the framing on that connection.
 func isOfConnection(folded []byte) bool {
 	switch string(folded) {
 	case "connection", "keep-alive", "proxy-connection", "proxy-authenticate", "proxy-authorization", "te", "trailer", "upgrade",
@@ -67,12 +67,12 @@ func (c *Call) AppendHeaders(dst wire.Headers) wire.Headers {
 	return c.appendForwarded(dst)
 }
 
-// AppendTrailers appends the trailers that the backend gets, after the body has been read. Some servers take them for headers.
+// AppendTrailers appends the trailers that the backend gets, after the body is read. Some servers treat them as headers, so they are filtered.
 func (c *Call) AppendTrailers(dst wire.Headers) wire.Headers {
 	return c.appendFromClient(dst, c.request.Trailer, false)
 }
 
-// appendFromClient appends the fields that a client may set, or that a trusted proxy may.
+// appendFromClient appends the fields that a client may set. If byProxy is true, it also appends those that a trusted proxy may set.
 func (c *Call) appendFromClient(dst wire.Headers, fields http.Header, byProxy bool) wire.Headers {
 	var buffer nameBuffer
 	for name, values := range fields {
@@ -80,7 +80,7 @@ func (c *Call) appendFromClient(dst wire.Headers, fields http.Header, byProxy bo
 		if c.isWithheld(folded) || isInConnection(fields, name) {
 			continue
 		}
-		// A proxy replaces a header of its client only in the usual spelling.
+		// A proxy overwrites its client's header only if that has the usual spelling, so any other spelling may be forged.
 		if bytes.HasPrefix(folded, []byte("x-forwarded-")) && !(byProxy && strings.EqualFold(name[:len(folded)], string(folded))) {
 			continue
 		}
@@ -125,7 +125,8 @@ func isAmbiguous(header http.Header, name string) bool {
 	return isInConnection(header, name)
 }
 
-// appendForwarded takes the host and the prefix from no X-Forwarded header, because most proxies pass a client's on.
+// appendForwarded appends Host and the X-Forwarded headers. It never takes the host or the prefix from an incoming X-Forwarded header,
+// because most proxies pass a client's values on unchanged.
 func (c *Call) appendForwarded(dst wire.Headers) wire.Headers {
 	from := c.From
 	host, trusted := c.host(from.Local)
@@ -135,6 +136,7 @@ func (c *Call) appendForwarded(dst wire.Headers) wire.Headers {
 	if trusted {
 		dst = wire.AppendHeader(dst, "X-Forwarded-Host", host)
 	}
+
 	if from.Addr.IsValid() {
 		dst = append(from.Addr.WithZone("").AppendTo(append(dst, "X-Forwarded-For: "...)), "\r\n"...)
 	}
@@ -148,7 +150,7 @@ func (c *Call) appendForwarded(dst wire.Headers) wire.Headers {
 	return append(dst, "X-Forwarded-Proto: http\r\n"...)
 }
 
-// withoutLogins returns what the backend gets of a client's header.
+// withoutLogins returns a client's header value without the node's login cookies and tokens. ok is false if the header must be dropped.
 func (s Site) withoutLogins(name, value string) (_ string, ok bool) {
 	switch name {
 	case "Cookie":
@@ -175,7 +177,8 @@ func withoutCookies(cookies string, isWithheld func(pair string) bool) string {
 	return strings.TrimSpace(strings.Join(others, ";")) // a longer separator could exceed wire.MaxHead
 }
 
-// isConsoleCookie also finds the cookie in the value of one without a name, which a browser sends without the "=".
+// isConsoleCookie reports whether a pair is the console's cookie. It also finds that cookie in the value of a nameless cookie, which a
+// browser sends without the leading "=".
 func isConsoleCookie(pair string) bool {
 	name, _, _ := strings.Cut(strings.TrimLeft(pair, "= \t"), "=")
 	return strings.TrimSpace(name) == consoleCookie

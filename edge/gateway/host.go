@@ -15,11 +15,13 @@ func (c *Call) host(local netip.Addr) (host string, trusted bool) {
 	if c.Route != nil && (c.Route.Host != "" || strings.HasSuffix(name, ".localhost")) { // the route of 'trunkline dev' takes any host
 		return host, true
 	}
+
 	if c.sites.ClusterHost != nil {
 		if own := c.sites.ClusterHost(host); own != "" {
 			return own, true
 		}
 	}
+
 	if name == "localhost" {
 		return host, local.IsLoopback()
 	}

@@ -46,6 +46,7 @@ func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 		if isOfConnection(folded) || s.Route == nil && changesOrigin(folded) || http1.HasToken(connection, name) {
 			continue
 		}
+
 		switch string(folded) {
 		case "x-accel-redirect", "x-sendfile": // a proxy in front of the node would serve its own files
 			continue
@@ -55,6 +56,7 @@ func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 			}
 			value = s.Route.ConfineCookie(value)
 		}
+
 		ok := true
 		if isRoomHost {
 			value, ok = confineField(folded, value)
@@ -80,6 +82,7 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 	if c.isRoomHost() {
 		c.isolate(dst, head.Status)
 	}
+
 	if c.ServerLogin() || c.TokenInCookie {
 		return
 	}
@@ -106,7 +109,7 @@ func addShared(dst http.Header, name string, values []string) {
 	dst[name] = values
 }
 
-// withToken gives a redirect the token that the node has taken from the request's URL, if it leads to the same site.
+// withToken adds the token from the request's URL to a redirect's location, if that location is on the same site.
 func (c *Call) withToken(location string, status uint16) string {
 	target, _, _ := strings.Cut(location, "#")
 	_, query, hasQuery := strings.Cut(target, "?")
@@ -120,13 +123,14 @@ func (c *Call) withToken(location string, status uint16) string {
 	return target + separator + "token=" + c.Token + location[len(target):]
 }
 
-// staysOnSite reports whether every client resolves a reference to a URL at which the node checks the token and removes it.
+// staysOnSite reports whether every client resolves reference to a URL at which the node checks and removes the token.
 func (c *Call) staysOnSite(reference string) bool {
 	reference, _, _ = strings.Cut(strings.TrimLeft(reference, " "), "?")
 	u, err := url.Parse(reference)
 	if err != nil || strings.Contains(reference, `\`) { // a browser reads a backslash as a slash
 		return false
 	}
+
 	if u.Scheme != "" || strings.HasPrefix(reference, "//") {
 		host, _ := c.host(c.From.Local)
 		isOwnHost := u.Host != "" && (strings.EqualFold(u.Host, host) || strings.EqualFold(u.Host, c.request.Host))
@@ -135,6 +139,7 @@ func (c *Call) staysOnSite(reference string) bool {
 			return false
 		}
 	}
+
 	path := c.request.URL.ResolveReference(u).EscapedPath()
 	return c.Route != nil || isPlainPath(path, false) && strings.HasPrefix(c.sites.withoutPrefix(path), roomPath)
 }

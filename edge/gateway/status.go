@@ -32,8 +32,8 @@ func (c *Call) ForCaller(p *Problem) *Problem {
 	return &plain
 }
 
-// Encode sets the headers of the response, and returns its body. origin is the request's Origin, or empty. Another page's
-// request gets no Problem that depends on a cookie, so any page may read it.
+// Encode sets the headers of the response, and returns its body. origin is the request's Origin, or empty. Any page may read the
+// response, because a cross-origin request never gets a Problem that depends on a cookie.
 func (p Problem) Encode(header http.Header, origin string) (body []byte) {
 	p.Message = cmp.Or(p.Message, http.StatusText(p.Status)+".")
 	body, _ = json.Marshal(p) // strings cannot fail
@@ -43,6 +43,7 @@ func (p Problem) Encode(header http.Header, origin string) (body []byte) {
 		body = []byte(p.Message + "\n")
 		header.Set("Content-Type", "text/plain; charset=utf-8")
 	}
+
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Cache-Control", "no-store")
@@ -83,7 +84,7 @@ func Unavailable(code, message string) *Problem {
 	return &Problem{Status: http.StatusServiceUnavailable, Code: code, Message: message, Header: retrySoon}
 }
 
-// ProblemOf returns the response to a request whose last attempt has ended without one.
+// ProblemOf returns the response to a request whose last attempt has ended with a close code, and without a response from the backend.
 func ProblemOf(code wire.Code, reason string) *Problem {
 	p := &Problem{Status: http.StatusBadGateway, Code: "bad_gateway", Message: cmp.Or(reason, code.Reason())}
 	switch code {
@@ -114,7 +115,7 @@ func ProblemOf(code wire.Code, reason string) *Problem {
 	return p
 }
 
-// AfterHandler returns p for a request that may have taken effect. A status that promises the opposite becomes 502.
+// AfterHandler adapts p for a request that may have taken effect. The statuses 503 and 429 promise that it has not, so they become 502.
 func (p *Problem) AfterHandler() *Problem {
 	if p.Status != http.StatusServiceUnavailable && p.Status != http.StatusTooManyRequests {
 		return p

@@ -54,7 +54,7 @@ func HeadEnd(b []byte, from int) int {
 	}
 }
 
-// ParseUpgrade fills in r from a complete head, and reports whether that is well-formed and asks for a WebSocket. It tolerates
+// ParseUpgrade fills in r from a complete head, and reports whether the head is well-formed and asks for a WebSocket. It tolerates
 // what old WebSocket libraries send.
 func (r *Request) ParseUpgrade(b []byte) (isUpgrade bool) {
 	*r = Request{}
@@ -62,12 +62,14 @@ func (r *Request) ParseUpgrade(b []byte) (isUpgrade bool) {
 	if !r.parseRequestLine(line) {
 		return false
 	}
+
 	r.Fields = make([]Field, 0, min(bytes.Count(b, []byte("\n")), MaxHeaders))
 	for {
 		line, b = nextLine(b)
 		if len(line) == 0 {
 			return isUpgrade
 		}
+
 		f, ok := parseField(line)
 		switch {
 		case !ok, len(r.Fields) == MaxHeaders:
@@ -145,7 +147,7 @@ func nextLine(b []byte) (line, rest []byte) {
 	return bytes.TrimSuffix(line, []byte("\r")), rest
 }
 
-// trim removes spaces and tabs. A proxy would not ignore the other kinds of white space.
+// trim removes spaces and tabs. It keeps other kinds of white space, because a proxy would not ignore them either.
 func trim(b []byte) []byte {
 	for len(b) > 0 && (b[0] == ' ' || b[0] == '\t') {
 		b = b[1:]

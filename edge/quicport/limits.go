@@ -108,6 +108,7 @@ func (p *Port) reserveHandshake(ctx context.Context, info *quic.ClientInfo) (con
 		p.count.Refused.Add(1)
 		return nil, errTooManyHandshakes
 	}
+
 	done := func() { p.handshakes.release(from) }
 	failed := context.AfterFunc(ctx, done)
 	return context.WithValue(ctx, pendingConnKey{}, &pendingConn{count: &p.count, onPanic: p.deps.OnPanic, release: func() {

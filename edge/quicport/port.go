@@ -100,11 +100,13 @@ func New(cfg Config, d Deps) (*Port, error) {
 	case cfg.Handshake <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Window <= 0:
 		return nil, errors.New("quicport: Config.Handshake, MaxHalfOpen and Window must be positive")
 	}
+
 	// Double the rate, because the limiter counts packets and a post-quantum ClientHello spans two packets.
 	p := &Port{cfg: cfg, deps: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.UnvalidatedPerSecond), 2*cfg.UnvalidatedPerSecond)}
 	p.handshakes.byPrefix = make(map[netip.Prefix]int)
 	p.tls.MinVersion = tls.VersionTLS13
 	p.tls.NextProtos = append([]string{Native}, slices.Sorted(maps.Keys(d.Handlers))...)
+
 	window := uint64(cfg.Window)
 	p.quic = &quic.Config{
 		HandshakeIdleTimeout: cfg.Handshake / 2, // quic-go allows twice this time for the whole handshake
@@ -126,11 +128,13 @@ func New(cfg Config, d Deps) (*Port, error) {
 // Serve accepts clients until ctx is done. It then closes the connections and the socket, and waits for the handlers.
 func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	defer func() { _ = socket.Close() }()
+
 	token, reset := quic.TokenGeneratorKey(p.cfg.TokenKey), p.resetKey(socket.LocalAddr())
 	transport := &quic.Transport{
 		Conn: socket, TokenGeneratorKey: &token, StatelessResetKey: &reset,
 		VerifySourceAddress: p.needsRetry, ConnContext: p.reserveHandshake,
 	}
+
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	defer func() { _ = transport.Close() }()
@@ -138,6 +142,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	if err != nil {
 		return fmt.Errorf("listen for QUIC: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for { // keep this loop short: the accept queue holds only 32 connections
@@ -167,6 +172,7 @@ func (p *Port) serveConn(ctx context.Context, conn *quic.Conn) {
 	p.windows.add(conn.Context(), conn, ratelimit.Addr(conn.RemoteAddr()))
 	p.startStreamTimeout(conn)
 	defer CompleteHandshake(conn)
+
 	if other := p.deps.Handlers[conn.ConnectionState().TLS.NegotiatedProtocol]; other != nil {
 		other(ctx, conn)
 		return

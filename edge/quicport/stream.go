@@ -53,8 +53,8 @@ func (s *Stream) Serve(handler func()) {
 	handler()
 }
 
-// Go calls Serve in a new goroutine, which the port waits for. Only a handler that the port still waits for may call Go. A handler that
-// goes on to wait for an idle client should do so in Go and return, which frees the stack that its handshake has grown.
+// Go calls Serve in a new goroutine, which the port waits for. Only a handler that the port still waits for may call Go. A handler should
+// move a long wait for an idle client into Go and then return, which frees the large stack that its handshake has grown.
 func (s *Stream) Go(handler func()) {
 	pendingConnOf(s.conn).handlers.Go(func() { s.Serve(handler) })
 }

@@ -13,8 +13,8 @@ import (
 // grownWindowsPerAddr is the number of connections of one address whose receive window may grow beyond its initial size.
 const grownWindowsPerAddr = 16
 
-// windowLimiter limits the receive windows of an address. quic-go buffers a whole window outside the memory budget, and never
-// shrinks one. A connection whose window may not grow only uploads more slowly.
+// windowLimiter limits how many connections of one address may grow their receive window. quic-go buffers a whole window outside the
+// memory budget, and never shrinks a window. A connection whose window may not grow only uploads more slowly.
 type windowLimiter struct {
 	grown ratelimit.AddrQuota
 

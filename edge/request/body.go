@@ -29,9 +29,9 @@ const (
 	smallBody = 4 << 10
 	// maxBodyRead is the size to which the buffer of a fast upload grows.
 	maxBodyRead = 64 << 10
-	// gatherTime is how long a body of unknown length may take, and still be passed on whole. Many servers take no chunked bodies.
+	// gatherTime is how long the node collects a body of unknown length, to pass it on whole. Many servers accept no chunked bodies.
 	gatherTime = 3 * time.Second
-	// gatherPause is the pause after which such a body streams sooner, because its client may be waiting for a response.
+	// gatherPause is the pause in such a body after which the node starts streaming early, because the client may be awaiting a response.
 	gatherPause = time.Second
 )
 
@@ -49,10 +49,10 @@ func bodyTimeout(message string) *gateway.Problem {
 	return &gateway.Problem{Status: http.StatusRequestTimeout, Code: "timeout", Message: message}
 }
 
-// body reads the body of a request. One goroutine at a time uses it. Each read runs on a goroutine of its own, because net/http
-// cannot interrupt one without ending the request, and the next attempt needs its bytes.
+// body reads the body of a request. One goroutine at a time uses it. Each read runs on a goroutine of its own, because net/http cannot
+// interrupt a read without ending the request, and the next attempt needs the bytes of that read.
 type body struct {
-	request      *request             // the one whose field this is
+	request      *request             // the request that this body belongs to
 	pace         *pace                // nil without rate limits
 	settings     entrance.AppSettings // the app's; zero for an empty body
 	trailerNames string               // the names in the client's header Trailer, joined by commas
@@ -65,7 +65,7 @@ type body struct {
 	backlog *memory.Reservation // counts the input that can pile up between two reads; nil during a read
 
 	done         atomic.Bool // all has been read
-	awaitsClient atomic.Bool // next is waiting
+	awaitsClient atomic.Bool // the method next is waiting for the client
 }
 
 type readResult struct {
@@ -96,18 +96,21 @@ func (b *body) awaitPace(isWanted bool) {
 	chans.Sleep(r.ctx, wait)
 }
 
-// begin reads the body if it fits into one message and is known to, or arrives within gatherTime.
+// begin reads the whole body if its announced length fits into one message. If the length is unknown, it reads what arrives within
+// gatherTime, up to about one message. Whatever remains is streamed later.
 func (b *body) begin() *gateway.Problem {
 	r := b.request
 	length := b.request.http.ContentLength
 	if length == 0 {
 		return nil
 	}
+
 	b.settings = r.srv.deps.Settings(r.join.App)
 	if len(r.http.Trailer) > 0 {
 		b.trailerNames = strings.Join(slices.Sorted(maps.Keys(r.http.Trailer)), ", ")
 	}
 	_ = http.NewResponseController(r.w).EnableFullDuplex()
+
 	switch {
 	case length > b.settings.MaxBody:
 		return b.problemOf(errBodyTooLarge)
@@ -142,7 +145,8 @@ func (b *body) framing(streams bool) (lines wire.Headers) {
 	return nil
 }
 
-// invite sends status 100 if the client waits for it. The first read would too, but could collide with an interim response.
+// invite sends status 100 if the client waits for it. net/http would send it on the first read, but that could collide with an interim
+// response.
 func (b *body) invite() {
 	if r := b.request; !b.invited && !b.done.Load() && r.http.Header["Expect"] != nil && r.http.ProtoAtLeast(1, 1) {
 		r.w.WriteHeader(http.StatusContinue)
@@ -150,7 +154,8 @@ func (b *body) invite() {
 	b.invited = true
 }
 
-// maxPause is how far a body that is read whole may fall behind. The memory budget evicts a large one sooner if it has to.
+// maxPause is how far a body that is read whole may fall behind minBodyRate. If memory is short, the memory budget evicts a large body
+// sooner.
 func (b *body) maxPause() time.Duration {
 	return max(b.request.srv.cfg.RequestTimeout, entrance.HandshakeTimeout)
 }
@@ -159,12 +164,12 @@ func (b *body) readSmall() *gateway.Problem {
 	r := b.request
 	b.size = r.http.ContentLength
 	b.kept.bytes = memory.TakeBuffer(int(b.size))[:b.size]
-	_ = http.NewResponseController(r.w).SetReadDeadline(time.Now().Add(b.maxPause())) // it ends with the body
+	_ = http.NewResponseController(r.w).SetReadDeadline(time.Now().Add(b.maxPause())) // the deadline ends with the body
 	if _, err := io.ReadFull(r.http.Body, b.kept.bytes); err != nil {
 		return b.problemOf(err)
 	}
 	b.done.Store(true)
-	b.pace.charge(r.srv, 0, int(b.size)) // the next request waits
+	b.pace.charge(r.srv, 0, int(b.size)) // the wait applies to the next request
 	return nil
 }
 
@@ -173,6 +178,7 @@ func (b *body) gather() *gateway.Problem {
 	defer cancel()
 	pause := time.AfterFunc(gatherPause, cancel)
 	defer pause.Stop()
+
 	b.invite()
 	for !b.done.Load() && b.size <= int64(b.request.maxMessage) {
 		part, err := b.next(ctx)
@@ -205,24 +211,27 @@ func (b *body) readWhole() *gateway.Problem {
 		case b.done.Load():
 			return nil
 		}
+
 		b.invite()
 		part, err := b.next(r.ctx)
 		if err != nil {
 			return cmp.Or(r.stopped.Load(), b.problemOf(err))
 		}
 		b.kept.add(part)
+
 		left := min(time.Until(deadline)+time.Duration(len(part))*time.Second/minBodyRate, b.maxPause())
 		deadline = time.Now().Add(left)
 		timer.Reset(left)
 	}
 }
 
-// next returns the next bytes, which are valid until the next call. After errReadCanceled, a later call loses nothing.
+// next returns the next bytes of the body, which are valid until the next call. After errReadCanceled, a later call loses no bytes.
 func (b *body) next(ctx context.Context) ([]byte, error) {
 	b.releaseBacklog()
 	if b.reading == nil {
 		b.startRead()
 	}
+
 	b.awaitsClient.Store(true)
 	defer b.awaitsClient.Store(false)
 	var result readResult
@@ -231,6 +240,7 @@ func (b *body) next(ctx context.Context) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, errReadCanceled
 	}
+
 	b.reading = nil
 	b.buffer = b.buffer[:result.n]
 	b.size += int64(result.n)
@@ -245,7 +255,8 @@ func (b *body) next(ctx context.Context) ([]byte, error) {
 	return b.buffer, result.err
 }
 
-// startRead takes a larger buffer if the last read has filled its own, so that a slow client uses little memory.
+// startRead starts a read in a new goroutine. The buffer grows only if the last read has filled it, so that a slow client uses little
+// memory.
 func (b *body) startRead() {
 	size := min(max(len(b.buffer)+1, maxUncharged), maxBodyRead)
 	memory.ReturnBuffer(b.buffer)
@@ -259,7 +270,8 @@ func (b *body) startRead() {
 	}()
 }
 
-// reserveBacklog counts what can pile up on the node until the next read. A request that waits for its client reserves none of it.
+// reserveBacklog reserves memory for the input that can pile up on the node until the next read. A request that is waiting for its client
+// holds no such reservation.
 func (b *body) reserveBacklog() {
 	r := b.request
 	size := int64(cap(b.buffer))
@@ -268,6 +280,7 @@ func (b *body) reserveBacklog() {
 	} else if r.http.ProtoMajor == 2 {
 		size += min(length-b.size, streamWindow)
 	}
+
 	if b.backlog != nil || b.done.Load() || size <= maxUncharged {
 		return
 	}
@@ -318,18 +331,20 @@ var problemNoMemory = gateway.Unavailable("busy", "The node has no memory for th
 
 // keptBody is the copy of a request's body from which each attempt starts. It counts against the memory budget.
 type keptBody struct {
-	request *request            // the one whose body this is
+	request *request            // the request that this body belongs to
 	bytes   []byte              // pooled; nil once dropped
 	dropped bool                // bytes lacks something that the client has sent
 	memory  *memory.Reservation // nil while bytes is small
 	evicted chan struct{}       // closed when the budget has taken the memory back; nil without a reservation
 }
 
-// add reserves memory as the bytes arrive, so that announcing a large body costs nothing. If it fails, the copy is dropped.
+// add appends part to the copy. It reserves memory only as the bytes arrive, so that announcing a large body costs nothing. If there is
+// no memory, it drops the copy and returns false.
 func (k *keptBody) add(part []byte) (ok bool) {
 	if k.dropped {
 		return false
 	}
+
 	if size := len(k.bytes) + len(part); size > cap(k.bytes) {
 		grown := memory.TakeBuffer(max(size, min(2*cap(k.bytes), k.request.maxMessage)))
 		fits := cap(grown) <= maxUncharged
@@ -345,6 +360,7 @@ func (k *keptBody) add(part []byte) (ok bool) {
 		memory.ReturnBuffer(k.bytes)
 		k.bytes = grown
 	}
+
 	k.bytes = append(k.bytes, part...)
 	return true
 }
@@ -355,7 +371,7 @@ func (k *keptBody) reserve(size int) bool {
 		k.evicted = evicted
 		k.memory = r.srv.deps.Memory.Reserve(r.consumer, min(r.http.ContentLength, int64(r.maxMessage)), func() {
 			close(evicted)
-			if !r.sent.Load() { // otherwise the request only loses its repeats
+			if !r.sent.Load() { // once the body is sent, the request only loses the ability to be repeated
 				r.stop(problemNoMemory)
 			}
 		})

@@ -12,16 +12,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxInbox is above what a backend can queue within wire.MaxWindow, or within wire.ResponseWindow in messages of one byte.
+// maxInbox exceeds the bytes that a backend can queue within wire.MaxWindow, or within wire.ResponseWindow in messages of one byte.
 const maxInbox = 8 * wire.ResponseWindow
 
 // RefusalBadResponse ends an attempt whose backend has broken the protocol. It is read-only.
 var RefusalBadResponse = &entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is malformed", ByBackend: true}
 
-// inbox is the entrance.Responder of one attempt. It takes the backend's messages from the reader of a tunnel or a link, which must never
-// wait for a client, to the request's handler.
+// inbox is the entrance.Responder of one attempt. It queues the backend's messages for the request's handler, because the reader of a
+// tunnel or a link must never wait for a client.
 type inbox struct {
-	conn       memory.Charger // pays for large buffers
+	conn       memory.Charger // large buffers are charged to it
 	changed    chan struct{}  // wakes the handler after Flush or End
 	acked      atomic.Uint64  // the last message of the request's body that the backend has read
 	ackArrived chan struct{}  // wakes the upload when acked has risen
@@ -31,7 +31,7 @@ type inbox struct {
 	ended *entrance.Refusal // the first cause of the end, after which no message is queued; nil before
 }
 
-// messageQueue is a pooled buffer in which each message follows its length.
+// messageQueue is a pooled buffer in which each message is preceded by its length in 4 bytes.
 type messageQueue []byte
 
 func (q messageQueue) all(yield func(message []byte) bool) {
@@ -64,6 +64,7 @@ func (in *inbox) Deliver(message []byte) {
 	if in.ended != nil {
 		return
 	}
+
 	before := in.queue.chargedSize()
 	in.queue = binary.BigEndian.AppendUint32(memory.Grow(in.queue, 4+len(message)), uint32(len(message)))
 	in.queue = append(in.queue, message...)

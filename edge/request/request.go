@@ -27,7 +27,7 @@ type request struct {
 	body body                // during an upload, only its goroutine reads it
 
 	admittedAt     time.Time   // zero unless admit has succeeded
-	hasDefaultCORS bool        // a preflight that the node answers unless the server does; never with the server's own login
+	hasDefaultCORS bool        // the request is a preflight that the node answers unless the server does; never with a server login
 	streams        bool        // the attempts have wire.RequestStreamed
 	isLong         bool        // the request is in openRequests.long
 	timeout        *time.Timer // for the response's head; each part of an upload restarts it; nil before run
@@ -45,9 +45,11 @@ func serveRoom(c *Conn, w http.ResponseWriter, req *http.Request, site gateway.S
 	r.init(req.Context(), c.srv, req)
 	r.body.init(r)
 	defer r.close()
+
 	c.activity.CompareAndSwap(connActive, connResponding)
 	c.requests.Add(1)
 	defer c.requests.Add(-1)
+
 	p := r.prepare(site)
 	if p != nil {
 		r.fail(p)
@@ -60,12 +62,13 @@ func serveRoom(c *Conn, w http.ResponseWriter, req *http.Request, site gateway.S
 	r.delayReset()
 }
 
-// respond passes on the room's response, or else answers for the node.
+// respond passes on the room's response, or else sends the node's own error response.
 func (r *request) respond() {
 	f := r.run()
 	if f != nil && f.verdict == delivery.SendWhole && !r.hasDefaultCORS {
 		f = r.runWhole()
 	}
+
 	if f == nil {
 		return
 	}
@@ -93,11 +96,14 @@ func (r *request) prepare(site gateway.Site) *gateway.Problem {
 	if p != nil {
 		return p
 	}
+
 	p = r.body.begin()
 	if p != nil && p.Status == http.StatusRequestEntityTooLarge {
 		r.reportToAgent(p.Message)
 	}
-	// Only an agent gets a streamed request, which keeps a preflight from an SDK's handler, where it could act as the request itself.
+
+	// A preflight is marked as streamed, because only an agent gets streamed requests. That keeps it from an SDK's handler, where it could
+	// be mistaken for the request itself.
 	r.streams = !r.body.isWhole() || r.hasDefaultCORS
 	if r.http.Method == http.MethodGet && wire.IsLongPoll(r.http.RequestURI) {
 		r.endless.Store(true)
@@ -156,11 +162,13 @@ func (r *request) attempt() *Failure {
 	if r.stopped.Load() != nil {
 		return r.giveUp()
 	}
+
 	r.join.Request = r.head(r.streams)
 	account, closeAccount := r.responseAccount()
 	defer closeAccount()
 	in := newInbox(account)
 	defer in.close()
+
 	channel, why := r.srv.deps.Router.Request(r.ctx, &r.join, in)
 	if why != nil {
 		return r.noChannel(why)
@@ -169,6 +177,7 @@ func (r *request) attempt() *Failure {
 	if complete {
 		return nil
 	}
+
 	if r.answered.Load() {
 		r.fate.Answered()
 	}
@@ -202,6 +211,7 @@ func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, 
 			channel.Cancel(wire.CodeGoingAway, "")
 		}
 	}()
+
 	if r.streams {
 		r.srv.requests.addLong(r)
 		stopUpload := startUpload(r, channel, in)
@@ -211,11 +221,12 @@ func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, 
 		r.sent.Store(sent)
 		channel.Flush()
 	}
+
 	response := response{request: r, channel: channel, in: in}
 	return response.relay()
 }
 
-// reportToAgent lets the room's agent log a body that the node has refused. It does not wait for that.
+// reportToAgent lets the room's agent log a body that the node has refused. It sends the report in the background.
 func (r *request) reportToAgent(reason string) {
 	s := r.srv
 	join := r.join
@@ -223,10 +234,12 @@ func (r *request) reportToAgent(reason string) {
 	if !isDue {
 		return
 	}
+
 	join.Request = r.head(true)
 	join.Fate = new(delivery.Request)
 	ignored := newInbox(r.conn.pc)
 	ignored.close()
+
 	s.deps.Tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(r.conn.ctx, time.Second)
 		defer cancel()
@@ -244,6 +257,7 @@ func (r *request) fail(p *gateway.Problem) {
 		r.allowPreflight(!r.HasCookies(r.From))
 		return
 	}
+
 	r.count(p.Status)
 	if p == problemNoMemory {
 		r.srv.deps.Counters.Refused.Add("memory", 1)
@@ -251,10 +265,11 @@ func (r *request) fail(p *gateway.Problem) {
 	if p.Status == http.StatusRequestEntityTooLarge {
 		r.srv.deps.WarnOfSize(r.join.App, p.Message)
 	}
+
 	r.decideOnConnection(p.Code == wire.CodeRestart.String())
 	isEventSource := r.http.Method == http.MethodGet && r.http.Header.Get("Accept") == "text/event-stream"
 	if isEventSource && (p.Status == http.StatusTooManyRequests || p.Status >= http.StatusBadGateway) {
-		r.abortWithoutStatus() // it would give up for good after any status other than 200
+		r.abortWithoutStatus() // an EventSource stops reconnecting after any status other than 200
 	}
 	writeProblem(r.w, r.http, r.ForCaller(p))
 }
@@ -269,7 +284,8 @@ func (r *request) allowPreflight(credentials bool) {
 // body would precede the next request. In HTTP/2, net/http sends GOAWAY instead of the header.
 func (r *request) decideOnConnection(nodeLeaves bool) {
 	isUnread := r.http.ProtoMajor == 1 && !r.body.done.Load()
-	// net/http hides a length beside chunks, and chunks in HTTP/1.0, by which a proxy could find another end of the body (RFC 9112 §6.1).
+	// net/http hides a Content-Length that accompanies chunked encoding, and chunked encoding in HTTP/1.0. In either case a proxy could
+	// disagree about where the body ends (RFC 9112 §6.1).
 	isAmbiguous := r.From.ViaProxy && (len(r.http.TransferEncoding) > 0 || !r.http.ProtoAtLeast(1, 1))
 	if nodeLeaves || r.srv.deps.Draining() || isUnread || isAmbiguous {
 		r.w.Header().Set("Connection", "close")
@@ -286,7 +302,7 @@ func (r *request) delayReset() {
 	}
 }
 
-// abort ends the handler, so that the client cannot take the response for complete.
+// abort ends the handler with a panic, so that the client cannot mistake the response for a complete one.
 func (r *request) abort() {
 	if r.answered.Load() && !r.http.ProtoAtLeast(1, 1) { // an orderly close would end the body
 		r.conn.reset()
@@ -328,13 +344,14 @@ func (r *request) acquire() (p *gateway.Problem) {
 	return r.acquireRoom()
 }
 
-// responseAccount returns what pays for a response that the client does not read. A stream of HTTP/2 has its own account, because
-// its connection may carry the requests of other users.
+// responseAccount returns the memory account for the part of a response that the client has not read. An HTTP/2 stream has its own
+// account, because its connection may carry the requests of other users.
 func (r *request) responseAccount() (_ memory.Charger, closeAccount func()) {
 	if r.http.ProtoMajor == 1 {
 		r.conn.pc.SetConsumer(r.consumer)
 		return r.conn.pc, func() {}
 	}
+
 	var ended sync.Once // an eviction must not use the ResponseWriter of a handler that has returned
 	account := r.srv.deps.Memory.Account(func() {
 		ended.Do(func() {
@@ -342,6 +359,7 @@ func (r *request) responseAccount() (_ memory.Charger, closeAccount func()) {
 			_ = http.NewResponseController(r.w).SetWriteDeadline(time.Unix(1, 0))
 		})
 	})
+
 	account.SetConsumer(r.consumer)
 	return account, func() {
 		ended.Do(func() {})
@@ -358,7 +376,7 @@ func (r *request) sendAway() {
 	}
 }
 
-// letStay takes the time limit of sendAway back.
+// letStay cancels the time limit that sendAway has set.
 func (r *request) letStay() {
 	timer := r.sentAway.Swap(nil)
 	if timer != nil {

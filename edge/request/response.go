@@ -33,11 +33,12 @@ type response struct {
 	next            responsePart // only advances
 	mayHaveTrailers bool         // an empty message ends the body; false before the head
 	left            int64        // bytes of the body that are still due, or gateway.UnknownLength; 0 before the head
-	messages        uint64       // those taken from the inbox
-	unacked         int          // the cost of those that the backend has not seen confirmed
+	messages        uint64       // the number of messages taken from the inbox
+	unacked         int          // the cost of the messages that have not yet been confirmed to the backend
 }
 
-// relay returns when the response is complete, or else with the end of the attempt. That is nil if the request has ended first.
+// relay writes the backend's messages to the client until the response is complete or the attempt ends. why is the cause of that end, or
+// nil if the request has ended first.
 func (s *response) relay() (complete bool, why *entrance.Refusal) {
 	r := s.request
 	for {
@@ -53,12 +54,14 @@ func (s *response) relay() (complete bool, why *entrance.Refusal) {
 			continue
 		case <-s.in.changed:
 		}
+
 		queue, ended := s.in.take()
 		ok := s.write(queue)
 		s.in.recycle(queue)
 		if ok && (s.next == partNone || s.next != partHead && ended != nil && ended.Code == wire.CodeNormal && s.left <= 0) {
 			return true, nil
 		}
+
 		flushed := s.flush()
 		if !flushed || !ok {
 			return false, RefusalBadResponse
@@ -66,6 +69,7 @@ func (s *response) relay() (complete bool, why *entrance.Refusal) {
 		if ended != nil {
 			return false, ended
 		}
+
 		if s.unacked >= wire.ResponseWindow/4 {
 			s.unacked = 0
 			s.channel.Received(s.messages)
@@ -73,7 +77,7 @@ func (s *response) relay() (complete bool, why *entrance.Refusal) {
 	}
 }
 
-// write returns false if a message is invalid, or the client does not take it.
+// write sends the queued messages to the client. It returns false if a message is invalid, or if a write fails.
 func (s *response) write(queue messageQueue) (ok bool) {
 	ok = true
 	for message := range queue.all {
@@ -104,7 +108,7 @@ func (s *response) setDeadline(t time.Time) {
 	}
 }
 
-// flush sends an unfinished response so far.
+// flush sends what has been written of an unfinished response.
 func (s *response) flush() (ok bool) {
 	defer s.setDeadline(time.Time{})
 	r := s.request
@@ -131,16 +135,19 @@ func (s *response) writeHead(message []byte) (ok bool) {
 		r.allowPreflight(false)
 		return true
 	}
+
 	r.answered.Store(true)
 	r.count(int(head.Status))
 	if !r.streams {
 		r.body.free()
 	}
+
 	header["Content-Type"] = nil // keeps net/http from guessing one
 	r.SetResponseHeaders(header, &head)
 	r.decideOnConnection(false)
 	s.setFraming(header, &head, len(body))
 	r.w.WriteHeader(int(head.Status))
+
 	if r.http.Method == http.MethodHead || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified {
 		s.next = partNone
 		return true
@@ -157,7 +164,7 @@ func (s *response) writeInterim(head *wire.ResponseHead) {
 	}
 }
 
-// setFraming sets the headers that tell where the body ends. first is the size of its part in the head's message.
+// setFraming sets the headers that tell where the body ends. first is the number of body bytes in the same message as the head.
 func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first int) {
 	r := s.request
 	isWhole := head.Flags&wire.ResponseWhole != 0
@@ -170,14 +177,16 @@ func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first
 			}
 		}
 	}
+
 	switch {
 	case isWhole && (first > 0 || r.http.Method != http.MethodHead):
 		s.left = int64(first)
-	case header["Trailer"] != nil: // in HTTP/1.1, only a chunked body can have them
+	case header["Trailer"] != nil: // in HTTP/1.1, only a chunked body can have trailers
 		s.left = gateway.UnknownLength
 	default:
 		s.left = gateway.LengthOf(head.Headers)
 	}
+
 	if head.Status == http.StatusNoContent || head.Status == http.StatusNotModified {
 		return
 	}
@@ -208,14 +217,16 @@ func (s *response) writeTrailers(lines wire.Headers) (ok bool) {
 	if !lines.Valid() || len(lines) > wire.MaxHead || s.left > 0 {
 		return false
 	}
+
 	r := s.request
 	trailers := http.Header{}
 	r.CopyFields(trailers, lines)
-	ok = http.NewResponseController(r.w).Flush() == nil // or net/http would give a short body a length, and no trailers
+	ok = http.NewResponseController(r.w).Flush() == nil // otherwise net/http would give a short body a length, and no trailers
 	clear(r.w.Header())
 	for name, values := range trailers {
 		r.w.Header()[http.TrailerPrefix+name] = values
 	}
+
 	s.next = partNone
 	return ok
 }

@@ -19,8 +19,8 @@ var problemLargeHTTP2Trailers = &gateway.Problem{
 	Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The trailers exceed the limit of 16 KiB.",
 }
 
-// upload sends a streamed body in one attempt, within a window. It has its own goroutine, so that a client which reads
-// the response only after its last byte still gets there.
+// upload sends a streamed body in one attempt, within a flow-control window. It has its own goroutine, so that it keeps going for a
+// client that reads the response only after sending its last byte.
 type upload struct {
 	request *request
 	body    *body // the request's, which the upload owns until its stop
@@ -30,8 +30,8 @@ type upload struct {
 	window  inflight.Window // the messages that the backend has yet to read
 }
 
-// startUpload returns when the backend has the first message, so that no client is asked for a body which its backend cannot take.
-// stop waits for the upload's goroutine.
+// startUpload sends the first, empty message, and then uploads the body in a new goroutine. It asks the client for the body only after
+// that message, so that no client sends a body which its backend cannot take. stop waits for the goroutine.
 func startUpload(r *request, channel entrance.Attempt, in *inbox) (stop func()) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	u := &upload{request: r, body: &r.body, channel: channel, in: in, ctx: ctx}
@@ -40,6 +40,7 @@ func startUpload(r *request, channel entrance.Attempt, in *inbox) (stop func()) 
 	if !opened {
 		return cancel
 	}
+
 	r.body.invite()
 	ended := make(chan struct{})
 	go func() {
@@ -61,6 +62,7 @@ func (u *upload) run() {
 	if !sent {
 		return
 	}
+
 	for !b.done.Load() {
 		wait := b.pace.charge(r.srv, 0, 0)
 		if wait > 0 {
@@ -69,6 +71,7 @@ func (u *upload) run() {
 				return
 			}
 		}
+
 		part, err := b.next(u.ctx)
 		if err == errReadCanceled {
 			return
@@ -76,6 +79,7 @@ func (u *upload) run() {
 			u.fail(err)
 			return
 		}
+
 		b.reserveBacklog()
 		u.keep(part)
 		r.timeout.Reset(r.srv.cfg.RequestTimeout)
@@ -84,6 +88,7 @@ func (u *upload) run() {
 			return
 		}
 	}
+
 	if trailers := r.AppendTrailers(nil); len(trailers) > http1.MaxHead {
 		r.stop(problemLargeHTTP2Trailers)
 	} else if !trailers.Valid() {
@@ -91,7 +96,7 @@ func (u *upload) run() {
 	} else {
 		u.send(wire.BodyEnd, trailers)
 		u.channel.Flush()
-		for acked := true; acked; { // the server may need long for the last window
+		for acked := true; acked; { // the server may take a long time to read the last window
 			acked = u.awaitAck()
 		}
 	}
@@ -108,7 +113,8 @@ func (u *upload) fail(err error) {
 	r.stop(u.body.problemOf(err))
 }
 
-// keep copies a body for as long as it may be repeated. Even a large one is, if the backend has handed it back unread.
+// keep adds part to the copy of the body, for as long as the request may be repeated. Even a request with a large body is repeated, if
+// the backend has returned it unread.
 func (u *upload) keep(part []byte) {
 	r := u.request
 	b := u.body
@@ -143,7 +149,7 @@ func (u *upload) send(kind byte, content []byte) bool {
 	return u.channel.Send(u.ctx, message)
 }
 
-// awaitWindow returns false if the attempt has ended.
+// awaitWindow waits until the window has space. It returns false if the attempt has ended.
 func (u *upload) awaitWindow() bool {
 	u.window.Acked(u.in.acked.Load())
 	for u.window.IsFull() {

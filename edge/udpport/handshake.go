@@ -26,7 +26,7 @@ const (
 	maxHandshakeRecords = 64
 	// handshakeQueueSize is the number of packets that may wait for a handshake's goroutine.
 	handshakeQueueSize = 32
-	// handshakeBacklog limits the goroutines, beyond Config.MaxHalfOpen, whose handshake has yet to begin or was just evicted.
+	// handshakeBacklog is how many goroutines may exist beyond Config.MaxHalfOpen, for handshakes that have yet to begin or were just evicted.
 	handshakeBacklog = 128
 )
 
@@ -47,6 +47,7 @@ func (l *listener) handleHandshake(ctx context.Context, from *path, b []byte) {
 	if len(records) == 0 || slices.ContainsFunc(records, isLate) {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	packets := l.handshakes[from.AddrPort()]
@@ -62,6 +63,7 @@ func (l *listener) handleHandshake(ctx context.Context, from *path, b []byte) {
 			}
 		})
 	}
+
 	chans.TrySend(packets, bytes.Clone(b))
 }
 
@@ -73,6 +75,7 @@ func (l *listener) handshake(ctx context.Context, from *path, packets <-chan []b
 		defer l.mu.Unlock()
 		delete(l.handshakes, from.AddrPort())
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Handshake)
 	defer cancel()
 	if evicted, ok := l.halfOpen.Add(&cancel, l.cfg.MaxHalfOpen); ok {
@@ -80,6 +83,7 @@ func (l *listener) handshake(ctx context.Context, from *path, packets <-chan []b
 		l.count.Evicted.Add(1)
 	}
 	defer l.halfOpen.Remove(&cancel)
+
 	s, err := l.establish(ctx, from, packets)
 	if err != nil {
 		l.count.Failed.Add(1)
@@ -87,8 +91,8 @@ func (l *listener) handshake(ctx context.Context, from *path, packets <-chan []b
 	return s
 }
 
-// establish negotiates a connection and registers it. The node's last flight leaves only after that, so the client's first data finds
-// the connection.
+// establish negotiates a connection and registers it. It sends the node's last flight only after the registration, so that the client's
+// first data finds the connection.
 func (l *listener) establish(ctx context.Context, from *path, packets <-chan []byte) (s *Stream, err error) {
 	began, id := time.Now(), dtls.RandomCIDGenerator(idSize)()
 	server, err := dtls.DetachedServer(from, l.dtlsOptions(id)...)
@@ -100,10 +104,12 @@ func (l *listener) establish(ctx context.Context, from *path, packets <-chan []b
 			_ = server.Close()
 		}
 	}()
+
 	lastFlight, err := l.negotiate(ctx, server, from, packets)
 	if err != nil {
 		return nil, err
 	}
+
 	state, _ := server.ConnectionState()
 	c := &secureConn{l: l, dtls: server, addr: from, id: binary.BigEndian.Uint64(id), shares: state.NegotiatedProtocol == NativeShared}
 	c.drainLocked() // data that overtook the client's Finished counts as lost
@@ -111,6 +117,7 @@ func (l *listener) establish(ctx context.Context, from *path, packets <-chan []b
 	if took := time.Since(began); took < time.Second { // a longer handshake may include retransmissions
 		c.stream.rtt = took / 2 // the handshake takes two round trips: the cookie exchange and the key exchange
 	}
+
 	if !l.register(c.stream, c.id, from.AddrPort()) {
 		return nil, errors.New("the port has stopped, or the connection ID is taken")
 	}
@@ -134,10 +141,12 @@ func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, fro
 				flight = append(flight, e.Datagrams...)
 			}
 		}
+
 		l.sendFlight(from, flight) // after an error, this is the alert
 		if err != nil {
 			return nil, err
 		}
+
 		select {
 		case b := <-packets:
 			err = server.HandleDatagram(b, from)

@@ -48,6 +48,7 @@ func (l *listener) findOrCreateStream(ctx context.Context, id uint64, from *path
 	if s != nil || l.connectionID(from, uint32(id>>32)) != id || !startsStream(datagram) {
 		return nil
 	}
+
 	c := &plainConn{l: l, id: id, addr: from}
 	c.stream = l.newStream(c)
 	if !l.register(c.stream, id, netip.AddrPort{}) {

@@ -36,6 +36,7 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	if offset < r.next {
 		b, offset = b[r.next-offset:], r.next
 	}
+
 	s := span{offset, end}
 	first := slices.IndexFunc(r.outOfOrder, func(l span) bool { return l.to >= s.from })
 	if first < 0 {
@@ -49,10 +50,12 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	if last == first && offset > r.next && len(r.outOfOrder) == maxSpans {
 		return false
 	}
+
 	if size := int(end - r.read); size > len(r.buf) {
 		r.buf = memory.Grow(r.buf, size-len(r.buf))[:size]
 	}
 	copy(r.buf[offset-r.read:], b)
+
 	if s.from > r.next {
 		r.outOfOrder = slices.Replace(r.outOfOrder, first, last, s)
 		return false

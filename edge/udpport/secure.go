@@ -31,6 +31,7 @@ func (l *listener) handleDTLS(ctx context.Context, from *path, b []byte) {
 		s = l.byAddr[from.AddrPort()]
 	}
 	l.mu.Unlock()
+
 	if s != nil {
 		s.conn.(*secureConn).handlePacket(from, b)
 	} else {
@@ -50,7 +51,7 @@ func isEncrypted(record []byte) bool { return binary.BigEndian.Uint16(record[epo
 type secureConn struct {
 	l      *listener
 	stream *Stream
-	id     uint64 // the client is free not to use it
+	id     uint64 // the connection ID, which the client need not use
 	shares bool   // the client accepts several records in one packet
 
 	mu      sync.Mutex // locked after the stream's lock, and before the listener's
@@ -60,8 +61,8 @@ type secureConn struct {
 	ended   bool
 }
 
-// handlePacket drops unencrypted records, because anyone can forge them, and the library would buffer and answer those of a handshake.
-// A client that lacks the last flight also repeats its Finished, which is encrypted.
+// handlePacket delivers the datagrams in a packet's records. It drops unencrypted records, because anyone can forge them, and the library
+// would buffer and answer forged handshake records. A client that has missed the last flight also repeats its encrypted Finished.
 func (c *secureConn) handlePacket(from *path, packet []byte) {
 	defer panics.RecoverAndClose(c.stream, c.stream.onPanic)
 	for _, record := range splitRecords(packet) {
@@ -81,8 +82,8 @@ func (c *secureConn) handlePacket(from *path, packet []byte) {
 
 // handleRecord returns the datagram in a record, if it has one, and reports whether the connection must end.
 //
-// The library buffers up to 2 MB of encrypted handshake records, and a connection ID hides their type. But it answers each with its
-// last flight, so a limit on those repeats bounds the buffer.
+// The library buffers up to 2 MB of encrypted handshake records, and a connection ID hides their type from the port. But the library
+// answers each such record by repeating its last flight, so a limit on those repeats bounds the buffer.
 func (c *secureConn) handleRecord(from *path, record []byte) (datagram []byte, ended bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,21 +120,24 @@ func (c *secureConn) queue(datagram []byte) {
 	if _, err := c.dtls.Write(datagram); err != nil {
 		return
 	}
+
 	e := c.dtls.NextEvent() // all earlier events are drained, so this one has the record
 	if e.Kind != dtls.DetachedWriteDatagrams {
 		return
 	}
+
 	// The library shows that the client has moved only by the address to which it sends data.
 	if to := e.Addr.(*path); to != c.addr {
 		c.l.move(c.stream, c.addr.AddrPort(), to.AddrPort())
 		c.addr = to
 	}
+
 	if c.shares {
 		c.l.out.addRecord(c.addr, e.Datagrams[0])
 	} else {
 		c.l.out.add(c.addr, e.Datagrams[0])
 	}
-	c.drainLocked() // the library reuses its queue only once it has reported it empty
+	c.drainLocked() // the library reuses its event queue only after reporting that the queue is empty
 }
 
 func (c *secureConn) flush() { c.l.out.flush() }

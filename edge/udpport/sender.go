@@ -90,9 +90,11 @@ func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 		}
 		return false
 	}
+
 	if !s.sampleStart.IsZero() && n >= s.sampleEnd {
 		s.updateRTT(now.Sub(s.sampleStart))
 	}
+
 	got, full := int(n-s.acked), len(s.buf) > s.window-maxSegmentSize
 	s.buf = s.buf[:copy(s.buf, s.buf[got:])]
 	if len(s.buf) == 0 {
@@ -101,6 +103,7 @@ func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 	}
 	s.acked, s.next = n, max(s.next, n)
 	s.duplicateAckCount, s.timeouts, s.waitingSince, s.retransmitAt = 0, 0, now, now.Add(s.retransmitTimeout())
+
 	switch {
 	case s.recoveryEnd > 0 && n >= s.recoveryEnd:
 		s.recoveryEnd, s.window = 0, s.threshold

@@ -131,12 +131,14 @@ func (o *outbox) flush() {
 	if empty {
 		return
 	}
+
 	o.sendMu.Lock()
 	defer o.sendMu.Unlock()
 	o.mu.Lock()
 	batch := o.waiting
 	o.waiting, o.spare = o.spare, batch[:0]
 	o.mu.Unlock()
+
 	for rest := batch; len(rest) > 0; {
 		n, _ := o.conn.WriteBatch(rest, 0)
 		rest = rest[max(n, 1):]

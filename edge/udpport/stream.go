@@ -103,6 +103,7 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 	if s.err != nil {
 		return false
 	}
+
 	changed := s.out.handleAck(ack, len(b) == 0, now)
 	if len(b) > 0 {
 		s.unackedSegments++
@@ -114,6 +115,7 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 			s.ackTimer = armTimer(s.ackTimer, ackDelay, s.sendDelayedAck)
 		}
 	}
+
 	s.sendLocked(now)
 	if changed {
 		s.changed.Broadcast()
@@ -147,6 +149,7 @@ func (s *Stream) sendLocked(now time.Time) {
 		}
 		s.sendSegmentLocked(offset, b)
 	}
+
 	if len(s.out.buf) > 0 && (s.resendAt.IsZero() || s.out.retransmitAt.Before(s.resendAt)) {
 		s.resendAt = s.out.retransmitAt
 		s.resendTimer = armTimer(s.resendTimer, s.resendAt.Sub(now), s.onResendTimer)
@@ -255,6 +258,7 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 		case s.writeDeadline.expired():
 			return n, os.ErrDeadlineExceeded
 		}
+
 		n += s.out.enqueue(p[n:], now)
 		s.sendLocked(now)
 		if n == len(p) {
@@ -277,7 +281,7 @@ func (s *Stream) SendDatagram(b []byte) {
 func (s *Stream) Flush() { s.conn.flush() }
 
 // OnDatagram sets the handler for the client's datagrams, which are dropped until then. The handler runs on the socket's reader, so it
-// must not block or retain the slice. Unless it returns nil, the port flushes its result after the packets that were read together.
+// must not block or retain the slice. If it returns a Flusher, the port flushes that after the current batch of packets.
 func (s *Stream) OnDatagram(receive func(datagram []byte) Flusher) { s.receive.Store(&receive) }
 
 // CloseWrite rejects further writes, and closes the connection once all bytes are acknowledged.
