@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxCrashRetries is the number of failed runs after which one that crashes its backend drops the alarm.
+	// maxCrashRetries is the number of failed runs after which the alarm is dropped if another run crashes its backend.
 	maxCrashRetries = 6
-	// alarmClockCheck limits an alarm's timer, which misses steps of the wall clock and suspensions.
+	// alarmClockCheck is the longest wait of an alarm's timer, because a timer misses steps of the wall clock and system suspensions.
 	alarmClockCheck = 10 * time.Second
 	// alarmNear is the time before its alarm in which a room is not released for being idle. A node wakes rooms a second early.
 	alarmNear = 3 * time.Second
@@ -40,6 +40,7 @@ func (r *Room) SetAlarm(at time.Time) error {
 	if r.alarm.frozen || r.deletion.isAsked() {
 		return ErrGone
 	}
+
 	var next store.Alarm
 	switch {
 	case at.IsZero():
@@ -59,6 +60,7 @@ func (r *Room) SetAlarm(at time.Time) error {
 	default:
 		next.Time = at.Add(time.Millisecond - 1).UnixMilli()
 	}
+
 	if next != r.alarm.current {
 		r.alarm.current = next
 		r.alarm.post()
@@ -74,7 +76,7 @@ func (r *Room) Alarm() time.Time {
 	return time.Time{}
 }
 
-// callAlarm returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
+// callAlarm runs Handlers.Alarm. It returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
 func (r *Room) callAlarm(info AlarmInfo) error {
 	err := r.failures.call(wire.HandlerAlarm, nil, func() error { return r.handlers().Alarm(r, info) })
 	switch {
@@ -83,6 +85,7 @@ func (r *Room) callAlarm(info AlarmInfo) error {
 	case errors.Is(err, errPanic):
 		return err
 	}
+
 	goesOn := r.failures.report(Failure{Handler: handlerName(wire.HandlerAlarm), Err: err})
 	if goesOn {
 		return nil
@@ -96,7 +99,7 @@ type alarmedRoom interface {
 	releaseAfterPanic(wire.Handler)
 }
 
-// roomAlarm has a room's alarm, and decides when its handler runs. Without a store, no alarm can be set.
+// roomAlarm holds a room's alarm, and decides when its handler runs. Without a store, no alarm can be set.
 type roomAlarm struct {
 	// These never change.
 	*roomEnv
@@ -115,7 +118,7 @@ type roomAlarm struct {
 	ranAt uint64 // the number of the change that the handler has last made, or 0; owned by the room's worker
 }
 
-// restore takes the alarm that the store has. The caller holds a.mu.
+// restore initializes the alarm with the one that the store has. The caller holds a.mu.
 func (a *roomAlarm) restore(stored store.Alarm) {
 	a.current = stored
 	a.saved = stored
@@ -140,7 +143,7 @@ func (a *roomAlarm) post() {
 	}
 }
 
-// start takes over a stored alarm after the room is loaded. The cluster may be new, and lack its reminder.
+// start takes over a stored alarm after the room is loaded. It asks for a reminder again, because the cluster may be new and lack one.
 func (a *roomAlarm) start(hasHandler bool) {
 	a.mu.Lock()
 	stored := a.saved.Time
@@ -152,17 +155,19 @@ func (a *roomAlarm) start(hasHandler bool) {
 	if stored == 0 {
 		return
 	}
+
 	if !hasHandler {
 		a.logger().Error("a room's alarm cannot run on this backend; set Handlers.Alarm")
 	}
 	if crashes := a.trace.crashesOf(stored); crashes > 0 {
 		a.countCrashes(crashes)
 	}
+
 	a.update() // an overdue alarm precedes the messages and requests that have loaded the room
 }
 
-// countCrashes treats the runs of the stored alarm that have crashed their backends as failed. Each crash brings a new process, so the
-// store keeps this pause.
+// countCrashes treats the runs of the stored alarm that have crashed their backends as failed. The pause before the next run is stored as
+// the alarm's time, because each crash brings a new process, which would not remember it.
 func (a *roomAlarm) countCrashes(crashes uint8) {
 	a.mu.Lock()
 	crashed := a.saved
@@ -189,7 +194,8 @@ var errCrashed = errors.New("the handler has crashed or blocked its backend")
 
 func (a *roomAlarm) retryKey() retryKey { return retryKey{room: a.id, handler: wire.HandlerAlarm} }
 
-// recordFailure leaves a failed alarm to the reloaded room. Its time becomes that of its first failure, so any other process finds it due.
+// recordFailure stores a failed alarm for the reloaded room, or drops it if it has failed for too long. The stored time is that of the
+// alarm's first failure, so any other process finds the alarm due.
 func (a *roomAlarm) recordFailure(failed store.Alarm, cause error) {
 	runs := int(failed.Retries) + 1
 	next := store.Alarm{Time: failed.Time, Retries: uint8(min(runs, math.MaxUint8))}
@@ -199,7 +205,7 @@ func (a *roomAlarm) recordFailure(failed store.Alarm, cause error) {
 	}
 	pause := a.b.retries.fail(a.retryKey(), maxRetryPause).pause
 
-	// The count protects an alarm that has spent its day without a backend.
+	// Also require several runs, because the alarm may have spent retryTime without any backend.
 	if time.Since(time.UnixMilli(next.Time)) >= retryTime && runs > maxCrashRetries {
 		next = store.Alarm{}
 	}
@@ -280,7 +286,7 @@ func stopTimer(t *time.Timer) {
 // left returns the time until the alarm by the wall clock. The caller holds a.mu.
 func (a *roomAlarm) left() time.Duration { return time.Until(a.dueAt(a.current)) }
 
-// canRun reports whether Handlers.Alarm could start now, but for the alarm's time. The caller holds a.mu.
+// canRun reports whether Handlers.Alarm could start now if the alarm were due. The caller holds a.mu.
 func (a *roomAlarm) canRun() bool {
 	return a.current.Time != 0 && a.life.phase == phaseActive && a.handlers().Alarm != nil && !a.b.messagesStopped.Load()
 }
@@ -324,19 +330,22 @@ func (a *roomAlarm) update() {
 		a.schedule()
 	}
 	a.mu.Unlock()
+
 	if changed {
 		st.Changed(commit.Plain)
 	}
 	if due || first {
 		a.stored.Hurry()
 	}
+
 	if !ready {
 		return
 	}
-	checkpoint := st.TryCheckpoint() // a handler that fails must not take earlier changes with it
+	checkpoint := st.TryCheckpoint() // a handler that fails must not undo earlier changes
 	if checkpoint == nil {
 		return
 	}
+
 	a.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
 	current := a.worker.awaitLease()
 	if current == phaseActive {
@@ -344,14 +353,14 @@ func (a *roomAlarm) update() {
 	}
 }
 
-// isReady reports whether the alarm is due, and whether the store knows that, so that a crash counts as a failed run. The next run
-// also waits for the commit of the last one. The caller is the room's worker, and holds a.mu.
+// isReady reports whether the alarm may run now. The stored alarm must be due as well, so that a crash counts as a failed run, and the
+// previous run must be committed. The caller is the room's worker, and holds a.mu.
 func (a *roomAlarm) isReady() bool {
 	isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()
 	return a.canRun() && a.left() <= 0 && isStored && a.stored.IsCommitted(a.ranAt)
 }
 
-// take unsets an alarm that is ready. Any other alarm is scheduled again, at the latest by its commit.
+// take unsets and returns the alarm if it is ready. Otherwise the alarm is scheduled again, at the latest after its commit.
 func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -364,13 +373,14 @@ func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
 	return alarm, true
 }
 
-// run calls the handler. One checkpoint has its changes and the end of the alarm.
+// run calls the handler of an alarm that is ready. The handler's changes and the alarm's removal go into the same checkpoint.
 func (a *roomAlarm) run() {
 	st := a.stored
 	alarm, ok := a.take()
 	if !ok {
 		return
 	}
+
 	err := a.room.callAlarm(AlarmInfo{Retries: int(alarm.Retries)})
 	if err == nil {
 		st.Changed(commit.MustWrite) // the handler may have set the same time again
@@ -379,10 +389,11 @@ func (a *roomAlarm) run() {
 			return
 		}
 		err = st.TakeCheckpoint()
-		if err == nil { // changes that Save rejects make a failed run too
+		if err == nil { // otherwise Save has rejected the changes, which counts as a failed run too
 			return
 		}
 	}
+
 	st.Abandon()
 	if !a.excuse.granted {
 		a.recordFailure(alarm, err)

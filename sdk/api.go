@@ -99,6 +99,7 @@ func (a API) Create(ctx context.Context, token string, data []byte) (room string
 	if a.BackendVersion != "" {
 		path += "?backendVersion=" + url.QueryEscape(a.BackendVersion)
 	}
+
 	if err := a.post(ctx, path, header, data, &response); err != nil {
 		return "", fmt.Errorf("create room: %w", err)
 	}
@@ -112,6 +113,7 @@ func (a API) post(ctx context.Context, path string, header http.Header, body []b
 	if a.App == "" {
 		return errors.New("API.App is empty; set it to the app's ID")
 	}
+
 	target := strings.TrimSuffix(a.URL, "/") + "/" + strings.ToLower(cleanText(a.App)) + "/" + path
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
@@ -127,10 +129,12 @@ func doJSON(client *http.Client, req *http.Request, result any) error {
 		return err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
 		return fmt.Errorf("read response: %w", err)
 	}
+
 	if resp.StatusCode != http.StatusOK {
 		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
 		apiErr := &APIError{Status: resp.StatusCode, RetryAfter: time.Duration(seconds) * time.Second}

@@ -22,15 +22,15 @@ type attachment struct {
 	b      *Backend
 	tun    *tunnel.Attachment
 	addr   nodeAddr       // what the backend has dialed
-	remote netip.AddrPort // where that has led
+	remote netip.AddrPort // the IP address and port that answered
 	goAway chan struct{}  // signaled when the tunnel must be replaced, as after GoAway
 	ended  chan struct{}  // closed when the tunnel's reader has returned
 
-	notes noteExchange // says what guards its fields
+	notes noteExchange // noteExchange says what guards its fields
 
 	// Owned by the tunnel's reader.
 	inputs   map[uint32]*inboundChannel // by channel, until the node has closed it
-	requests map[uint32]*request        // the same
+	requests map[uint32]*request        // by channel, like inputs
 	traces   map[wire.RoomID]*roomTrace // of the rooms that are about to be loaded
 	dirty    []*worker                  // idle workers that have got events since the last call to Flush, which starts them
 
@@ -84,6 +84,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	defer rejoin.Stop()
 	resume := time.NewTimer(resumeTime)
 	defer resume.Stop()
+
 	done := ctx.Done()
 	for {
 		select {
@@ -172,10 +173,12 @@ func (att *attachment) Open(o tunnel.Session) {
 		r.channels = make(map[uint32]struct{})
 	}
 	r.channels[o.Channel] = struct{}{}
+
 	if o.Kind.IsRequest() {
 		att.openRequest(r, &o)
 		return
 	}
+
 	session := r.bindSession(att, &o)
 	in := &inboundChannel{att: att, conn: o.Conn, channel: o.Channel, session: session, nextSeq: o.Next}
 	if latest := session.newestChannel; latest != nil && latest.att == att {
@@ -204,11 +207,13 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 		}
 		return
 	}
+
 	r := in.session.room
 	if unreliable {
 		att.enqueue(r, event{kind: evUnreliable, session: in.session}, payload)
 		return
 	}
+
 	switch {
 	case seq == in.nextSeq:
 		in.nextSeq++
@@ -252,11 +257,13 @@ func (att *attachment) AckNow(channel uint32, seq uint64) {
 	if in == nil || in.session.room.stored == nil {
 		return
 	}
+
 	s := in.session
 	s.awaited.Store(seq) // for the messages that are yet to be handled
 	if s.lastAcked.Load() >= seq {
 		return
 	}
+
 	wasQueued := in.ackNowQueued.Swap(true)
 	if !wasQueued {
 		att.enqueue(s.room, event{kind: evTask, do: func() {
@@ -272,6 +279,7 @@ func (att *attachment) RoundTrip(channel, micros uint32) {
 	if in == nil || !in.session.usesChannel(att, channel) {
 		return
 	}
+
 	s := in.session
 	silent := micros == wire.RoundTripSilent
 	if !silent {
@@ -295,16 +303,19 @@ func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code, reason [
 		}
 		return
 	}
+
 	r := in.session.room
 	delete(att.inputs, channel)
 	delete(r.channels, channel)
 	in.session.channelClosed(in, code, reason)
+
 	if !in.session.sentData {
 		skipped := in.session.skip(att, channel)
 		if skipped {
 			return
 		}
 	}
+
 	queued := att.enqueue(r, event{kind: evClose, session: in.session, channel: channel, mayResume: code == wire.CodeAbnormal}, nil)
 	if !queued {
 		att.tun.CloseChannel(channel)
@@ -351,8 +362,8 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 	att.tun.Uplink(id, epoch).End()
 }
 
-// SaveRoom saves and releases a room after its queued messages. A room that is not in memory is released at once. So is one whose
-// store has failed, because its worker may hang, and its clients resend all that it has not committed.
+// SaveRoom saves and releases a room after its queued messages. A room that is not in memory is released at once. So is any room while
+// the store has failed, because the room's worker may hang, and its clients resend all messages that were not committed.
 func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	switch r := att.b.findRoom(id, epoch); {
 	case r == nil:
@@ -386,14 +397,14 @@ func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Ha
 	r.sessions.ended.add(endedSession{client: clientKey{User: h.User, ID: h.Client}, lastHandled: h.Seq})
 }
 
-// ReminderPinned lets a room commit alarms.
+// ReminderPinned records that the cluster has pinned the room's reminder, which lets the room commit alarms.
 func (att *attachment) ReminderPinned(id wire.RoomID, epoch wire.Epoch) {
 	if r := att.b.findRoom(id, epoch); r != nil {
 		r.withUplink(att, func(tunnel.Uplink) { r.alarm.reminder.pinned() })
 	}
 }
 
-// AlarmRefused lets a room commit alarms without a reminder.
+// AlarmRefused records that the cluster has refused the room's reminder. The room then commits its alarms without one.
 func (att *attachment) AlarmRefused(id wire.RoomID, epoch wire.Epoch, reason string) {
 	if r := att.b.findRoom(id, epoch); r != nil {
 		r.withUplink(att, func(tunnel.Uplink) { r.alarm.reminder.refused(reason) })

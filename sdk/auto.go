@@ -31,7 +31,7 @@ const (
 type regionFinder struct {
 	dialer *dial.Dialer // for its TLS configuration
 	log    *slog.Logger
-	known  regionList // all that a node has listed, which the nearerFinder also probes
+	known  regionList // all regions that any node has listed; the nearerFinder also probes them
 }
 
 // findFirstNode returns the address for the first join, so that a new room starts in the client's region. It returns "" if no
@@ -57,13 +57,14 @@ func (r *regionFinder) findNearest(ctx context.Context, addr string) string {
 	return ""
 }
 
-// nearestFrom asks the node at addr for the regions, and returns the one that answers first. It returns addr if that is this
-// region, or if no region is about as fast as addr was.
+// nearestFrom asks the node at addr for the regions, probes them all, and returns the address of the one that answers first. It returns
+// addr if that is the node's own region, or if no region answers about as fast as addr did.
 func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest string, ok bool) {
 	u, err := url.Parse(addr)
 	if err != nil {
 		return "", false
 	}
+
 	began := time.Now()
 	list, err := r.fetchRegions(ctx, u)
 	if err != nil {
@@ -71,6 +72,7 @@ func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest st
 		return "", false
 	}
 	r.known.add(list)
+
 	ctx, cancel := context.WithTimeout(ctx, time.Since(began)+measureGrace)
 	defer cancel()
 	answered := make(chan *url.URL, len(list))
@@ -85,6 +87,7 @@ func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest st
 	}
 	probes.Wait()
 	close(answered)
+
 	best := cmp.Or(<-answered, u)
 	// A QUIC URL always has a port, and nodes serve QUIC and HTTP on one port number.
 	if websocket.Addr(best) == websocket.Addr(u) && pathPrefix(best) == pathPrefix(u) {
@@ -93,7 +96,7 @@ func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest st
 	return best.String(), true
 }
 
-// regionList has the regions' addresses that a client has heard of. It keeps those that a later list omits, because a node
+// regionList holds the addresses of the regions that a client has learned of. It keeps those that a later list omits, because a node
 // is missing from the list while it restarts. It is safe for concurrent use.
 type regionList struct {
 	mu    sync.Mutex
@@ -119,6 +122,7 @@ func (r *regionList) list() []string {
 func (r *regionFinder) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, err error) {
 	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: r.dialer.TLSFor(u)}}
 	defer client.CloseIdleConnections() // also cancels an unfinished dial
+
 	var list []struct {
 		Host string
 		Port uint16
@@ -128,6 +132,7 @@ func (r *regionFinder) fetchRegions(ctx context.Context, u *url.URL) (nodes []*u
 	if err != nil {
 		return nil, err
 	}
+
 	for _, region := range list {
 		host := net.JoinHostPort(strings.Trim(region.Host, "[]"), strconv.Itoa(int(region.Port)))
 		prefix := pathPrefix(u)

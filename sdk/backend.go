@@ -54,12 +54,12 @@ type Backend struct {
 	cfg      BackendConfig // with its defaults
 	kinds    kinds
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
-	warnings *loglimit.Logger     // for what many requests or rooms may cause at once
+	warnings *loglimit.Logger     // for warnings that many requests or rooms may cause at once
 
 	stepper stepping.Driver   // runs the ticks in a test, or is nil; Run sets it before the first room exists
 	agent   *agenthooks.Hooks // nil unless an agent runs a process for each room; set like stepper
 
-	isHindered atomic.Bool // the Backend is that of a rehearsal, whose copy has tried a fetch that it may not make
+	isHindered atomic.Bool // the Backend belongs to a rehearsal, whose room has tried a fetch that a copy may not make
 
 	// These parts say what guards their fields.
 	roomTable
@@ -84,6 +84,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if err := cfg.applyDeprecated(&h); err != nil {
 		return nil, err
 	}
+
 	cfg.Addrs = usertext.List(cfg.Addrs)
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("sdk: BackendConfig.Addrs is empty; add a node's tunnel address, such as localhost:7147")
@@ -92,6 +93,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	secrets := readSecret(cfg.Secret, cfg.ExactSecret)
 	if len(secrets) == 0 {
 		return nil, errors.New("sdk: BackendConfig.Secret is empty, or has only white space; set it to the app's secret")
@@ -103,6 +105,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if err := cfg.complete(kinds); err != nil {
 		return nil, err
 	}
+
 	b := &Backend{
 		cfg: cfg, kinds: kinds, warnings: loglimit.New(cfg.Log, loglimit.Interval),
 		roomTable: roomTable{rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{})},
@@ -128,10 +131,12 @@ func (b *Backend) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	b.stepper = stepping.DriverOf(ctx)
 	b.agent = agenthooks.Of(ctx)
 	b.connector.host = fakenet.HostOf(ctx)
 	stepping.OfferHurry(ctx, b.hurryPosts)
+
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer context.AfterFunc(ctx, func() {
@@ -148,6 +153,7 @@ func (b *Backend) run(ctx context.Context) error {
 	defer b.evictAll()
 	defer close(b.workers.stopped)
 	defer b.connector.nodes.Stop()
+
 	if b.cfg.Load != nil {
 		b.workers.Go(b.sampleLoad)
 	}
@@ -156,6 +162,7 @@ func (b *Backend) run(ctx context.Context) error {
 		defer stop()
 		b.workers.Go(func() { b.store.Run(ctx, b.Rooms) })
 	}
+
 	retry := newDialSchedule(b.cfg.Addrs, b.cfg.InOrder)
 	logged := loglimit.Limiter{Interval: failureLogInterval}
 	for {
@@ -165,10 +172,12 @@ func (b *Backend) run(ctx context.Context) error {
 		if !slept {
 			return nil
 		}
+
 		attached, err := b.attach(ctx, addr, retry)
 		if ctx.Err() != nil {
 			return nil
 		}
+
 		hasOtherReading := b.connector.secret.advance(err)
 		if hasOtherReading {
 			continue
@@ -176,6 +185,7 @@ func (b *Backend) run(ctx context.Context) error {
 		if isPermanentRejection(err) {
 			return fmt.Errorf("attach to %s: %w", addr, b.connector.addConfigHint(addr, err))
 		}
+
 		if attached {
 			retry.Reset()
 			logged.Reset()
@@ -205,21 +215,25 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule)
 	b.resumeRooms(att)
 	b.attached.Store(att)
 	defer b.attached.Store(nil)
+
 	a.SetFinishTime(b.cfg.FinishWithin)
 	if b.store != nil {
 		a.OnFindRooms(func(rooms []tunnel.StoredRoom) { b.findRooms(ctx, rooms, a.FoundRooms) })
 	}
 	a.Renew(&b.lease)
+
 	b.cfg.Log.Info("attached to "+a.addr.String(), "backend", uint64(a.Backend()))
 	b.connector.grace.warnIfIgnored(a)
 	if b.cfg.OnAttached != nil {
 		b.cfg.OnAttached(a.addr.String())
 	}
+
 	replacement := make(chan *registered)
 	go func() { replacement <- b.connector.awaitReplacement(ctx, att, retry) }()
 	withdraw := att.offerReporting()
 	err = att.serve(ctx)
 	withdraw()
+
 	if tunnel.ReasonOf(err) == tunnel.ReasonIdle {
 		b.connector.nodes.Avoid(a.remote)
 	}
@@ -227,6 +241,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule)
 	if b.cfg.OnDetached != nil {
 		b.cfg.OnDetached(err)
 	}
+
 	next = <-replacement
 	if next == nil && ctx.Err() == nil {
 		b.cfg.Log.Warn("detached from "+a.addr.String()+", reconnecting", "err", err)

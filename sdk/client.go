@@ -142,7 +142,7 @@ var ErrFull = errors.New("send buffer is full; wait with Client.Flush, or raise 
 
 // Client is a connection to one room that reconnects automatically. Create one with [NewClient].
 type Client struct {
-	// NewClient sets these two, and they never change.
+	// NewClient sets these two fields, and they never change.
 	cfg    ClientConfig // with its defaults, except for Dial and TLS
 	dialer dial.Dialer
 
@@ -153,7 +153,7 @@ type Client struct {
 	regions regionFinder // the measurements of ClientConfig.Auto
 
 	// These parts find the next connection. They belong to the goroutine of Run, which lends them to at most one other goroutine:
-	// that of nearer while a connection is served, or that of search after a GoAway.
+	// the goroutine of nearer while a connection is served, or the goroutine of search after a GoAway.
 	join   joiner       // one dial and handshake
 	search nodeSearch   // the tries after a connection has ended
 	nearer nearerFinder // the return to a nearer node
@@ -164,6 +164,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if err := cfg.applyDeprecated(); err != nil {
 		return nil, err
 	}
+
 	cfg.Addrs = usertext.List(cfg.Addrs)
 	cfg.App = cleanText(cfg.App)
 	if len(cfg.Addrs) == 0 {
@@ -177,6 +178,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 			return nil, fmt.Errorf("sdk: ClientConfig.Auto requires wss://, ws:// or quic:// addresses, got %q", addr)
 		}
 	}
+
 	app, err := wire.ParseAppID(cfg.App)
 	if err != nil {
 		return nil, fmt.Errorf("sdk: invalid ClientConfig.App: %w", err)
@@ -184,6 +186,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if _, err := wire.RoomOf(app, cfg.Room); err != nil {
 		return nil, fmt.Errorf("sdk: invalid ClientConfig.Room: %w", err)
 	}
+
 	if len(cfg.Version) > wire.MaxVersionText {
 		return nil, fmt.Errorf("sdk: ClientConfig.Version must be at most %d bytes, got %d", wire.MaxVersionText, len(cfg.Version))
 	}
@@ -199,6 +202,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, fmt.Errorf("sdk: ClientConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
 	}
+
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
@@ -214,10 +218,12 @@ func assembleClient(cfg ClientConfig, app wire.AppID) *Client {
 	if cfg.Dial == nil {
 		c.dialer.TCP = new(net.Dialer).DialContext
 	}
+
 	c.queue.init(cfg.Keep)
 	c.receive = receiver{cfg: &c.cfg}
 	c.tokens = tokenKeeper{fixed: cfg.Token, source: cfg.TokenSource, log: cfg.Log}
 	c.regions = regionFinder{dialer: &c.dialer, log: cfg.Log}
+
 	c.join = joiner{cfg: &c.cfg, app: app, tokens: &c.tokens, queue: &c.queue, receive: &c.receive}
 	c.join.nodes.Connect = c.dialer.Connect
 	rand.Read(c.join.id[:])
@@ -236,6 +242,7 @@ func checkAddr(addr string) error {
 	if err != nil {
 		return fmt.Errorf("sdk: invalid address %q in ClientConfig.Addrs: %w", addr, err)
 	}
+
 	needsPort := u.Scheme == "tcp" || u.Scheme == "tls" || u.Scheme == "quic"
 	if !needsPort && u.Scheme != "ws" && u.Scheme != "wss" {
 		return fmt.Errorf("sdk: address %q must begin with wss://, ws://, quic://, tls:// or tcp://", addr)

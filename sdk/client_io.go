@@ -16,8 +16,8 @@ import (
 // heartbeatInterval lets a quiet client notice a silent node, and reconnect, within a backend's default RejoinWait.
 const heartbeatInterval = 6 * time.Second
 
-// outbox writes the outgoing frames of one connection. It keeps those that end with the connection, and takes the reliable messages
-// from queue.
+// outbox writes the outgoing frames of one connection. It buffers control frames and unreliable messages, which end with the connection,
+// and takes the reliable messages from queue.
 type outbox struct {
 	queue *sendQueue
 	t     dial.Transport
@@ -26,7 +26,7 @@ type outbox struct {
 
 	mu               sync.Mutex // guards the fields below
 	controlFrames    []byte     // whole frames that wait for the next batch
-	unreliableFrames []byte     // likewise; emptied when a message would take it beyond maxUnreliableBytes
+	unreliableFrames []byte     // unreliable messages that wait for the next batch; emptied when a message would take it beyond maxUnreliableBytes
 	seq              uint64     // number of the last unreliable message; each connection starts at 1
 }
 
@@ -63,6 +63,7 @@ func (o *outbox) sendUnreliable(data []byte) {
 			return
 		}
 	}
+
 	if len(o.unreliableFrames)+len(data) > maxUnreliableBytes {
 		o.unreliableFrames = o.unreliableFrames[:0]
 	}
@@ -75,16 +76,18 @@ func (o *outbox) sendUnreliable(data []byte) {
 func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()
+
 	var b []byte
 	for {
 		var hasMessages bool
 		b, hasMessages = o.nextBatch(b[:0])
 		if hasMessages {
 			lone := o.watch.use(true)
-			if lone { // it tests the connection as well
+			if lone { // the message's acknowledgement tests the connection, so the heartbeat can wait
 				beat.Reset(heartbeatInterval)
 			}
 		}
+
 		if len(b) > 0 {
 			if err := o.t.Send(b); err != nil {
 				o.t.Close()
@@ -93,6 +96,7 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 			}
 			continue
 		}
+
 		select {
 		case <-o.ready:
 		case <-beat.C:

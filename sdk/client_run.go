@@ -29,6 +29,7 @@ func (c *Client) Run(ctx context.Context) error {
 	if c.cfg.Auto && c.search.preferred == "" {
 		c.search.preferred = c.regions.findFirstNode(ctx, c.cfg.Addrs)
 	}
+
 	conn, err := c.search.run(ctx)
 	for err == nil {
 		conn, err = c.serveUntilReplaced(ctx, conn)
@@ -36,6 +37,7 @@ func (c *Client) Run(ctx context.Context) error {
 			conn, err = c.search.run(ctx)
 		}
 	}
+
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -46,7 +48,7 @@ func (c *Client) Run(ctx context.Context) error {
 func (c *Client) stop() {
 	c.receive.waiting.Store(uint32(wire.NotWaiting))
 	lost := c.queue.stop()
-	if lost > 0 { // OnGap would make the application reload a room that it has left
+	if lost > 0 { // only log, because OnGap would make the application reload a room that it has left
 		c.cfg.Log.Warn("stopping with messages that the backend may not have handled; call Client.Flush first", "messages", lost)
 	}
 }
@@ -62,6 +64,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*con
 	var searching sync.WaitGroup
 	var next *connection // what the search has found; valid after searching.Wait
 	var replaced atomic.Bool
+
 	c.join.reached = []string{conn.origin}
 	stopFinder := c.nearer.start(ctx, conn)
 	onGoAway := sync.OnceFunc(func() {
@@ -95,12 +98,14 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*con
 		}
 		nearer.t.Close()
 	}
+
 	if replaced.Load() && !hasCode {
 		err = errGoAway
 	}
 	if ctx.Err() == nil && c.cfg.OnDisconnected != nil {
 		c.cfg.OnDisconnected(err)
 	}
+
 	if isFinal {
 		cancelSearch()
 	}
@@ -108,6 +113,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*con
 	if time.Since(start) > redial.MaxDelay {
 		c.search.retry.Reset()
 	}
+
 	if next != nil && searchCtx.Err() == nil {
 		c.cfg.Log.Info("moved from " + conn.addr + " to " + next.addr + " at the node's request")
 		return next, nil
@@ -118,8 +124,8 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*con
 	return nil, c.recordDisconnect(ctx, conn, err)
 }
 
-// measureRegions looks for a nearer region while conn is served, if Auto is set. The returned function ends that, and makes the next
-// search begin there. It may be called again.
+// measureRegions looks for a nearer region while conn is served, if Auto is set. The returned function ends the measurement, and makes
+// the next search begin in the region that was found. That function may be called more than once.
 func (c *Client) measureRegions(ctx context.Context, conn *connection) (stop func()) {
 	if !c.cfg.Auto {
 		return func() {}
@@ -173,6 +179,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	if closed, ok := errors.AsType[*CloseError](err); err == dial.ErrUnresponsive || ok && closed.Code == wire.CodeRestart {
 		c.join.nodes.Avoid(conn.remote)
 	}
+
 	close(ended)
 	t.Close()
 	wg.Wait()
@@ -186,12 +193,15 @@ func (c *Client) adopt(conn *connection, out *outbox) {
 	resumed := c.join.everConnected
 	c.join.everConnected = true
 	c.tokens.rejected = false
+
 	c.watchNodes(conn, out)
 	c.queue.attach(out)
 	c.queue.startAt(reply.Next)
 	c.queue.askForAck()
+
 	skipped, renumbered := c.receive.begin(conn.seen, reply.Down)
 	conn.renumbered = renumbered
+
 	c.cfg.Log.Debug("connected", "addr", conn.addr, "room", reply.Room.String())
 	if c.cfg.OnConnected != nil {
 		c.cfg.OnConnected(Connected{Addr: conn.addr, Room: reply.Room, State: reply.Room, Resumed: resumed})
@@ -210,6 +220,7 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 		if err := conn.in.readFrame(&f); err != nil {
 			return err
 		}
+
 		switch f.Type {
 		case wire.Data:
 			out.watch.use(false)
@@ -270,6 +281,7 @@ func (c *Client) startRenewal(ctx context.Context, conn *connection, out *outbox
 	if isRunning {
 		return
 	}
+
 	wg.Go(func() {
 		defer conn.renewing.Store(false)
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)

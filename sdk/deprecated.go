@@ -46,12 +46,14 @@ func (cfg *BackendConfig) applyDeprecated(h *Handlers) error {
 	if cfg.StoreID != "" || h.NewState != nil {
 		cfg.Log = cmp.Or(cfg.Log, silentLog)
 	}
+
 	if cfg.StoreID != "" {
 		if cfg.BackendName != "" && cfg.BackendName != cfg.StoreID {
 			return errors.New("sdk: BackendConfig.StoreID differs from BackendName; remove StoreID")
 		}
 		cfg.BackendName = cfg.StoreID
 	}
+
 	if h.NewState == nil {
 		return nil
 	}

@@ -26,7 +26,7 @@ const (
 
 // exchange is the tunnel's side of a request: its channel, its lifetime, and the flow control of its response.
 type exchange struct {
-	// The first group never changes once the request is among those of its room.
+	// These fields never change once the request has been added to its room.
 	mu       *sync.Mutex   // Room.mu
 	requests *roomRequests // has the exchange until it ends
 	att      *attachment
@@ -90,6 +90,7 @@ func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{
 	} else if x.state == exchangeEnded {
 		return nil, deadline, context.Canceled
 	}
+
 	if len(message) > 0 || !last { // an empty message precedes trailers
 		tunnelFull = x.up.CheckSpace(len(message))
 		if tunnelFull != nil || x.window.IsFull() {
@@ -101,6 +102,7 @@ func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{
 		x.sent++
 		x.up.ToSession(x.channel, x.sent, message, false)
 	}
+
 	if last {
 		x.endLocked(wire.CodeNormal)
 	} else {
@@ -131,7 +133,7 @@ func (x *exchange) setDeadline(deadline time.Time) {
 	chans.Wake(x.changed)
 }
 
-// describe records what the head of a detached response reveals.
+// describe records what the head of a detached response says: whether the room accepts its caller, and whether the response is endless.
 func (x *exchange) describe(status int, endless bool) {
 	if x.mayAccept && status < 400 {
 		x.requests.expiry.markWanted()

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
 )
 
-// serverTokenLifetime leaves time for clocks that differ.
+// serverTokenLifetime is how long a token of FetchRoom is valid. It allows for clocks that differ.
 const serverTokenLifetime = 5 * time.Minute
 
 // FetchConfig tells [FetchRoom] how to reach an app's rooms.
@@ -46,6 +46,7 @@ func FetchRoom(cfg FetchConfig, room string, req *http.Request) (*http.Response,
 		}
 		return nil, fmt.Errorf("fetch room %q: %w", room, err)
 	}
+
 	client := *cmp.Or(cfg.HTTPClient, outbound.DefaultClient())
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	resp, err := client.Do(out)
@@ -66,11 +67,13 @@ func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, e
 	case req.URL.Query().Has("token"):
 		return nil, errors.New(`the query parameter "token" is reserved; rename it`)
 	}
+
 	claims := UserToken{User: "server", Room: room, Lifetime: serverTokenLifetime, App: cfg.App, ExactSecret: cfg.ExactSecret}
 	token, err := issueToken(cfg.Secret, claims, true)
 	if err != nil {
 		return nil, err
 	}
+
 	out := req.Clone(req.Context())
 	path := rawurl.EscapedPath(req.URL)
 	if path != "" && path[0] != '/' {
@@ -83,6 +86,7 @@ func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, e
 	out.URL.RawQuery = req.URL.RawQuery
 	out.Host = ""
 	out.RequestURI = ""
+
 	if out.Header == nil {
 		out.Header = http.Header{}
 	}
@@ -92,9 +96,10 @@ func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, e
 	if cfg.Region != "" {
 		out.Header.Set("Trunkline-Region", url.PathEscape(cfg.Region))
 	}
+
 	if out.Header.Get("Authorization") == "" {
 		out.Header.Set("Authorization", "Bearer "+token)
-	} else { // the room gets that header
+	} else { // the caller's own Authorization header goes to the room, so the token travels in the query
 		out.URL.RawQuery = strings.TrimPrefix(out.URL.RawQuery+"&token="+token, "&")
 	}
 	return out, nil

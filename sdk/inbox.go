@@ -79,6 +79,7 @@ func (in *inbox) add(e event, payload []byte) (first, queued bool) {
 	if in.overloaded() && len(in.events) == cap(in.events) {
 		in.trim()
 	}
+
 	e.from, e.to = len(in.arena), len(in.arena)+len(payload)
 	in.events = append(in.events, e)
 	in.arena = append(in.arena, payload...)

@@ -52,6 +52,7 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("issue token: %w", err)
 	}
+
 	t.Lifetime = cmp.Or(t.Lifetime, time.Hour)
 	var data json.RawMessage
 	if t.Data != nil {
@@ -60,6 +61,7 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 			return "", fmt.Errorf("issue token: encode data as JSON: %w", err)
 		}
 	}
+
 	switch {
 	case t.User == "" || len(t.User) > maxUserID:
 		return "", fmt.Errorf("issue token: user ID must be 1 to %d bytes, got %d", maxUserID, len(t.User))
@@ -77,6 +79,7 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	case len(data) > maxUserData:
 		return "", fmt.Errorf("issue token: data is %d bytes as JSON, limit is %d", len(data), maxUserData)
 	}
+
 	now := time.Now()
 	claims, err := json.Marshal(struct {
 		Subject  string          `json:"sub"`
@@ -91,23 +94,26 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("issue token: encode claims: %w", err)
 	}
+
 	token := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"EdDSA","typ":"JWT"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims)
 	signature := ed25519.Sign(wire.TokenKeyOf(string(secret)), []byte(token))
 	return token + "." + base64.RawURLEncoding.EncodeToString(signature), nil
 }
 
-// signer returns the token's app, and the reading of the secret that signs for it.
+// signer returns the app that the token is for, and the reading of the secret (see readSecret) that signs it.
 func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
 	readings := readSecret(text, t.ExactSecret)
 	if len(readings) == 0 {
 		return "", wire.AppID{}, errors.New("app secret is empty, or has only white space")
 	}
+
 	secret := readings[0]
 	known := false
 	if attached, ok := attachedReadings.Load(text); ok && !t.ExactSecret {
 		secret = attached.(Secret)
 		known = true
 	}
+
 	app := wire.AppIDOf(string(secret))
 	if t.App != "" {
 		var err error
@@ -120,6 +126,7 @@ func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
 			known = true
 		}
 	}
+
 	if secret != text && !known {
 		warnSecretWasCleaned()
 	}

@@ -27,6 +27,7 @@ func (q *request) keyEntry() (entry store.Request, keyed bool) {
 	if !q.hasKey() {
 		return entry, false
 	}
+
 	kind := "user"
 	if q.has(wire.RequestServer) {
 		kind = "server"
@@ -39,6 +40,7 @@ func (q *request) keyEntry() (entry store.Request, keyed bool) {
 			addr = q.join.Addr
 		}
 	}
+
 	caller := hashFields([]byte(kind), []byte(q.user), authorization, cookie, addr)
 	return store.Request{
 		Caller:      [8]byte(caller[:]),
@@ -67,7 +69,7 @@ func hashFields(fields ...[]byte) [16]byte {
 	return [16]byte(h.Sum(nil))
 }
 
-// keep adds the response to a request's entry. If a detached handler has yet to choose the status, a duplicate gets 202.
+// keep adds the response to a request's entry. If a detached handler has not chosen the status yet, a duplicate gets 202.
 func (w *responseWriter) keep(entry store.Request) store.Request {
 	entry.Status = uint16(cmp.Or(w.status, http.StatusAccepted))
 	if size := 2 + len(w.lines) + len(w.body); w.completed && !w.broken && size <= commit.MaxKeptResponse {
@@ -95,7 +97,8 @@ func meansTryLater(status int) bool {
 	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
 }
 
-// remember adds the request to the next commit, unless the response asks for a retry that can do no harm.
+// remember adds the request's key and response to the next commit. It skips a request whose response asks for a retry and that has not
+// changed the room, because repeating that request does no harm.
 func (q *request) remember(entry store.Request) {
 	st := q.room.stored
 	if meansTryLater(q.response.status) {

@@ -83,23 +83,27 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 		q.batch = &incomingBatch{client: clientKey{ID: o.Client}}
 	}
 	_ = q.join.Decode(o.Join) // already validated by the tunnel
+
 	q.mu = &r.mu
 	q.requests = &r.requests
 	q.att = att
 	q.channel = o.Channel
 	q.response.out = &q.exchange
 	q.ctx, q.cancel = context.WithCancelCause(context.Background())
+
 	if err := q.head.Decode(q.join.Request); err != nil {
 		q.head = wire.RequestHead{} // run answers 400
 	}
 	if o.Kind == tunnel.Wake && r.stored != nil {
 		q.inquiry = parseInquiry(&q.head)
 	}
+
 	q.response.isHead = string(q.head.Method) == http.MethodHead
 	q.readOnly = q.response.isHead || string(q.head.Method) == http.MethodGet
 	if isProxy := r.b.cfg.Proxy || r.b.cfg.ManualUpgrade; !isProxy && !q.has(wire.RequestOwnHost) { // a proxy maps paths itself
 		q.response.request = q.head.Headers
 	}
+
 	q.window.Initial = wire.ResponseWindow
 	if q.has(wire.RequestExtended) {
 		q.window.Grows = att.tun.AllowsGrownWindows()
@@ -137,6 +141,7 @@ func (q *request) run() {
 	if !mayRun {
 		return
 	}
+
 	switch {
 	case q.head.Method == nil:
 		q.response.fail(http.StatusBadRequest, "the request's head is invalid")
@@ -157,6 +162,7 @@ func (q *request) run() {
 			return
 		}
 	}
+
 	r.requests.respondAfterCommit(q)
 }
 
@@ -185,6 +191,7 @@ func (q *request) handleOnce() bool {
 			return true
 		}
 	}
+
 	q.mayDetach.Store(true)
 	err := r.failures.call(wire.HandlerRequest, nil, q.callHandler)
 	q.mayDetach.Store(false)
@@ -201,10 +208,11 @@ func (q *request) handleOnce() bool {
 	case q.detached == nil:
 		w.complete()
 	}
+
 	anonymous := q.has(wire.RequestAnonymous)
 	failed := err != nil // the room keeps the changes of such a request, so it must keep the key
 	switch {
-	case !failed && w.status >= http.StatusBadRequest && (anonymous || r.mayBlockKind() || r.isNew() && r.stored.IsUnchangedSince(q.before)):
+	case !failed && w.status >= http.StatusBadRequest && (anonymous || r.mayBlockKind() || r.isNew() && r.stored.IsUnchangedSince(q.before)): // a refused request leaves no key, and does not make the room wanted
 		return true
 	case anonymous && !failed && w.status == 0: // a detached handler decides
 		q.mayAccept = true
@@ -212,6 +220,7 @@ func (q *request) handleOnce() bool {
 	case !anonymous || !failed:
 		r.expiry.markWanted()
 	}
+
 	if keyed {
 		q.remember(entry)
 	} else if !q.readOnly && w.status != 0 && w.status < http.StatusBadRequest {
@@ -229,6 +238,7 @@ func (q *request) callHandler() error {
 			panic(p) // the logged stack still has the handler's frames
 		}
 	}()
+
 	req := newHTTPRequest((*requestContext)(q), &q.head, string(q.join.Addr))
 	if q.upload != nil {
 		q.upload.attachTo(req)
@@ -237,6 +247,7 @@ func (q *request) callHandler() error {
 		req.Body, _ = req.GetBody()
 		req.ContentLength = int64(len(q.body))
 	}
+
 	q.room.handlers().Request(q.room, &q.response, req, Caller{
 		User: q.user, Server: q.has(wire.RequestServer), Anonymous: q.has(wire.RequestAnonymous), ByID: q.roomName() == "",
 		Info: infoOf(&q.join),
@@ -244,8 +255,8 @@ func (q *request) callHandler() error {
 	return nil
 }
 
-// respond starts to send the response. Only a response that fits into one message is sent by the calling worker, because the
-// others may wait for a slow client.
+// respond starts to send the response. The calling worker sends only a response that fits into one message. Any other response gets a
+// goroutine, because it may have to wait for a slow client.
 func (q *request) respond() {
 	switch w := &q.response; {
 	case q.aborted:
@@ -278,6 +289,7 @@ func (q *request) respondDetached() {
 			w.finish()
 		}
 	}()
+
 	if q.detached != nil {
 		mayStart := q.mayStartDetached()
 		if !mayStart {
@@ -286,6 +298,7 @@ func (q *request) respondDetached() {
 			return
 		}
 	}
+
 	w.streaming = true
 	w.extras.sendInterim(w.out)
 	if q.detached != nil {
@@ -301,6 +314,7 @@ func (q *request) respondDetached() {
 		}
 	}
 	returned = true
+
 	if q.detached != nil {
 		saved := q.awaitCommit()
 		if !saved {
@@ -318,7 +332,7 @@ func (q *request) mayStartDetached() bool {
 	return hasLease && !q.room.inPhase(phaseGone)
 }
 
-// awaitCommit reports whether the store has what a detached handler may have changed.
+// awaitCommit waits until the store has whatever a detached handler may have changed. It returns false if that commit is not confirmed.
 func (q *request) awaitCommit() bool {
 	r := q.room
 	if r.stored == nil || q.readOnly {
@@ -327,6 +341,7 @@ func (q *request) awaitCommit() bool {
 	if !r.stored.HasUnsavedDo() && !r.deletion.isAsked() && !r.alarm.unsaved() && !r.postSender.unsaved() {
 		return true
 	}
+
 	done := make(chan error, 1)
 	q.room.worker.post(event{kind: evCommit, request: q, done: done}) // a room that has stopped has canceled its requests
 	select {
@@ -343,6 +358,7 @@ func (q *request) commitDetached(done chan<- error) {
 	if r.stored.HasUnsavedDo() || r.deletion.isAsked() {
 		r.commits.Changed(commit.MustWrite)
 	}
+
 	r.commits.Hurry()
 	r.commits.After(func(saved bool) {
 		if saved {

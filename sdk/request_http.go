@@ -44,6 +44,7 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, RemoteAddr: net.JoinHostPort(addr, "0"),
 	}
 	req.Header, req.Host = httpconv.ParseHeaders(head.Headers)
+
 	if !strings.HasPrefix(req.RequestURI, "/") {
 		req.RequestURI = "/" + req.RequestURI
 	}

@@ -12,7 +12,7 @@ import (
 
 const (
 	// finishTimeout is how long a move, a shutdown or a failed room waits for the responses that have begun. It is short, because
-	// the sessions wait too. The longer wait of BackendConfig.FinishWithin is the node's, and comes first.
+	// the sessions wait too. Before that, the node has already waited for up to BackendConfig.FinishWithin.
 	finishTimeout = 3 * time.Second
 	finishPoll    = 5 * time.Millisecond
 	// roundTripTimeout is how long a tunnel that ends waits for its node to confirm the last responses.
@@ -34,7 +34,7 @@ func (b *Backend) FinishRequests() {
 	att.tun.PrepareStop(ctx)
 }
 
-// lastWait returns the time that requests get while the sessions wait.
+// lastWait returns how long requests may still take in the last phase of a stop, during which the sessions wait.
 func (att *attachment) lastWait() time.Duration {
 	if end := att.stopAt.Load(); end != nil {
 		return min(finishTimeout, time.Until(*end))
@@ -53,6 +53,7 @@ func (att *attachment) isStopping() bool {
 func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+
 	done = true
 	for x := range rs.open {
 		if x.state != exchangeBegun {
@@ -64,7 +65,8 @@ func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 			x.endLocked(wire.CodeUndelivered)
 		}
 	}
-	if done { // an earlier refusal would only bring the requests back
+
+	if done { // refuse the requests that have not begun only now, because the node would send them back to this backend
 		for x := range rs.open {
 			if x.state != exchangeBegun {
 				x.endLocked(wire.CodeUnhandled)
@@ -110,11 +112,13 @@ func (att *attachment) finishRequests(timeout time.Duration, cut bool) {
 	if !att.hadRequests.Load() {
 		return
 	}
+
 	var rooms []*roomRequests
 	for _, r := range att.b.allRooms() {
 		rooms = append(rooms, &r.requests)
 	}
 	finishRequests(rooms, timeout, cut)
+
 	ctx, cancel := context.WithTimeout(context.Background(), roundTripTimeout)
 	defer cancel()
 	_ = att.tun.Probe(ctx) // the tunnel closes in any case

@@ -16,7 +16,7 @@ const maxBufferedResponse = 64 << 20
 
 var errResponseTooBig = errors.New("the response exceeds 64 MiB; use sdk.Detach to stream it")
 
-// droppedHeaders concern the framing, which is the node's job. WriteHeader restores Trailer if trailers can follow.
+// droppedHeaders are removed because they concern the framing, which is the node's job. WriteHeader restores Trailer if trailers can follow.
 var droppedHeaders = map[string]bool{"Transfer-Encoding": true, "Trailer": true}
 
 // responseWriter behaves like the http.ResponseWriter of net/http's server. It buffers everything until streaming is set.
@@ -69,6 +69,7 @@ func (w *responseWriter) WriteHeader(status int) {
 		}
 		return
 	}
+
 	w.status = status
 	w.length = -1
 	if declared := w.header.Get("Content-Length"); declared != "" && w.allowsBody() {
@@ -79,12 +80,14 @@ func (w *responseWriter) WriteHeader(status int) {
 	if w.length < 0 {
 		delete(w.header, "Content-Length")
 	}
+
 	if status == http.StatusNotModified {
 		delete(w.header, "Content-Type")
 	}
 	if location := w.header.Get("Location"); location != "" && w.request != nil {
 		w.header.Set("Location", httpconv.LocationInRoom(location, w.request))
 	}
+
 	_, hasType := w.header["Content-Type"]
 	w.sniffs = !hasType && w.header.Get("Content-Encoding") == ""
 	w.lines = make(headerLines, 0, 128)
@@ -116,8 +119,9 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 	case w.streaming && w.out.ctx.Err() != nil:
 		return 0, w.out.ctx.Err()
 	}
+
 	w.written += int64(len(p))
-	// The write that completes a declared length stays here, because the client would take it for the end.
+	// A write that completes a declared length stays in the buffer, because the client would take it for the end of the response.
 	w.body = append(w.body, p...)
 	if w.streaming && len(w.body) >= w.out.chunkSize() && w.written != w.length {
 		if err := w.send(false); err != nil {
@@ -166,6 +170,7 @@ func (w *responseWriter) complete() {
 	if w.completed {
 		return
 	}
+
 	w.WriteHeader(http.StatusOK)
 	w.completed = true
 	w.broken = w.broken || w.written < w.length && !w.isHead
@@ -174,6 +179,7 @@ func (w *responseWriter) complete() {
 		w.fail(w.statusIfInvalid(), "the room's response has an invalid trailer, or its trailers are too large")
 		return
 	}
+
 	if w.headSent {
 		return
 	}
@@ -183,7 +189,8 @@ func (w *responseWriter) complete() {
 	w.completeHead()
 }
 
-// statusIfInvalid returns the status that replaces a response which cannot be sent. A proxy has it from its server.
+// statusIfInvalid returns the status that replaces a response which cannot be sent. A proxy answers 502, because the invalid response has
+// come from its server.
 func (w *responseWriter) statusIfInvalid() int {
 	if w.out.att.b.cfg.Proxy {
 		return http.StatusBadGateway
@@ -236,6 +243,7 @@ func (w *responseWriter) send(last bool) error {
 	if !w.headSent && !w.completed {
 		w.completeHead()
 	}
+
 	rest := w.body
 	limit := w.out.chunkSize()
 	w.body = w.body[:0]
@@ -245,12 +253,14 @@ func (w *responseWriter) send(last bool) error {
 	if cap(w.body) > 2*wire.MaxFragment {
 		w.body = nil
 	}
+
 	message := rest[:min(len(rest), limit)]
 	if w.headSent {
 		rest = rest[len(message):]
 	} else {
 		message, rest = w.firstMessage(rest, limit, last)
 	}
+
 	for len(rest) > 0 {
 		if err := w.out.send(message, false); err != nil {
 			return err
@@ -258,6 +268,7 @@ func (w *responseWriter) send(last bool) error {
 		message = rest[:min(len(rest), limit)]
 		rest = rest[len(message):]
 	}
+
 	if len(message) == 0 && !last {
 		return w.out.ctx.Err()
 	}
@@ -277,6 +288,7 @@ func (w *responseWriter) firstMessage(body []byte, limit int, last bool) (messag
 			head.Flags = wire.ResponseTrailers
 		}
 	}
+
 	w.headSent = true
 	if w.streaming {
 		w.out.describe(w.status, !last && wire.IsEndless(string(head.Headers.Get("Content-Type"))))

@@ -12,10 +12,10 @@ import (
 // maxBufferedInterim limits the interim responses of Handlers.Request, which wait for the commit. Further ones are dropped.
 const maxBufferedInterim = 8
 
-// responseExtras has the interim responses and the trailers of a response. The zero value drops them, as a request without
+// responseExtras holds the interim responses and the trailers of a response. The zero value drops them, as a request without
 // wire.RequestExtended requires.
 type responseExtras struct {
-	limit     int      // of each one's size, or 0 if no more can be sent
+	limit     int      // the size limit of each interim response and of the trailers, or 0 if no more can be sent
 	interim   [][]byte // not sent yet
 	announced []string // the names in the header Trailer
 	trailers  headerLines
@@ -23,7 +23,7 @@ type responseExtras struct {
 
 func (e *responseExtras) isEmpty() bool { return len(e.interim) == 0 && len(e.trailers) == 0 }
 
-// addInterim drops a response that cannot be sent, since it is only a hint. Status 100 is the node's job.
+// addInterim queues an interim response. It drops one that cannot be sent, since it is only a hint. Status 100 is the node's job.
 func (e *responseExtras) addInterim(status int, header http.Header) {
 	var lines headerLines
 	_ = header.WriteSubset(&lines, httpconv.FramingHeaders) // headerLines cannot fail
@@ -35,7 +35,7 @@ func (e *responseExtras) addInterim(status int, header http.Header) {
 
 func (e *responseExtras) sendInterim(out *exchange) {
 	for _, message := range e.interim {
-		_ = out.send(message, false) // the final response fails too
+		_ = out.send(message, false) // after an error here, the final response fails too
 		out.att.flushOutput(true)
 	}
 	e.interim = nil

@@ -52,12 +52,14 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 		expiry:   expiry{releaseAfter: b.cfg.ReleaseAfter},
 	}
 	env := &r.roomEnv
+
 	r.life.begin()
 	r.lateStart.begin(r, att.notes.take(id))
 	r.name.offer(nameOf(id, string(r.lateStart.note.Name)))
 	r.kind.Store(b.kinds.initial())
 	r.useTunnel(att)
 	r.trace.env = env
+
 	r.worker = worker{roomEnv: env, room: r}
 	r.requests = roomRequests{roomEnv: env, worker: &r.worker, expiry: &r.expiry}
 	r.alarm = roomAlarm{roomEnv: env, room: r, worker: &r.worker, deletion: &r.deletion, reminder: reminder{roomEnv: env}}
@@ -68,6 +70,7 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 		roomEnv: env, room: r, worker: &r.worker, expiry: &r.expiry, alarm: &r.alarm, deletion: &r.deletion, failures: &r.failures,
 	}
 	r.postReceiver = postReceiver{roomEnv: env, room: r, requests: &r.requests, failures: &r.failures}
+
 	if b.cfg.Store != nil {
 		r.stored = newCommitter(r)
 		r.commits = r.stored
@@ -130,10 +133,12 @@ func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (sto
 	if interval <= 0 {
 		panic("sdk: the interval of Room.Every must be positive")
 	}
+
 	now := lease.Now()
 	t := &ticker{interval: interval, last: now, due: now.Add(interval), meter: r.activity.addMeter(interval, now)}
 	t.ctx, stop = context.WithCancel(r.life.ctx)
 	context.AfterFunc(t.ctx, func() { r.activity.removeMeter(t.meter) })
+
 	if r.b.stepper != nil {
 		r.b.stepper(r, stepping.Loop{Context: t.ctx, Interval: interval, Step: func() { r.stepTick(t, f) }})
 	} else {
@@ -173,12 +178,14 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 		if r.att != nil {
 			r.sendToAll(except, data, unreliable)
 		}
+
 		if unreliable {
 			if s := r.sessions.joining; s != nil && s != except && !s.joined && s.isPresent() {
 				s.sendLocked(data, true)
 			}
 			return
 		}
+
 		shared := bytes.Clone(data)
 		limit := r.uplinkAtt.keepLimit()
 		for _, s := range r.sessions.open {
@@ -238,6 +245,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 			r.mu.Unlock()
 			return nil
 		}
+
 		var wait <-chan struct{}
 		if !unreliable {
 			wait = r.up.CheckSpace(n)
@@ -254,6 +262,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 			}
 			return nil
 		}
+
 		att := r.att
 		r.mu.Unlock()
 		att.tun.Flush()

@@ -14,7 +14,7 @@ import (
 
 // This file says what a room does for each event, and calls the handlers that concern no session. It all runs on the room's worker.
 
-// dispatch handles an event, between two checkpoints if the room searches for a change that cannot be saved.
+// dispatch handles an event. While the room searches for a change that cannot be saved, the event runs between two checkpoints.
 func (r *Room) dispatch(e *event, payload []byte) {
 	if r.unsavable != nil && r.unsavable.watches(e) {
 		r.unsavable.watch(e, func() { r.handleEvent(e, payload) })
@@ -23,7 +23,7 @@ func (r *Room) dispatch(e *event, payload []byte) {
 	}
 }
 
-// handleEvent has nothing to do for evSave, because each batch ends with a call of Commits.Advance.
+// handleEvent passes an event to the part that handles it. evSave needs no case, because each batch ends with a call of Commits.Advance.
 func (r *Room) handleEvent(e *event, payload []byte) {
 	switch e.kind {
 	case evNew:
@@ -132,8 +132,8 @@ func (r *Room) handleRejoined() {
 	}
 }
 
-// callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
-// client's doing, so the room stays until it has reached minRoomAge.
+// callTimer runs a function that the SDK's own timers call. After a panic, it delays the release until the room has reached minRoomAge,
+// because the failure would repeat in the reloaded room without any client's doing.
 func (r *Room) callTimer(handler wire.Handler, f func()) {
 	err := r.failures.call(handler, nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
@@ -156,6 +156,7 @@ func (r *Room) callSave() (content []byte, err error) {
 	if r.stored == nil {
 		return content, err
 	}
+
 	if errors.Is(err, errPanic) {
 		r.reportUnsavable()
 	} else if err == nil {

@@ -11,7 +11,7 @@ import (
 // maxObsoleteFiles is how many of a room's files may wait for their deletion before its commits wait too.
 const maxObsoleteFiles = 256
 
-// cleaner is a room's store.Bucket that deletes in the background, so that no acknowledgement waits for that. Fencing depends on
+// cleaner is a room's store.Bucket that deletes files in the background, so that no acknowledgement waits for a deletion. Fencing depends on
 // the order of a room's deletions but not on their time, so a failed deletion delays the later ones until it is repeated.
 type cleaner struct {
 	store.Bucket
@@ -58,7 +58,7 @@ func (c *cleaner) await(n int) error {
 	return nil
 }
 
-// start is called with c.mu held.
+// start launches run, unless it is running or has no files to delete. The caller holds c.mu.
 func (c *cleaner) start() {
 	if !c.running && len(c.files) > 0 {
 		c.running = true
@@ -69,6 +69,7 @@ func (c *cleaner) start() {
 func (c *cleaner) run() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.err = nil
 	for c.err == nil && len(c.files) > 0 {
 		file := c.files[0]

@@ -17,22 +17,23 @@ const (
 	maxKeptResponses = 256 << 10
 	// promptRetry is the age up to which a key is recent.
 	promptRetry = 10 * time.Minute
-	// dropsPerKey exceeds one, so that a list that has grown beyond its limit shrinks again.
+	// dropsPerKey is how many keys may be dropped for each new one. It exceeds one, so that a list beyond its limit shrinks again.
 	dropsPerKey = 2
 )
 
-// keyBudget shares the places or the bytes of a room's list among its callers.
+// keyBudget divides either the number of keys or the bytes of responses in a room's list among the room's callers.
 type keyBudget struct {
 	limit   int // of the total
-	floor   int // a caller who uses no more is singled out only above the ceiling
+	floor   int // a caller whose share is at most this is singled out only while the total is above the ceiling
 	ceiling int // recent entries may exceed the limit up to here; 0 if they may not
 	cost    func(*store.Request) int
 
 	total  int             // the cost of the counted entries
-	shares map[[8]byte]int // the same for each caller
+	shares map[[8]byte]int // the cost of the counted entries, by caller
 }
 
-// isRecent is also true for an entry without a time, which an older SDK may have listed a moment ago.
+// isRecent reports whether an entry is younger than promptRetry. That includes an entry without a time, which an older SDK may have
+// listed a moment ago.
 func isRecent(entry *store.Request) bool {
 	return entry.Time == 0 || time.Since(time.Unix(int64(entry.Time), 0)) < promptRetry
 }
@@ -44,11 +45,13 @@ func addKeys(listed, added []store.Request) []store.Request {
 		limit: maxKeptResponses, floor: MaxKeptResponse,
 		cost: func(entry *store.Request) int { return len(entry.Response) },
 	}
+
 	list := slices.Concat(listed, added)
 	now := uint32(time.Now().Unix())
 	for i := range list {
 		list[i].Time = cmp.Or(list[i].Time, now)
 	}
+
 	keys.count(list)
 	for range dropsPerKey * len(added) {
 		i := keys.takeLoser(list)
@@ -57,6 +60,7 @@ func addKeys(listed, added []store.Request) []store.Request {
 		}
 		list = slices.Delete(list, i, i+1)
 	}
+
 	responses.count(list)
 	for i := responses.takeLoser(list); i >= 0; i = responses.takeLoser(list) {
 		list[i].Response = nil
@@ -76,15 +80,17 @@ func (b *keyBudget) charge(entry *store.Request, sign int) {
 	b.shares[entry.Caller] += sign * b.cost(entry)
 }
 
-// takeLoser returns the index of the entry that must give way, and stops counting it. It returns -1 if all entries can stay.
+// takeLoser returns the index of the entry to drop next, and stops counting it. It returns -1 if all entries can stay.
 func (b *keyBudget) takeLoser(list []store.Request) int {
 	if b.total <= b.limit {
 		return -1
 	}
+
 	largest := 0
 	for _, share := range b.shares {
 		largest = max(largest, share)
 	}
+
 	loser := slices.IndexFunc(list, func(entry store.Request) bool { return b.cost(&entry) > 0 })
 	aboveCeiling := b.ceiling > 0 && b.total > b.ceiling
 	switch allRecent := isRecent(&list[loser]); {
@@ -93,6 +99,7 @@ func (b *keyBudget) takeLoser(list []store.Request) int {
 	case allRecent && b.total <= b.ceiling:
 		return -1
 	}
+
 	b.charge(&list[loser], -1)
 	return loser
 }

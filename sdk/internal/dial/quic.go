@@ -60,9 +60,11 @@ func (d *Dialer) connectQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Con
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
 	_ = unused.Close()
+
 	tlsConfig = tlsConfig.Clone()
 	tlsConfig.MinVersion = tls.VersionTLS13
 	tlsConfig.NextProtos = []string{quicProtocol}
+
 	t := &quicTransport{lastWrite: make(chan mark, 1), pingRequests: make(chan struct{}, 1), datagrams: make(chan []byte, maxQueuedDatagrams)}
 	udp, err := t.openSocket()
 	if err == nil {
@@ -78,6 +80,7 @@ func (d *Dialer) connectQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Con
 		t.Close()
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
+
 	t.goroutines.Go(t.monitor)
 	t.goroutines.Go(t.sendDatagrams)
 	return t, nil
@@ -121,7 +124,7 @@ func (t *quicTransport) ExtendWriteDeadline() error { return extendWriteDeadline
 
 func (t *quicTransport) Datagrams() Datagrams { return t }
 
-// DetectsSilence is true because the monitor sees single packets, and so tells loss from silence.
+// DetectsSilence returns true, because the monitor sees single packets, and so can tell packet loss from a silent node.
 func (t *quicTransport) DetectsSilence() bool { return true }
 
 func (t *quicTransport) RemoteAddr() net.Addr { return t.conn.RemoteAddr() }
@@ -164,6 +167,7 @@ func (t *quicTransport) monitor() {
 		case <-t.conn.Context().Done():
 			return
 		}
+
 		silent := t.detectTimeout(m)
 		// A packet that arrives after the mark may have left the node just before a crash. Confirm with a ping, unless
 		// a newer write will trigger another check anyway.
@@ -188,6 +192,7 @@ func (t *quicTransport) detectTimeout(m mark) bool {
 	case <-t.conn.Context().Done():
 		return false
 	}
+
 	if t.packetsReceived() != m.packets {
 		return false
 	}
@@ -210,12 +215,14 @@ func (t *quicTransport) ping() mark {
 func (t *quicTransport) migrate() error {
 	ctx, cancel := context.WithTimeout(t.conn.Context(), migrationTimeout)
 	defer cancel()
+
 	udp, err := t.openSocket()
 	if err != nil { // migration is impossible, so wait for a response on the current socket instead
 		t.ping()
 		<-ctx.Done()
 		return err
 	}
+
 	path, err := t.conn.AddPath(udp)
 	if err != nil {
 		return err
