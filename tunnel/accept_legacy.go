@@ -18,12 +18,14 @@ func readLegacyRegistration(r *pipe.Reader, cfg *Config) (*Registration, error) 
 	if err := skipFrames(r, cfg); err != nil {
 		return nil, err
 	}
+
 	var scan hathora.RegistrationScanner
 	for need := 1; ; {
 		b, err := r.Fill(need)
 		if err != nil {
 			return nil, err
 		}
+
 		n, err := scan.Scan(b)
 		switch {
 		case errors.Is(err, hathora.ErrRegistrationTooBig):
@@ -36,6 +38,7 @@ func readLegacyRegistration(r *pipe.Reader, cfg *Config) (*Registration, error) 
 			need = len(b) + 1
 			continue
 		}
+
 		reg, err := parseLegacyRegistration(b[:n])
 		r.Discard(n)
 		return reg, err
@@ -47,6 +50,7 @@ func parseLegacyRegistration(text []byte) (*Registration, error) {
 	if err != nil {
 		return nil, newError(ReasonRegistration, err)
 	}
+
 	reg := &Registration{
 		Kind: Legacy, Secret: wire.Secret(parsed.AppSecret), BackendName: parsed.StoreID, Named: parsed.StoreID != "",
 		Region: parsed.StoreRegion, Login: parsed.AuthInfo,
@@ -57,6 +61,7 @@ func parseLegacyRegistration(text []byte) (*Registration, error) {
 			return nil, newError(ReasonRegistration, err)
 		}
 	}
+
 	if !reg.Named {
 		var id [16]byte
 		rand.Read(id[:])
@@ -76,6 +81,7 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 		if b[0] != 0 {
 			return nil
 		}
+
 		b, err = r.Fill(5)
 		if err != nil {
 			return err
@@ -87,6 +93,7 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 		if size < 5 || b[4] > hathora.Ping {
 			return newError(ReasonOldFraming, errors.New("read registration: unsupported frame format; upgrade the backend's Hathora SDK"))
 		}
+
 		skipped += size
 		if skipped > cfg.MaxSkip {
 			return newError(ReasonSkipped, fmt.Errorf("read registration: backend sent more than %d bytes of frames before registering", cfg.MaxSkip))

@@ -89,6 +89,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ours := nodeHello()
 	if cfg.Traces {
 		ours.Features |= wire.FeatureTrace | wire.FeatureActivity
@@ -99,9 +100,11 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		t.sendClose(wire.CodeVersion.String())
 		return nil, nil, newError(ReasonVersion, err)
 	}
+
 	if cfg.AllowResume != nil && !cfg.AllowResume() {
 		hello.Features &^= wire.FeatureResume
 	}
+
 	reg, credit, err := readNativeRegistration(r, &cfg)
 	if err != nil {
 		t := newNative(c, hello, window)
@@ -112,6 +115,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		t.sendClose(refusalCode(err).String())
 		return nil, nil, err
 	}
+
 	reg.ExistingApp = hello.Features&wire.FeatureExistingApp != 0
 	reg.TakesNodeRegion = hello.Features&wire.FeatureNodeRegion != 0
 	t := newNative(c, hello, credit)
@@ -138,6 +142,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	if err != nil {
 		return nil, 0, err
 	}
+
 	if f.Type != wire.Register {
 		return nil, 0, newError(ReasonType, fmt.Errorf("read registration: got %v frame, want %v", f.Type, wire.Register))
 	}
@@ -145,6 +150,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	if err := body.Decode(f.Payload); err != nil {
 		return nil, 0, newError(ReasonRegistration, err)
 	}
+
 	if len(body.Login) > 0 && !json.Valid(body.Login) {
 		return nil, 0, newError(ReasonRegistration, errors.New("read registration: login configuration is not valid JSON"))
 	}
@@ -154,6 +160,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	if int(body.Held) > cfg.MaxKeptRooms {
 		return nil, 0, newError(ReasonRegistration, fmt.Errorf("read registration: backend lists %d rooms, limit is %d", body.Held, cfg.MaxKeptRooms))
 	}
+
 	reg := &Registration{
 		Kind: Native, Secret: wire.Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
 		Incarnation: body.Incarnation, Region: string(body.Region), Capacity: body.Capacity,
@@ -163,10 +170,12 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	credit := int(min(body.Credit, 64<<20))
 	listed := int(body.Held)
 	done()
+
 	if listed > maxExtras && cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
 		reg.RoomsUnread = true
 		return reg, credit, nil
 	}
+
 	rooms, err := readKeptRooms(r, listed)
 	rooms, extras := wire.CutExtras(rooms)
 	reg.KeptRooms = rooms
@@ -189,6 +198,7 @@ func readKeptRooms(r *pipe.Reader, n int) ([]KeptRoom, error) {
 		if f.Type != wire.Hold {
 			return nil, newError(ReasonType, fmt.Errorf("read room list: got %v frame, want %v", f.Type, wire.Hold))
 		}
+
 		batch, err = wire.DecodeHolds(batch[:0], f.Payload, n-len(rooms))
 		if err != nil {
 			return nil, newError(ReasonRegistration, err)

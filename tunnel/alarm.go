@@ -26,7 +26,7 @@ func (u Uplink) AlarmRest(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRest, at))
 }
 
-// AlarmRetry precedes AlarmRest, with the time of the room's next retry. It needs wire.MoreRetries.
+// AlarmRetry tells the node the time of the room's next retry. Call it before AlarmRest. It needs wire.MoreRetries.
 func (u Uplink) AlarmRetry(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRetry, at))
 }

@@ -24,6 +24,7 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 		nc.Close()
 		return nil, registrationError(ctx, err)
 	}
+
 	a.load = load
 	a.renewer.setGrace(reg.Grace)
 	_ = nc.SetReadDeadline(time.Time{})
@@ -36,6 +37,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	if err := sendRegister(c, ours, reg); err != nil {
 		return nil, err
 	}
+
 	_ = nc.SetReadDeadline(time.Now().Add(cfg.RegisterTimeout))
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
@@ -80,6 +82,7 @@ func backendHello(reg *Registration) wire.Hello {
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
 	hello.Features |= wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeaturePause | wire.FeatureWindows | wire.FeatureActivity
 	hello.Features |= wire.FeaturePosts | wire.FeatureProcesses | wire.FeatureMore
+
 	if reg.TakesNodeRegion {
 		hello.Features |= wire.FeatureNodeRegion
 	}
@@ -109,6 +112,7 @@ func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 	if err := body.Check(); err != nil {
 		return newError(ReasonRegistration, err)
 	}
+
 	b := wire.AppendHello(c.w.Acquire(), hello)
 	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Register, Payload: body.Append(nil)})
 	c.w.Release(wire.AppendHolds(b, rooms))
@@ -126,11 +130,13 @@ func newAttachment(c *conn, features wire.Features, f *wire.Frame) (*Attachment,
 	if body.Credit < minWindow {
 		return nil, newError(ReasonFrame, fmt.Errorf("read registration reply: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
 	}
+
 	if beat := time.Duration(body.HeartbeatMs) * time.Millisecond; beat > 0 {
 		beats := (c.cfg.NativeIdle + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
 		c.cfg.Heartbeat = beat
 		c.cfg.NativeIdle = beats * beat
 	}
+
 	m := newConnMux(c, int(min(body.Credit, 64<<20)))
 	m.isBackend = true
 	return &Attachment{

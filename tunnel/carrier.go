@@ -192,6 +192,7 @@ func (n *Near) handlePacing(f *wire.Frame, sink NearSink) {
 	if !live {
 		return
 	}
+
 	switch {
 	case f.Type == wire.Pause:
 		sink.Pause(f.Channel)

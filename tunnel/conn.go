@@ -111,6 +111,7 @@ func (c *conn) closeWithError(err *Error) {
 	if !first {
 		return
 	}
+
 	if c.onClose != nil {
 		c.onClose(err)
 	}
@@ -134,6 +135,7 @@ func (c *conn) readError(err error) *Error {
 	if c.base != nil {
 		connErr = c.base.Err()
 	}
+
 	switch {
 	case errors.As(err, &e):
 		return e
@@ -158,11 +160,13 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 			_ = c.catchPanic(runTimers) // after a panic, run the timers again so that they wake blocked senders
 		}
 	})
+
 	err := c.readError(c.catchPanic(read))
 	c.closeWithError(err)
 	stop()
 	wg.Wait()
 	c.r.Close()
+
 	cause := c.cause // needs no lock, because cause is set only once
 	switch cause.Reason {
 	case ReasonPeer, ReasonIdle, ReasonStalled:

@@ -55,7 +55,7 @@ type requestWait struct {
 }
 
 // beginPause returns the channel for the answer to a new wire.FinishPause. It fails while the node owes an earlier answer, even to
-// an abandoned call, because that must not count for this one.
+// an abandoned call, because the earlier answer must not be taken for the new one.
 func (w *requestWait) beginPause() (paused <-chan bool, began bool) {
 	answer := make(chan bool, 1)
 	began = w.pauseAnswer.CompareAndSwap(nil, &answer)
@@ -86,7 +86,8 @@ func (a *Attachment) PrepareStop(ctx context.Context) {
 	if a.features&wire.FeatureFinish == 0 {
 		return
 	}
-	a.queueHeartbeat() // its load keeps new rooms away
+
+	a.queueHeartbeat() // the heartbeat's load report keeps new rooms away
 	a.sendControl(&wire.Frame{Type: wire.Finish, Index: wire.FinishAsk})
 	a.Flush()
 	_ = a.c.poll(ctx, probePoll/5, a.requests.finished.Load) // the backend stops in any case
@@ -95,12 +96,14 @@ func (a *Attachment) PrepareStop(ctx context.Context) {
 // CanPause reports whether the node supports PauseRequests.
 func (a *Attachment) CanPause() bool { return a.features&wire.FeaturePause != 0 }
 
-// PauseRequests returns nil once no request is open and the node lets new ones wait. It returns ErrBusy if one does not end soon.
+// PauseRequests returns nil once no request is open and the node holds back new ones. It returns ErrBusy if an open request does not end
+// soon.
 func (a *Attachment) PauseRequests(ctx context.Context) error {
 	answer, began := a.requests.beginPause()
 	if !began {
 		return ErrBusy
 	}
+
 	a.sendControl(&wire.Frame{Type: wire.Finish, Index: wire.FinishPause})
 	a.Flush()
 	select {

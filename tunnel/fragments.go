@@ -55,28 +55,33 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 		m.abortReassembly(r)
 		return false, m.startReassembly(r, f)
 	}
+
 	if p.buf == nil || p.typ != f.Type || p.channel != f.Channel || p.seq != f.Seq {
 		m.cfg.Counters.total().DroppedAssembly.Add(1)
 		r.returnCredit(len(f.Payload))
 		return false, nil
 	}
+
 	have := len(p.buf) + len(f.Payload)
 	last := f.Flags&wire.More == 0
 	if have > p.size || last != (have == p.size) {
 		return false, newError(ReasonFrame, fmt.Errorf("reassemble message: fragments do not match the announced size of %d bytes (received %d, final fragment: %t)", p.size, have, last))
 	}
+
 	if have > cap(p.buf) {
 		before := cap(p.buf)
 		p.buf = append(make([]byte, 0, min(max(2*before, have), p.size)), p.buf...)
 		m.transport.Charge(cap(p.buf) - before)
 	}
 	p.buf = append(p.buf, f.Payload...)
+
 	if have > withheldCredit(p.size) {
 		r.returnCredit(min(len(f.Payload), have-withheldCredit(p.size)))
 	}
 	if !last {
 		return false, nil
 	}
+
 	f.Flags = p.flags
 	f.Payload = p.buf
 	f.User = []byte(p.user)
@@ -98,6 +103,7 @@ func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	if m.partialBytes+size > m.cfg.MaxAssembly {
 		return newError(ReasonFrame, fmt.Errorf("reassemble message: unfinished messages exceed the limit of %d bytes", m.cfg.MaxAssembly))
 	}
+
 	r.part = partialMessage{
 		typ: f.Type, flags: f.Flags &^ wire.More, channel: f.Channel, seq: f.Seq, size: size,
 		user: string(f.User), buf: append(make([]byte, 0, min(size, 2*wire.MaxFragment)), f.Payload...),

@@ -19,7 +19,7 @@ func LeaseWithin(grace time.Duration) time.Duration { return grace / 10 * 9 }
 // graceMs returns the value of wire.Extras.GraceMs.
 func graceMs(grace time.Duration) uint32 { return uint32(min(grace.Milliseconds(), math.MaxUint32)) }
 
-// graceOf reverses graceMs, and raises a request that is below the limit.
+// graceOf reverses graceMs, and raises a period below MinGrace to that minimum.
 func graceOf(ms uint32) time.Duration {
 	if ms == 0 {
 		return 0
@@ -37,14 +37,14 @@ func leaseLimit(grace time.Duration) time.Duration {
 	return LeaseWithin(grace.Truncate(time.Millisecond))
 }
 
-// handleGrace tells sink of the backend's new grace period, before any grant follows it.
+// handleGrace tells sink of the backend's new grace period, before any grant is based on that period.
 func (g *leaseGranter) handleGrace(f *wire.Frame, sink Sink) {
 	grace := graceOf(f.Size)
 	sink.GraceAsked(grace)
 	g.setGrace(grace)
 }
 
-// GraceChange describes what a backend has made of the round trip to its node.
+// GraceChange describes a backend's decision on its grace period, based on the round trip to its node.
 type GraceChange struct {
 	RoundTrip time.Duration
 	// From and To are the grace periods for which the backend asks. They are equal if asking for more would not help, because the
@@ -62,7 +62,7 @@ func (a *Attachment) FitGrace(least time.Duration, changed func(GraceChange)) {
 	a.onGrace = changed
 }
 
-// announceGrace tells the node of a new grace period, if it can take one, and the caller of FitGrace of any change.
+// announceGrace reports a change to the caller of FitGrace. It also sends a new grace period to a node that supports changes.
 func (a *Attachment) announceGrace(change GraceChange) {
 	if a.features&wire.FeatureGraceChanges == 0 {
 		change.NeedsRegistration = change.To > change.From && a.SupportsGrace()

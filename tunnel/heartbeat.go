@@ -45,8 +45,10 @@ func (m *connMux) runTimers() {
 	defer beat.Stop()
 	drain := time.NewTimer(time.Hour)
 	defer drain.Stop()
+
 	silent := time.Duration(0)
 	lastRead := m.c.lastRead.Load()
+
 	for {
 		select {
 		case <-m.done:
@@ -65,10 +67,12 @@ func (m *connMux) runTimers() {
 			if heard || m.granter.isActive() && m.c.handling.Load() {
 				silent = 0
 			}
+
 			if silent >= m.idleTimeout && (m.keepIfSilent == nil || !m.keepIfSilent()) {
 				m.c.closeWithError(newError(ReasonIdle, fmt.Errorf("no data from peer for %v", silent)))
 				continue
 			}
+
 			if m.heartbeatDue(heard) {
 				m.queueHeartbeat()
 				m.Flush()
@@ -128,7 +132,8 @@ func (m *connMux) heartbeatDue(heard bool) bool {
 // quietAfter exceeds the longest time between two renewals of a backend.
 const quietAfter = leaseTick + leaseTick/2
 
-// IsQuiet is false while the reader is busy, because the peer's frames may be waiting.
+// IsQuiet reports whether a backend with a lease has missed a renewal. It is false while the reader is busy, because the peer's frames
+// may be waiting.
 func (m *connMux) IsQuiet() bool {
 	return m.granter.isActive() && !m.c.handling.Load() && m.c.age()-time.Duration(m.c.lastRead.Load()) > quietAfter
 }

@@ -71,21 +71,25 @@ func (l *leaseRenewer) fitGrace(least time.Duration) {
 }
 
 // extend applies a grant on a connection that began at start. It reports whether there is a change of the grace period to
-// announce. The lease is cut before anyone can learn of a shorter period.
+// announce.
 func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, changed bool) {
 	takesGrants := l.deadline != nil && l.longest > 0 && !l.ignoresGrants.Load()
 	if !takesGrants || r.sent < 0 || r.sent > r.answered {
 		return GraceChange{}, false
 	}
+
 	sentAt := start.Add(r.sent)
 	l.deadline.Extend(sentAt, min(r.granted, leaseLimit(l.grace)))
 	if l.fitter == nil {
 		return GraceChange{}, false
 	}
+
 	change, changed = l.fitter.observe(r)
 	if !changed {
 		return GraceChange{}, false
 	}
+	// Shorten the lease before anyone can learn of a shorter period.
+
 	if change.To < change.From {
 		l.deadline.Shorten(sentAt, leaseLimit(change.To))
 	}

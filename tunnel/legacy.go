@@ -76,11 +76,13 @@ func (t *legacy) readLoop(sink Sink) error {
 	pinged := false
 	first := true
 	armed := time.Duration(0)
+
 	for {
 		b, err := t.fill(need)
 		if err != nil {
 			return err
 		}
+
 		used := 0
 		frames := 0
 		for {
@@ -94,6 +96,7 @@ func (t *legacy) readLoop(sink Sink) error {
 			if n == 0 {
 				break
 			}
+
 			ping, err := t.deliver(body, sink)
 			if err != nil {
 				return legacyError(first, err)
@@ -103,12 +106,14 @@ func (t *legacy) readLoop(sink Sink) error {
 			used += n
 			frames++
 		}
+
 		size, _ := hathora.FrameSize(b[used:]) // SplitFrame has validated the length
 		need = max(len(b)-used+1, size)
 		t.r.Discard(used)
 		t.cfg.Counters.countReceived(Legacy, frames)
 		sink.Flush()
 		t.Flush()
+
 		if now := t.age(); pinged && (armed == 0 || now-armed > time.Second) {
 			armed = now
 			t.setReadTimeout(t.cfg.LegacyIdle)
@@ -237,11 +242,13 @@ func (r *legacyRoom) sendFrame(n int, frame func([]byte) []byte) {
 		r.t.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
+
 	b := r.t.w.Acquire()
 	if last := r.checkpoints[(r.next+maxCheckpoints-1)%maxCheckpoints]; r.total-last.total >= checkpointInterval || last.offset == 0 {
 		r.checkpoints[r.next] = queueCheckpoint{offset: r.t.appended + 1, total: r.total}
 		r.next = (r.next + 1) % maxCheckpoints
 	}
+
 	before := r.t.appended
 	b = r.t.appendFrame(memory.Grow(b, n+legacyOverhead), frame)
 	r.total += r.t.appended - before
@@ -294,6 +301,7 @@ func (r *legacyRoom) CheckSpace(n int) <-chan struct{} {
 	if t.Pending()+n <= t.cfg.RoomMark || t.closed.Load() {
 		return nil
 	}
+
 	b := t.w.Acquire()
 	defer t.w.Release(b)
 	queued := len(b) + t.Pending()
@@ -302,6 +310,7 @@ func (r *legacyRoom) CheckSpace(n int) <-chan struct{} {
 	if t.closed.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.estimateQueued(drained) < t.cfg.RoomMark {
 		return nil
 	}
+
 	if r.wait == nil {
 		r.wait = make(chan struct{})
 		t.waiting = append(t.waiting, r)

@@ -90,6 +90,7 @@ func (m *mux) findOrCreateRoom(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 	if old != nil && old.epoch == epoch {
 		return old
 	}
+
 	r := &muxRoom{m: m, id: room, epoch: epoch, credit: m.peerWindow}
 	if old != nil && old.epoch > epoch {
 		r.ended.Store(true)
@@ -118,6 +119,7 @@ func (m *mux) endRooms() {
 		r.wait = nil
 	}
 	m.waiting = nil
+
 	m.fetchQueue.shutdown()
 	for _, r := range m.rooms {
 		r.shutdown()

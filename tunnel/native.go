@@ -21,16 +21,19 @@ func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 	t := &native{connMux: newConnMux(c, peerWindow), hello: hello}
 	t.search.init(hello.Features)
 	t.granter.setGrace(0)
+
 	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
 	t.sendsRules = hello.Features&wire.FeatureRoomRules != 0
 	t.sendsCreators = hello.Features&wire.FeatureProcesses != 0
 	t.growsLarge = hello.Features&wire.FeatureWindows != 0
 	t.sendsRoundTrips = hello.Features&wire.FeatureRoundTrips != 0
+
 	if hello.Features&wire.FeatureLease != 0 && c.cfg.BackendLease > 0 {
 		t.granter.nodeLimit = c.cfg.BackendLease
 		t.tick = leaseTick
 		t.idleTimeout = SilentBackendTimeout
 	}
+
 	c.onClose = func(err *Error) {
 		if err.Reason != ReasonPeer {
 			t.sendClose(err.Reason)
@@ -52,6 +55,7 @@ func (t *native) Confirm(app wire.AppID, backend wire.BackendID, gen wire.Gen) {
 	if t.hello.Features&wire.FeaturePosts != 0 {
 		body.App = app
 	}
+
 	b := t.w.Acquire()
 	if !t.helloSent && !t.closed.Load() {
 		b = t.appendHello(b)
@@ -90,6 +94,7 @@ func closeCodeFor(reason string) wire.Code {
 			return info.Code
 		}
 	}
+
 	switch reason {
 	case ReasonLength, ReasonType, ReasonFrame:
 		return wire.CodeProtocol

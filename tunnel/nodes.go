@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has what a backend learns through its tunnel in order to choose a node: the addresses of the others, how near its own
-// one is, and when to leave that.
+// This file has what a backend learns through its tunnel in order to choose a node: the addresses of the other nodes, the round trip to
+// its own node, and when to leave that node.
 
 // WatchNodes asks the node for the addresses of the cluster. reached is the address that the backend has connected to. Run calls
 // learn with each list. If the node lacks wire.FeatureNodes, the list is empty. Call WatchNodes before Run.

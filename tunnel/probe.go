@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the probes of wire.FeatureLeave. A backend ignores the grants of its old node from the moment it registers at another, so a
-// registration that hangs pauses its rooms. If the other nodes may have no leader, the backend therefore probes them first. A probe
+// This file has the probes of wire.FeatureLeave. A backend ignores the grants of its old node from the moment it registers at another,
+// so a registration that hangs pauses its rooms. If the other nodes may have no leader, the backend therefore probes them first. A probe
 // is a hello and a Heartbeat before the usual handshake, and has no effect.
 
 // ReasonProbeOnly is the reason with which Accept fails if a backend has only measured the node. That is no refusal.
@@ -27,6 +27,7 @@ func ProbeNode(ctx context.Context, nc net.Conn) error {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	f, err := exchangeProbe(nc)
 	inTime := stop()
+
 	switch {
 	case !inTime:
 		return fmt.Errorf("probe the node: %w", context.Cause(ctx))
@@ -40,18 +41,21 @@ func ProbeNode(ctx context.Context, nc net.Conn) error {
 	return &CodeError{Code: f.Code, Reason: string(f.Payload)}
 }
 
-// exchangeProbe reads no byte beyond the answer, because the node sends nothing more until the registration.
+// exchangeProbe sends a probe and returns the node's answer. It reads no byte beyond the answer, because the node sends nothing more
+// until the registration.
 func exchangeProbe(nc net.Conn) (f wire.Frame, err error) {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureLeave
 	if _, err := nc.Write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Heartbeat})); err != nil {
 		return f, err
 	}
+
 	b := make([]byte, 512)
 	have, err := io.ReadAtLeast(nc, b, wire.HelloSize)
 	if err == nil {
 		_, _, err = wire.ParseHello(b[:have])
 	}
+
 	for size := 0; err == nil; {
 		size, err = f.DecodeFirst(b[wire.HelloSize:have])
 		if size > 0 || err != nil {
@@ -69,20 +73,24 @@ func answerProbe(c *conn, r *pipe.Reader, theirs wire.Hello) (wire.Hello, error)
 	if err != nil || hello.Features&wire.FeatureLeave == 0 {
 		return theirs, nil
 	}
+
 	var f wire.Frame
 	done, err := readFrame(r, &f)
 	if err != nil || f.Type != wire.Heartbeat {
 		return theirs, nil // reading the registration meets the same frame or error
 	}
 	done()
+
 	if c.cfg.CanRegister != nil && !c.cfg.CanRegister() {
 		newNative(c, hello, window).sendCloseCode(wire.CodeRestart, "the node is draining or hears no leader")
 		return theirs, newError(ReasonProbe, errors.New("answer a probe: the node cannot register a backend"))
 	}
+
 	c.w.Release(wire.AppendFrame(wire.AppendHello(c.w.Acquire(), hello), &wire.Frame{Type: wire.HeartbeatAck}))
 	if err := c.w.Flush(); err != nil {
 		return theirs, err
 	}
+
 	if _, err := r.Fill(1); err != nil {
 		return theirs, newError(ReasonProbeOnly, err)
 	}

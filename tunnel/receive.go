@@ -32,6 +32,7 @@ func (m *connMux) readLoop(handle func(*wire.Frame) error, flush func()) error {
 			flush() // frames before the error may have queued work that only flush starts
 			return err
 		}
+
 		need = len(b) - used + 1
 		m.c.r.Discard(used)
 		flush()
@@ -70,6 +71,7 @@ func (m *mux) decodeFrames(b []byte, handle func(*wire.Frame) error) (used int, 
 			m.cfg.Counters.countReceived(Native, count)
 			return used, nil
 		}
+
 		if err := handle(&m.frame); err != nil {
 			return used, err
 		}
@@ -155,10 +157,12 @@ func (m *mux) handleBackendData(f *wire.Frame, sink SessionSink) error {
 		m.cfg.Counters.total().DroppedChannel.Add(1)
 		return nil
 	}
+
 	whole, err := m.assemble(r, f)
 	if err != nil || !whole {
 		return err
 	}
+
 	if live {
 		sink.ToSession(f.Channel, f.Seq, f.Payload, f.Flags&wire.Unreliable != 0)
 	} else {
@@ -187,6 +191,7 @@ func (m *mux) handleBroadcast(f *wire.Frame, sink SessionSink) error {
 		broadcast(f, sink)
 		return nil
 	}
+
 	whole, err := m.assemble(r, f)
 	if err != nil || !whole {
 		return err
@@ -252,6 +257,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		if err := join.Decode(f.Payload); err != nil {
 			return newError(ReasonFrame, err)
 		}
+
 		s := Session{
 			Channel: f.Channel, Room: f.Room, Epoch: f.Epoch, Gen: f.Gen, Conn: f.Conn, Client: f.Client,
 			Next: f.Seq, User: string(f.User), Resumed: f.Flags&wire.Resumed != 0, Join: bytes.Clone(f.Payload),
@@ -295,10 +301,12 @@ func (m *mux) handleNodeData(f *wire.Frame, h commonHandler) error {
 		m.cfg.Counters.total().DroppedChannel.Add(1)
 		return nil
 	}
+
 	whole, err := m.assemble(r, f)
 	if err != nil || !whole {
 		return err
 	}
+
 	if !live {
 		r.creditMessage(f)
 		return nil
@@ -370,6 +378,7 @@ func (m *mux) handleCredit(f *wire.Frame) error {
 	if f.Type != wire.Credit {
 		return newError(ReasonType, fmt.Errorf("peer sent an unexpected %v frame", f.Type))
 	}
+
 	b := m.w.Acquire()
 	defer m.w.Release(b)
 	if r := m.rooms[f.Room]; r != nil {

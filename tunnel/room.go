@@ -67,6 +67,7 @@ func (r *muxRoom) reserve(n int) {
 	if cap(r.queue)-len(r.queue) >= n {
 		return
 	}
+
 	unsent := r.queue[r.head:]
 	if len(unsent)+n <= cap(r.queue)/2 {
 		r.queue = r.queue[:copy(r.queue, unsent)]
@@ -124,6 +125,7 @@ func (r *muxRoom) End() {
 		}
 		rest = rest[recordHeader+len(frame):]
 	}
+
 	r.removeLocked()
 	r.m.w.Release(b)
 	r.m.chans.removeRoom(r)
@@ -158,6 +160,7 @@ func (r *muxRoom) Open(s *Session) {
 		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
+
 	r.m.chans.open(s.Channel, &channel{room: r, isRequest: s.Kind.IsRequest()})
 	f := wire.Frame{
 		Type: wire.Open, Channel: s.Channel, Seq: s.Next, Room: r.id, Epoch: r.epoch, Gen: s.Gen,
@@ -169,6 +172,7 @@ func (r *muxRoom) Open(s *Session) {
 	if len(s.Join) == 0 {
 		f.Payload = new(wire.JoinBody).Append(nil)
 	}
+
 	var body wire.JoinBody
 	err := body.Decode(f.Payload)
 	changed := err == nil && r.m.adaptJoin(&body, s.Region)
@@ -176,6 +180,7 @@ func (r *muxRoom) Open(s *Session) {
 		f.Payload = body.Append(memory.TakeBuffer(len(f.Payload) + 2 + len(s.Region)))
 		defer memory.ReturnBuffer(f.Payload)
 	}
+
 	r.sendFrame(&f)
 }
 

@@ -34,6 +34,7 @@ func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 	if !r.isOpen() || r.canSendNow(len(b), n) || !r.exceedsQueueLimits(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
 		return nil
 	}
+
 	if r.wait != nil {
 		r.minBlocked = min(r.minBlocked, n)
 	} else {
@@ -83,6 +84,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	payload := f.Payload
 	b := r.m.w.Acquire()
 	defer func() { r.m.w.Release(b) }()
+
 	unreliable := f.Flags&wire.Unreliable != 0
 	if !r.isOpen() {
 		return
@@ -96,14 +98,17 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
+
 	if unreliable {
 		b = r.appendUnreliable(b, f)
 		return
 	}
+
 	if !r.m.isBackend && len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores CheckSpace and Queued
 		r.m.cfg.Counters.total().DroppedOverrun.Add(1)
 		return
 	}
+
 	if f.Type != wire.Data {
 		r.seq++
 		f.Seq = r.seq
@@ -112,6 +117,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		b = r.appendOrQueue(b, f, len(payload)+messageOverhead)
 		return
 	}
+
 	f.Flags |= wire.More
 	f.Size = uint32(len(payload))
 	for extra := messageOverhead; len(payload) > wire.MaxFragment; extra = 0 {
@@ -133,6 +139,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	if f.Flags&(wire.More|wire.Cont) == wire.More {
 		total = int(f.Size)
 	}
+
 	r.m.cfg.Counters.countSent(Native)
 	sendsNow := r.head == len(r.queue) && r.m.hasSpace(len(b)) && r.requestSend(cost, total)
 	if sendsNow {
@@ -140,6 +147,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 		r.m.markUrgent()
 		return wire.AppendFrame(memory.Grow(b, size), f)
 	}
+
 	r.reserve(recordHeader + size)
 	before := len(r.queue)
 	r.queue = binary.BigEndian.AppendUint32(r.queue, uint32(cost))
@@ -160,6 +168,7 @@ func (r *muxRoom) requestSend(cost, total int) bool {
 	if r.credit < min(total+messageOverhead, m.peerWindow-m.peerWindow/4) {
 		return false
 	}
+
 	next := len(m.largeWaiters) == 0 || m.largeWaiters[0] == r
 	if next && (m.unfinishedBytes == 0 || m.unfinishedBytes+total <= m.cfg.MaxAssembly/2) {
 		return true
@@ -178,6 +187,7 @@ func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 	}
 	r.large.sent(cost)
 	r.credit -= cost
+
 	switch {
 	case total > 0:
 		r.sendingSize = total
@@ -197,6 +207,7 @@ func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 		r.m.cfg.Counters.total().DroppedUnreliable.Add(1)
 		return b
 	}
+
 	if f.Type == wire.Data {
 		f.Seq = r.m.chans.nextUnreliable(f.Channel)
 	}
@@ -250,6 +261,7 @@ func (m *mux) Flush() {
 		ready := m.ready != nil || len(m.waiting) > 0 && !m.hasSpace(len(b))
 		m.needsSchedule.Store(ready || len(m.waiting) > 0)
 		m.w.Release(b)
+
 		if err := m.w.Flush(); err != nil {
 			return
 		}
@@ -280,6 +292,7 @@ func (m *mux) schedule(b []byte) []byte {
 		b = r.dequeue(b)
 		r.markReady()
 	}
+
 	m.waiting = slices.DeleteFunc(m.waiting, func(r *muxRoom) bool {
 		if r.exceedsQueueLimits(m.cfg.RoomMark/2, m.cfg.TunnelMark/2) && !r.canSendNow(len(b), r.minBlocked) {
 			return false
@@ -300,6 +313,7 @@ func (r *muxRoom) markReady() {
 	if !maySend {
 		return
 	}
+
 	if last := r.m.ready; last != nil {
 		r.next = last.next
 		last.next = r
@@ -329,18 +343,21 @@ func (r *muxRoom) dequeue(b []byte) []byte {
 		if !maySend {
 			break
 		}
+
 		cost, total := r.peekRecord()
 		frame := r.queue[r.head+recordHeader:]
 		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
 		if moved > 0 && moved+len(frame) > wire.MaxFragment {
 			break
 		}
+
 		b = append(memory.Grow(b, len(frame)), frame...)
 		moved += len(frame)
 		r.recordSent(cost, total, wire.Flags(frame[5]))
 		r.head += recordHeader + len(frame)
 		r.m.queued -= recordHeader + len(frame)
 	}
+
 	if r.head == len(r.queue) {
 		r.dropQueue()
 	}

@@ -24,7 +24,7 @@ func (m *connMux) SendTrace(t Trace) { m.sendControl(traceFrame(t)) }
 // SupportsProcesses reports whether the node takes the notices about a room's process and its start.
 func (a *Attachment) SupportsProcesses() bool { return hasProcesses(a.features) }
 
-// SupportsProcesses reports the same of a tunnel's backend.
+// SupportsProcesses reports whether a tunnel's backend takes the notices about a room's process and its start.
 func SupportsProcesses(t Tunnel) bool { return hasProcesses(t.Features()) }
 
 func hasProcesses(f wire.Features) bool {

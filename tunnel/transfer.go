@@ -2,8 +2,9 @@ package tunnel
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// This file lets a body whose own window has grown overdraw its room's credit by as much. Such a body has a limit of its own, and
-// its receiver returns the credit at once. Only the sender keeps this count, and all other messages keep the room's window.
+// This file lets a body whose own window has grown overdraw its room's credit by the amount of that growth. Such a body has a limit of
+// its own, and its receiver returns the credit at once. Only the sender keeps this count, and all other messages stay within the room's
+// window.
 
 // plainTransfer is the most that a body has unacknowledged unless its window has grown.
 const plainTransfer = max(wire.RequestWindow, wire.ResponseWindow) + wire.MaxFragment
@@ -17,7 +18,7 @@ type transfer struct {
 
 func (t *transfer) overdraft() int { return max(t.unacked-plainTransfer, 0) }
 
-// add ignores the first message, which is the only one of most requests and may be a whole body.
+// add counts a sent message. It ignores the size of the first one, which is the only message of most requests and may be a whole body.
 func (t *transfer) add(size int) {
 	t.sent++
 	if t.sent > 1 {
