@@ -15,7 +15,7 @@ func CutBinaryMarker(payload []byte) (message []byte, isBinary bool) {
 }
 
 // AgentControlVersion is the JoinBody.Version of an AgentTransport session whose node understands control messages.
-// The agent then begins the session with AgentHello. Until a node has that message from an agent, it sends the agent none.
+// The agent then begins the session with AgentHello. A node sends the agent no control message until it has received that hello.
 const AgentControlVersion = "agent-control-1"
 
 // controlMarker ends each control message of an AgentTransport session. The byte never occurs in UTF-8 text.

@@ -98,6 +98,7 @@ func (b *RegisteredBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, b.HeartbeatMs)
 	dst = binary.BigEndian.AppendUint32(dst, b.Credit)
 	dst = binary.BigEndian.AppendUint32(dst, b.LeaseMs)
+
 	hasApp := b.App != AppID{}
 	if b.Region != "" || hasApp {
 		dst = appendField(dst, []byte(b.Region))
@@ -173,7 +174,7 @@ type ConnectBody struct {
 	// BackendVersion is the version that the room's backend must have. The encoding omits an empty value. Any other value
 	// needs FeatureBackendVersion.
 	BackendVersion []byte
-	// Region names the home of a room that has none yet. The encoding omits an empty value. Nodes before 0.5.0 reject any other.
+	// Region names the home of a room that has none yet. The encoding omits an empty value. Nodes before 0.5.0 reject a non-empty one.
 	Region []byte
 }
 
@@ -220,6 +221,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 		App: AppID(r.Fixed(32)), Client: ClientID(r.Fixed(16)), Next: r.U64(), Seen: r.U64(),
 		Room: r.Field16(), Token: r.Field16(), Version: r.Field16(),
 	}
+
 	if r.More() {
 		b.BackendVersion = r.Field16()
 		last := b.BackendVersion
@@ -231,6 +233,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 			return ErrTrailing
 		}
 	}
+
 	if err := finish(&r); err != nil {
 		return explainOldLayout(err, p, oldConnectFixed, oldConnectFields)
 	}
@@ -284,6 +287,7 @@ func (b *JoinBody) Append(dst []byte) []byte {
 	dst = appendField(dst, b.Transport)
 	dst = binary.BigEndian.AppendUint32(dst, b.RTTMs)
 	dst = appendField(dst, b.Version)
+
 	if len(b.Region)+len(b.Request)+len(b.RoomRules) > 0 {
 		dst = appendField(dst, b.Region)
 	}
@@ -313,6 +317,7 @@ func (b *JoinBody) Decode(p []byte) error {
 		Room: r.Field16(), Name: r.Field16(), Data: r.Field16(), Addr: r.Field16(), Transport: r.Field16(),
 		RTTMs: r.U32(), Version: r.Field16(),
 	}
+
 	if len(r.Rest) > 2 { // an encoded region is longer than its length prefix
 		b.Region = r.Field16()
 	}
@@ -322,6 +327,7 @@ func (b *JoinBody) Decode(p []byte) error {
 	if len(r.Rest) > 2 {
 		b.RoomRules = r.Field16()
 	}
+
 	if err := finish(&r); err != nil {
 		return err
 	}
@@ -339,7 +345,7 @@ func appendField(dst, b []byte) []byte {
 	return append(dst, b...)
 }
 
-// finish returns the error for a body that r has read.
+// finish returns ErrShort if r has run out of bytes while reading a body, and ErrTrailing if bytes are left.
 func finish(r *unpack.Reader) error {
 	switch {
 	case r.Failed:

@@ -134,8 +134,8 @@
 //	                  With FeatureFinish. B states its FinishTime after Registered. Before it stops, it sends FinishAsk, and
 //	                  serves its rooms until O sends FinishDone. O may move rooms meanwhile.
 //	38 Stall          │ room u64 │ epoch u64 │ size u32 │ reason
-//	                  B to O, with FeatureStalls. The room stands still for the WaitReason in size, which reason explains to
-//	                  operators. It holds until a Stall with NotWaiting, or the end of the epoch or the tunnel.
+//	                  B to O, with FeatureStalls. The room is stalled for the WaitReason in size, which reason explains to
+//	                  operators. The stall lasts until a Stall with NotWaiting, or the end of the epoch or the tunnel.
 //	39 Grace          │ size u32 │
 //	                  B to O, with FeatureGraceChanges. Replaces the registration's Extras.GraceMs. B must then hold no lease that
 //	                  is too long for the new value.
@@ -208,8 +208,8 @@
 // # Posts
 //
 // A room's posts are in its store until their target has committed them. B sends them in batches. O checks that B has the sender, and
-// makes one POST request to the target, with RequestWake, RequestServer and the batch as its body. A backend that knows no posts takes
-// that for a wake, and answers 204. O answers each frame once, at the latest after 30 seconds. A name has a u8 length.
+// makes one POST request to the target, with RequestWake, RequestServer and the batch as its body. A backend that does not support posts
+// treats that as a wake, and answers 204. O answers each frame once, at the latest after 30 seconds. A name has a u8 length.
 //
 //	PostRequest  │ [0 u8, retries u8, sender's kind] │ target's name │ PostBatch │
 //	PostResult   │ status u16 │ code u16 │ PostAnswer, or a reason │
@@ -224,9 +224,10 @@
 //
 // # Fetches
 //
-// With MoreFetch, a room asks another room of its app through its own tunnel. B sends one message, a FetchRequest. O makes an ordinary
-// request of it, with RequestServer and the user "server", and repeats that like a client's. O answers with one message: a ResponseHead
-// and the whole body. Its own refusals, such as status 503, have the same form. Each body has at most MaxFetchBody bytes.
+// With MoreFetch, a room sends a request to another room of its app through its own tunnel. B sends one message, a FetchRequest. O turns
+// it into an ordinary request, with RequestServer and the user "server", and retries it like a client's request. O answers with one
+// message: a ResponseHead and the whole body. O's own refusals, such as status 503, have the same form. Each body has at most
+// MaxFetchBody bytes.
 //
 //	FetchRequest │ room's name, with a u8 length │ method │ target │ headers │ body │
 //

@@ -25,7 +25,7 @@ type Extras struct {
 	GraceMs uint32
 }
 
-// WithExtras returns held and one entry for each value that is not 0.
+// WithExtras returns held, followed by one entry for each field of e that is not 0.
 func WithExtras(held []Held, e Extras) []Held {
 	for _, entry := range []Held{{graceRoom, Epoch(e.GraceMs)}, {storeRoom, Epoch(e.Store)}, {attemptRoom, Epoch(e.Attempt)}} {
 		if entry.Epoch != 0 {

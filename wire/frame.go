@@ -59,6 +59,7 @@ func AppendFrame(dst []byte, f *Frame) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("wire: encode frame of type %d with flags %#x: %v", f.Type, f.Flags, err))
 	}
+
 	payload := f.Payload
 	if fields&fReason != 0 {
 		payload = ClipReason(payload)
@@ -67,6 +68,7 @@ func AppendFrame(dst []byte, f *Frame) []byte {
 		panic(fmt.Sprintf("wire: %v frame is too large: payload has %d bytes (limit %d), user ID has %d (limit %d)",
 			f.Type, len(payload), f.Type.maxPayload(), len(f.User), MaxUser))
 	}
+
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, byte(f.Type), byte(f.Flags))
 	dst = appendFields(dst, f, fields)
@@ -132,16 +134,19 @@ func (f *Frame) Decode(body []byte) error {
 	if len(body) > MaxFrame-4 {
 		return ErrTooBig
 	}
+
 	t, flags := Type(body[0]), Flags(body[1])
 	fields, err := fieldsOf(t, flags)
 	if err != nil {
 		return err
 	}
+
 	*f = Frame{Type: t, Flags: flags}
 	rest := body[bodyStart:]
 	if len(rest) < fields.minSize() {
 		return ErrShort
 	}
+
 	rest = f.decodeFields(rest, fields)
 	if fields&fUser != 0 {
 		rest, err = f.decodeUser(rest)
@@ -214,6 +219,7 @@ func (f *Frame) decodePayload(b []byte, fields fieldSet) error {
 	case len(b) > 0:
 		return ErrTrailing
 	}
+
 	if fields&fFirst != 0 && (f.Size > MaxMessage || uint64(f.Size) <= uint64(len(b))) {
 		return ErrField
 	}
@@ -228,6 +234,7 @@ func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	if len(b) < 4 {
 		return nil, 0, nil
 	}
+
 	size := binary.BigEndian.Uint32(b)
 	if size < bodyStart {
 		return nil, 0, ErrShort
@@ -235,6 +242,7 @@ func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	if uint64(size)+4 > uint64(min(max, MaxFrame)) {
 		return nil, 0, ErrTooBig
 	}
+
 	n = int(size) + 4
 	if n > len(b) {
 		return nil, 0, nil
@@ -341,10 +349,12 @@ func fieldsOf(t Type, flags Flags) (fieldSet, error) {
 	if flags == 0 {
 		return fields, nil
 	}
+
 	if flags&^l.flags != 0 || flags&(Except|ToUser) == Except|ToUser ||
 		flags&Unreliable != 0 && flags&(More|Cont) != 0 {
 		return 0, ErrFlags
 	}
+
 	switch {
 	case flags&Except != 0:
 		fields |= fChannel

@@ -17,8 +17,8 @@ const (
 	MaxVersion = 1
 )
 
-// SequenceStride separates the numberings of two sessions of one client, under FeatureResume. A backend starts a returning
-// client's new session at a random multiple of it, so that the client's earlier count fits no message.
+// SequenceStride separates the sequence numbers of two sessions of one client, under FeatureResume. A backend starts a returning client's
+// new session at a random multiple of it, so that the count from the client's earlier session matches no message of the new one.
 const SequenceStride = 1 << 24
 
 // MaxNodes is the largest number of addresses in a Nodes frame.
@@ -87,7 +87,7 @@ func (h Hello) Check(answer Hello) error {
 
 // A backend can open its tunnel as a WebSocket on a node's client port. Its binary frames then carry the tunnel's byte stream.
 const (
-	// TunnelPath is the path of such a WebSocket. Its two segments keep it apart from the IDs of apps and rooms.
+	// TunnelPath is the path of such a WebSocket. It has two segments, so it cannot be mistaken for the ID of an app or a room.
 	TunnelPath = "/tunnel/v1"
 	// TunnelSubprotocol is the subprotocol that the backend offers and the node chooses.
 	TunnelSubprotocol = "trunkline.tunnel.v1"

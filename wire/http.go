@@ -195,8 +195,8 @@ func (h *ResponseHead) Cut(message []byte) (body []byte, err error) {
 	return r.Rest, h.Check()
 }
 
-// IsEndless reports whether the Content-Type of a GET's response announces a stream for whose end a planned stop does not wait.
-// The stream that answers another method has an end, and its client does not reconnect.
+// IsEndless reports whether the Content-Type of a GET's response announces an endless stream, which a planned stop does not wait for.
+// It does not apply to other methods, whose streams have an end, and whose clients do not reconnect.
 func IsEndless(contentType string) bool {
 	mediaType, _, _ := strings.Cut(contentType, ";")
 	mediaType = strings.TrimSpace(mediaType)
@@ -229,8 +229,8 @@ const (
 	RequestMessageCost = 64
 )
 
-// MaxWindow is the size to which the sender may enlarge RequestWindow, and also ResponseWindow if the request has
-// RequestExtended and the tunnel FeatureProxy or FeatureWindows. A message of the response then costs RequestMessageCost too.
+// MaxWindow is the size to which the sender may enlarge RequestWindow. It may also enlarge ResponseWindow that far, if the request has
+// RequestExtended and the tunnel has FeatureProxy or FeatureWindows. A message of the response then costs RequestMessageCost too.
 const MaxWindow = 3 << 20
 
 // Each message of a streamed request body begins with one of these bytes, and has at most MaxFragment bytes.

@@ -12,10 +12,10 @@ const (
 	TraceOnAsking                         // like TraceOn, but the room may ask before each handler; only nodes of version 0.4.0 send it
 	TraceGo                               // the handler may start
 	TraceGoOn                             // like TraceGo, and the room stops asking
-	TraceAlarmFailed                      // the alarm with the time index has crashed code backends
+	TraceAlarmFailed                      // the alarm whose time is in index has crashed the number of backends in code
 	TraceSkip                             // the client's message with the number index must reach no handler
-	TraceFailed                           // the room is about to be released or refused, because the handler code has failed
-	TracePostponed                        // the room's handler code was running in a crash, so the node keeps it back for index milliseconds
+	TraceFailed                           // the room is about to be released or refused, because the Handler in code has failed
+	TracePostponed                        // the Handler in code was running in a crash, so the node holds the room back for index milliseconds
 	TraceAskActivity                      // with FeatureActivity, the node asks what the backend has measured in the room
 	TraceActivity                         // the answer; user is an Activity, or empty if the backend lacks the room
 	TraceProcess                          // with FeatureProcesses, an agent reports on the room's process with the ID index; code is a ProcessNews
@@ -28,10 +28,10 @@ const (
 	// those parts have the epoch 0.
 
 	TraceNote             // user is the part of a note that begins at the offset index
-	TraceUnstarted        // no client has reached the room; it has tried the Backends in user for index milliseconds
+	TraceUnstarted        // no client has reached the room, which has tried the Backends in user for index milliseconds
 	TraceStays            // the answer if the room does not move
 	TraceStarted          // the room has started in index milliseconds, after it failed on the Backends in user
-	TraceStartedElsewhere // O passes that on to each of those backends, with the same index
+	TraceStartedElsewhere // O passes TraceStarted on to each of those backends, with the same index
 )
 
 // TraceHasBlocked is the code of a TraceOn whose room has blocked another backend.
@@ -52,7 +52,7 @@ const (
 	HandlerSave
 	HandlerDo
 	HandlerRelease
-	HandlerEvery // only TraceFailed uses this one and the next three
+	HandlerEvery // this handler and the next three appear only in TraceFailed
 	HandlerDisconnect
 	HandlerReconnect
 	HandlerRejoined

@@ -12,8 +12,8 @@ const (
 	WaitNoQuorum                        // the client's node or the owner node has no lease
 	WaitNoLink                          // the client's node cannot reach the owner node
 	WaitLoading                         // the backend has yet to accept the room's first session
-	_                                   // is never sent, because the C# client has this number for an unknown reason
-	WaitSlowStore                       // the room goes on when the store has saved it
+	_                                   // is never sent, because the C# client uses this number to mean "unknown reason"
+	WaitSlowStore                       // the room continues once the store has saved it
 	WaitNoLease                         // the backend is connected, but its lease has run out
 	WaitCongested                       // the backend sends more than the owner node can pass on
 )

@@ -35,12 +35,13 @@ type Server struct {
 	serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)
 }
 
-// New returns a Server that calls serve for each client. serve may return before the session ends, which must close the stream.
+// New returns a Server that calls serve for each client. serve may return before the session ends, and the session must close the stream.
 // window is the receive window per client, in bytes.
 func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)) *Server {
 	s := &Server{serve: serve}
 	mux := http.NewServeMux()
 	mux.HandleFunc("CONNECT /connect/{app}", s.handleConnect)
+
 	s.web = webtransport.Server{
 		H3: &http3.Server{
 			Handler: withoutPrefix(mux), MaxHeaderBytes: maxHeaderBytes,
@@ -91,6 +92,7 @@ func (s *Server) handleConnect(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "only one session per connection is allowed", http.StatusTooManyRequests)
 		return
 	}
+
 	session, err := s.web.Upgrade(w, r)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -100,6 +102,7 @@ func (s *Server) handleConnect(w http.ResponseWriter, r *http.Request) {
 	if err != nil || !quicport.CompleteHandshake(conn.Conn) {
 		return
 	}
+
 	client := quicport.NewStream(conn.Conn, stream, session)
 	client.Go(func() { rejectExtraStreams(session) })
 	client.Serve(func() { s.serve(r.Context(), client, app) })

@@ -43,6 +43,7 @@ func ParseFirstMessage(text bool, b []byte) (FirstMessage, error) {
 		}
 		return FirstMessage{Revision: 'A', Token: b}, nil
 	}
+
 	if len(b) == 0 || b[0] > 1 {
 		return FirstMessage{}, ErrFirstMessage
 	}
@@ -50,6 +51,7 @@ func ParseFirstMessage(text bool, b []byte) (FirstMessage, error) {
 	if err != nil {
 		return FirstMessage{}, err
 	}
+
 	rest := b[1+n:]
 	switch {
 	case n > 0 && len(rest) == 8:

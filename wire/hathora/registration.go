@@ -94,6 +94,7 @@ func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 		}
 		return 0, ErrNotRegistration
 	}
+
 	for ; s.pos < min(len(b), MaxRegistration); s.pos++ {
 		if !s.text.outsideString(b[s.pos]) {
 			continue
@@ -108,6 +109,7 @@ func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 			}
 		}
 	}
+
 	if s.pos == MaxRegistration {
 		return 0, ErrRegistrationTooBig
 	}
@@ -125,6 +127,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 	if len(text) > MaxRegistration {
 		return Registration{}, ErrRegistrationTooBig
 	}
+
 	var r Registration
 	if err := decodeJSON(text, &r); err != nil {
 		return Registration{}, fmt.Errorf("%w: %v", ErrRegistration, err)
@@ -132,6 +135,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 	if bytes.Equal(r.AuthInfo, []byte("null")) {
 		r.AuthInfo = nil
 	}
+
 	switch {
 	case r.AppSecret == "":
 		return Registration{}, fmt.Errorf("%w: appSecret is missing or empty; set it to the app's secret", ErrRegistration)
@@ -157,6 +161,7 @@ func decodeJSON(text []byte, v any) error {
 	if exceedsMaxDepth(text) {
 		return fmt.Errorf("JSON is nested more than %d levels deep", maxDepth)
 	}
+
 	switch err := json.Unmarshal(text, v).(type) {
 	case nil:
 		return nil

@@ -151,6 +151,7 @@ func DecodeToStore(body []byte) (StoreFrame, error) {
 	if len(body) == 0 {
 		return StoreFrame{}, ErrShort
 	}
+
 	switch body[0] {
 	case NewState, Message:
 		return decodeStore(body, true)
@@ -171,11 +172,13 @@ func decodeStore(body []byte, hasData bool) (StoreFrame, error) {
 	if len(body) < 9 {
 		return StoreFrame{}, ErrShort
 	}
+
 	f := StoreFrame{Type: body[0], State: wire.RoomID(binary.BigEndian.Uint64(body[1:]))}
 	rest, err := f.decodeUser(body[9:])
 	if err != nil {
 		return StoreFrame{}, err
 	}
+
 	if hasData {
 		f.Data = rest
 	} else if len(rest) > 0 {

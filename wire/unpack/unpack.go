@@ -1,5 +1,5 @@
-// Package unpack reads the fields of a binary record, so that a decoder checks for truncation once, at the end. It lies below
-// wire because wire imports nothing else of this module. It is no API for users, and starts no goroutines.
+// Package unpack reads the fields of a binary record, so that a decoder checks for truncation once, at the end. It is a subpackage of
+// wire because wire imports nothing else of this module. It is not an API for users, and starts no goroutines.
 package unpack
 
 import "encoding/binary"
@@ -13,10 +13,10 @@ type Reader struct {
 // More reports whether bytes are left.
 func (r *Reader) More() bool { return len(r.Rest) > 0 }
 
-// Fail ends the reading.
+// Fail sets Failed and discards the remaining bytes.
 func (r *Reader) Fail() { r.Rest, r.Failed = nil, true }
 
-// Take returns the next n bytes without copying them, or nil.
+// Take returns the next n bytes without copying them, or nil if fewer are left.
 func (r *Reader) Take(n uint64) []byte {
 	if n > uint64(len(r.Rest)) {
 		r.Fail()
@@ -40,7 +40,7 @@ func (r *Reader) U16() uint16 { return binary.BigEndian.Uint16(r.Fixed(2)) }
 func (r *Reader) U32() uint32 { return binary.BigEndian.Uint32(r.Fixed(4)) }
 func (r *Reader) U64() uint64 { return binary.BigEndian.Uint64(r.Fixed(8)) }
 
-// Field8 and Field16 take the bytes after a length of that many bits.
+// Field8 and Field16 read a length prefix of 8 or 16 bits, and return that many bytes.
 func (r *Reader) Field8() []byte  { return r.Take(uint64(r.U8())) }
 func (r *Reader) Field16() []byte { return r.Take(uint64(r.U16())) }
 
