@@ -19,10 +19,12 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	if n.otlp != nil {
 		n.otlp.Collect(emit)
 	}
+
 	p := n.joined.Load()
 	if p == nil {
 		return
 	}
+
 	used, cuts := p.memory.Used()
 	metrics.Collect(emit, &metrics.Buffers{Used: used, Cuts: cuts})
 	for _, part := range []interface{ Collect(admin.Emit) }{p.tokens, p.providers, p.router, p.waker, p.client, p.endpoints, p.tunnels, p.regions.RTTs, p.load} {
@@ -38,6 +40,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 		p.dns.Collect(emit)
 	}
 	collectLinks(emit, adminapi.Links(n.cluster, p.router))
+
 	// Metrics per app come last, so that the limit on series never omits those of the node.
 	if n.checkClusterReady() == nil { // an autoscaler must not act on a stale table
 		p.scaling.Collect(emit)

@@ -74,11 +74,13 @@ func (n *node) checkReady() error {
 	if p == nil || n.awaitsApp.Load() {
 		return adminapi.ErrStarting
 	}
+
 	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
 	// using the node while a new leader is elected.
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return mesh.ErrNoLease
 	}
+
 	err := cmp.Or(p.departure.CheckReady(), p.router.Ready(), n.cluster.CheckFirstVoters())
 	if err == nil && n.cluster.Clock().Wrong {
 		return errWrongClock
@@ -95,20 +97,24 @@ func (n *node) start(ctx context.Context) error {
 	if n.otlp != nil {
 		run.start(ctx, "otlp", n.otlp.Run)
 	}
+
 	stopJoiningServer := n.serveWhileJoining(ctx)
 	defer stopJoiningServer()
 	if err := n.cluster.WaitJoined(ctx); err != nil {
 		return fmt.Errorf("join cluster: %w", err)
 	}
+
 	// Webhooks stop after the router and the clients, and so get their last events.
 	run.start(ctx, "webhooks", n.webhooks.Run)
 	n.webhooks.Refresh(ctx)
 	run.start(ctx, "replication", n.spread.Run) // stops after the components that write records
+
 	n.awaitsApp.Store(n.cfg.declaredApp != nil)
 	p, err := n.initAfterJoin()
 	if err != nil {
 		return err
 	}
+
 	// Publish the signing key before issuing tokens, so that every node can verify them.
 	if err := n.cluster.PutKey(ctx, p.keyID, p.publicKey); err != nil {
 		return fmt.Errorf("publish signing key: %w", err)
@@ -116,6 +122,7 @@ func (n *node) start(ctx context.Context) error {
 	if err := n.hooks.Joined(ctx); err != nil {
 		return err
 	}
+
 	// The declared app exists before the node accepts anybody, so its first backend and client are not refused.
 	if app := n.cfg.declaredApp; app != nil {
 		if err := app.Ensure(ctx, n.cluster, n.api.CreateApp, n.log); err != nil {
@@ -123,18 +130,20 @@ func (n *node) start(ctx context.Context) error {
 		}
 		n.awaitsApp.Store(false)
 	}
+
 	run.start(ctx, "logins", n.logins.Run)
 	run.start(ctx, "replication peers", func(ctx context.Context) error { return mesh.Replicate(ctx, n.cluster, n.spread, n.logins) })
 	if err := n.startCertificates(ctx); err != nil {
 		return fmt.Errorf("load certificates: %w", err)
 	}
+
 	n.startDataPlane(ctx, p, stopJoiningServer)
 	n.log.With("version", n.proc.Version, "region", n.cfg.Region).Info("the node is up", n.sockets.logAttrs()...)
 	n.hooks.Up()
 	return nil
 }
 
-// startDataPlane calls freeClientPort just before it needs that port.
+// startDataPlane starts the components of the data plane. It calls freeClientPort just before it needs the client port.
 func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort func()) {
 	run, tcp, udp := n.components, n.sockets.tcp, n.sockets.udp
 	run.start(ctx, "announcements", func(ctx context.Context) error { return mesh.Announce(ctx, n.cluster, &p.directory) })
@@ -145,8 +154,10 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	run.start(ctx, "alarms", p.waker.Run)
 	run.start(ctx, "scaling", p.scaling.Run)
 	run.start(ctx, "console", n.api.Live.Run)
+
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	startEach(ctx, run, "tunnels", tcp["tunnel"], func(ctx context.Context, ln net.Listener) error { return p.router.ServeTunnels(ctx, ln, n.tls) })
+
 	// Components stop in reverse order. Start the UDP ports before p.client, so that the ports are still open when p.client
 	// sends its last frames during shutdown.
 	startEach(ctx, run, "quic", udp["quic"], p.quic.Serve)
@@ -157,6 +168,7 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 		defer p.loops.Close()
 		return p.client.Run(ctx)
 	})
+
 	run.start(ctx, "departure", func(ctx context.Context) error { return p.departure.Run(ctx, p.router, p.client) })
 	startEach(ctx, run, "tcp clients", tcp["tcp"], p.client.ServeTCP)
 	freeClientPort()
@@ -171,6 +183,7 @@ func (n *node) leaveCluster(ctx context.Context) error {
 	if err := n.checkReady(); err == nil || errors.Is(err, errWrongClock) {
 		cancelDrain = n.joined.Load().drain.ForLeave(ctx)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, adminapi.MembershipTimeout)
 	defer cancel()
 	err := n.cluster.Leave(ctx)
@@ -190,15 +203,18 @@ func (n *node) shutdown(ctx, drainCtx context.Context) error {
 	if err := n.cluster.AnnounceStop(drainCtx); err != nil {
 		n.log.Warn("failed to announce the shutdown to other nodes", "err", err)
 	}
+
 	if p := n.joined.Load(); p != nil {
 		p.drain.ForShutdown(drainCtx)
 	}
+
 	// Transfer leadership and leave gossip now, so that other nodes need not wait for a timeout.
 	handOverCtx, cancel := context.WithTimeout(ctx, drain.TransferTimeout)
 	if err := n.cluster.HandOver(handOverCtx); err != nil {
 		n.log.Warn("failed to transfer leadership", "err", err)
 	}
 	cancel()
+
 	// The cluster component stops last, because other components may still submit proposals.
 	stopCtx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
@@ -207,6 +223,7 @@ func (n *node) shutdown(ctx, drainCtx context.Context) error {
 	if errors.Is(err, errStuck) { // a stuck write would block Close too
 		return err
 	}
+
 	// Close the login store here, because logins.Run never starts on a node that fails to join. The store's file lock would
 	// otherwise block a restart.
 	return errors.Join(err, n.logins.Close())

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/hosts"
 )
 
-// ownNames returns the names that no route may take. Certificate files also cover the hosts of apps, so only their first name
-// counts, and only if no flag names the cluster.
+// ownNames returns the cluster's host names, which no route may take. Certificate files may also cover the hosts of apps, so only their
+// first name counts as the cluster's, and only if no flag names the cluster.
 func (s *Config) ownNames(files certs.Files) hosts.OwnNames {
 	own := hosts.OwnNames{Hosts: map[string]string{}, Zone: s.zone()}
 	add := func(name, origin string) {
@@ -21,6 +21,7 @@ func (s *Config) ownNames(files certs.Files) hosts.OwnNames {
 			own.Hosts[host] = origin
 		}
 	}
+
 	if len(files) > 0 && s.PublicURL == "" && len(s.ACMEDomain) == 0 && s.DNSZone == "" {
 		add(files.Certificates()[0].Names[0], "the first name in --tls-cert, because --public-url is not set")
 	}
@@ -36,11 +37,13 @@ func (s *Config) ownNames(files certs.Files) hosts.OwnNames {
 		add(public.Hostname(), "--public-url")
 		own.Public = public.Host
 	}
+
 	if len(files) > 0 {
 		for _, certificate := range files.Certificates() {
 			own.Certified = append(own.Certified, certificate.Names...)
 		}
 	}
+
 	for _, name := range slices.Concat(s.ACMEDomain, []string{own.Zone}, own.Certified) {
 		if host, err := hostroute.ParseHost(name); err == nil && own.Check(host) != nil {
 			own.Preferred = cmp.Or(own.Preferred, host)

@@ -97,7 +97,7 @@ func (r runner) run(ctx context.Context) error {
 }
 
 // restartLoop calls runOnce, and calls it again with exponential backoff whenever it fails because the node lease expired.
-// Any other result, a stop request, or a part that has not stopped, ends the loop.
+// Any other result ends the loop, and so does a stop request or a component that is stuck.
 func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested bool, err error)) error {
 	var nextWait time.Duration
 	for {
@@ -107,11 +107,13 @@ func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested b
 		if stopRequested || hasRemains || !errors.Is(err, cluster.ErrLeaseOver) || ctx.Err() != nil {
 			return err
 		}
+
 		wait := nextWait
 		nextWait = backoff.Next(wait, minBackoff, maxBackoff)
 		if time.Since(started) >= stableUptime {
 			wait, nextWait = 0, 0
 		}
+
 		r.log.Warn("the node lease has expired; rejoining the cluster", "in", wait, "err", err)
 		select {
 		case <-time.After(wait):
@@ -134,13 +136,16 @@ func (n *node) runOnce(ctx context.Context) (stopRequested bool, err error) {
 			startFailed <- err
 		}
 	})
+
 	stopRequested, cause := n.waitForStop(ctx, startFailed)
 	cancelStart()
+
 	ctx = context.WithoutCancel(ctx)
 	signaled, err := n.shutdownOrForce(ctx, func(drainCtx context.Context) error {
 		starting.Wait()
 		return n.shutdown(ctx, drainCtx)
 	})
+
 	if !errors.Is(err, cause) {
 		err = errors.Join(cause, err)
 	}
@@ -171,15 +176,17 @@ func (n *node) waitForStop(ctx context.Context, startFailed <-chan error) (reque
 	}
 }
 
-// shutdownOrForce calls shutdown, and reports whether a signal has arrived meanwhile. Such a signal cuts the drain short.
-// No context can interrupt a write to a hung disk, so it gives up with errStuck after the time of all steps together.
+// shutdownOrForce calls shutdown, and reports whether a signal has arrived meanwhile. Such a signal cuts the drain short. No context can
+// interrupt a write to a hung disk, so shutdownOrForce gives up with errStuck after the sum of all steps' timeouts.
 func (r runner) shutdownOrForce(ctx context.Context, shutdown func(drainCtx context.Context) error) (signaled bool, _ error) {
 	drainCtx, force := context.WithCancel(ctx)
 	defer force()
+
 	started := time.Now()
 	overdue := time.After(r.cfg.Drain.Duration() + drain.TransferTimeout + stopTimeout + lastStopWait + forceTimeout)
 	done := make(chan error, 1)
 	go func() { done <- shutdown(drainCtx) }()
+
 	for drainCtx.Err() == nil {
 		select {
 		case err := <-done:
@@ -196,6 +203,7 @@ func (r runner) shutdownOrForce(ctx context.Context, shutdown func(drainCtx cont
 			}
 		}
 	}
+
 	select {
 	case err := <-done:
 		return true, errors.Join(errForced, err)
@@ -217,10 +225,12 @@ func (n *node) reload() {
 	if locations := n.cfg.locations; locations != nil {
 		failed = append(failed, locations.Reload())
 	}
+
 	cfg, err := n.proc.ReadConfig()
 	if err == nil {
 		n.proc.LogLevel.Set(cfg.logLevel())
 	}
+
 	if err := errors.Join(append(failed, err)...); err != nil {
 		n.log.Error("reload failed; keeping the previous values of invalid files", "err", err)
 		return

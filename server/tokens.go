@@ -22,7 +22,9 @@ func (n *node) initTokens(p *dataPlane) error {
 		return fmt.Errorf("generate signing key: %w", err)
 	}
 	mac := n.cluster.MACKey()
-	p.publicKey, p.keyID = public, auth.KeyID(n.cfg.NodeID, uint64(n.cluster.Lease().Boot))
+	p.publicKey = public
+	p.keyID = auth.KeyID(n.cfg.NodeID, uint64(n.cluster.Lease().Boot))
+
 	// Derive the issuer name from a cluster secret, so that the name is stable across restarts and unique to the cluster.
 	issuer := sha256.Sum256(append([]byte("trunkline issuer "), mac[:]...))
 	p.tokens, err = auth.NewTokens(auth.Config{
@@ -33,6 +35,7 @@ func (n *node) initTokens(p *dataPlane) error {
 	if err != nil {
 		return err
 	}
+
 	isListed := listedByHex(n.cluster.Table())
 	p.providers, err = auth.NewProviders(auth.ProvidersConfig{
 		MACKey: mac, AllowHosts: n.cfg.IssuerHosts, Clock: time.Now, Log: n.log, IsListed: isListed,
@@ -47,7 +50,7 @@ func (n *node) initTokens(p *dataPlane) error {
 	return err
 }
 
-// keyLifetime returns how long a key verifies tokens after its node's lease has ended. By then, all of them have expired.
+// keyLifetime returns how long a key verifies tokens after its node's lease has ended. By then, all its tokens have expired.
 func (s *Config) keyLifetime() time.Duration {
 	return max(cluster.Default().KeyLifetime, s.TokenTTL.Duration()+time.Hour)
 }

@@ -21,12 +21,14 @@ func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *
 	if err := os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true"); err != nil {
 		return nil, err
 	}
+
 	cfg := quicport.Default()
 	cfg.TokenKey, cfg.ResetKey = keys.QUICKeys()
 	cfg.Node = node
 	browsers := webtransport.New(cfg.Window, func(ctx context.Context, s *quicport.Stream, app wire.AppID) {
 		serveQUICStream(ctx, clients, s, client.StreamInfo{Transport: "webtransport", App: app, Send: s.SendDatagram})
 	})
+
 	return quicport.New(cfg, quicport.Deps{
 		TLS: config, OnPanic: clients.LogPanic,
 		ServeNative: func(ctx context.Context, s *quicport.Stream) {
@@ -63,7 +65,8 @@ func newUDPPort(clients *client.Server, plain bool, config *tls.Config, slots *o
 			s.OnDatagram(receive)
 		}
 	}}
-	if cfg.Plain = plain; !plain {
+	cfg.Plain = plain
+	if !plain {
 		deps.Certificate = slots.LimitSigning(config).GetCertificate
 	}
 	return udpport.New(cfg, deps)

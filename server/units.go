@@ -37,6 +37,7 @@ func (s *Duration) UnmarshalText(text []byte) error {
 		n, err = strconv.ParseUint(days, 10, 16)
 		d = time.Duration(n) * 24 * time.Hour
 	}
+
 	if err != nil {
 		return fmt.Errorf("invalid duration %q: use a value such as 500ms, 30s, 24h or 365d", value)
 	}
@@ -72,7 +73,8 @@ const maxSize = 1 << 40
 // sizeText matches a number, the prefix of its unit, and the i that makes that prefix a power of 1024.
 var sizeText = regexp.MustCompile(`(?i)^(\d+(?:\.\d+)?) *(?:([KMG])(i?))?B?$`)
 
-// UnmarshalText implements [encoding.TextUnmarshaler]. It refuses MB and M, which are powers of 1000 in some programs and of 1024 in others.
+// UnmarshalText implements [encoding.TextUnmarshaler]. It refuses MB and M, which are powers of 1000 in some programs and of 1024 in
+// others.
 func (s *Size) UnmarshalText(text []byte) error {
 	parts := sizeText.FindStringSubmatch(strings.TrimSpace(string(text)))
 	if parts == nil {
@@ -97,7 +99,7 @@ func (s *Size) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Percent is a flag such as 2% or 0.5%. Any value but 0 needs its sign, because 0.02 could mean either 2% or 0.02%.
+// Percent is a flag such as 2% or 0.5%. Any value but 0 needs the percent sign, because 0.02 could mean either 2% or 0.02%.
 type Percent float64
 
 func (p Percent) String() string { return strconv.FormatFloat(float64(p), 'f', -1, 64) + "%" }

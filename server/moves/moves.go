@@ -44,8 +44,8 @@ type Dispatcher struct {
 
 	// These are nil until SetOwner, and constant afterwards.
 	owner      *owner.Owner // runs the moves off this node's backends
-	evacuator  *evacuator   // starts those off a failed backend
-	homecoming *homecoming  // starts those back to a named home
+	evacuator  *evacuator   // starts the moves off a failed backend
+	homecoming *homecoming  // starts the moves back to a named home
 }
 
 // NewDispatcher returns a Dispatcher that still needs SetOwner, because the router needs the Dispatcher when it is created.
@@ -66,8 +66,8 @@ type localNode struct {
 	cluster *cluster.Node // has the table and the loads
 	owner   *owner.Owner  // has the backends whose rooms move
 	calls   ownerCalls    // reaches the owner nodes of the targets
-	targets targets       // chooses them
-	stays   *stays        // bars some of them
+	targets targets       // chooses the targets
+	stays   *stays        // excludes the targets that a room has just left
 }
 
 // Evacuate moves the rooms of this node's backends that report wire.LoadFailed, until ctx ends. An empty room without a
@@ -106,11 +106,13 @@ func (d *Dispatcher) Follow(ctx context.Context, q owner.FollowRequest) error {
 	if to == 0 {
 		return owner.ErrNoTarget
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if err := d.cluster.Barrier(ctx); err != nil { // without a leader, the move would pause the room and then fail
 		return err
 	}
+
 	handOver := d.HandOver
 	if d.cluster.Table().Home(q.App, q.ID).Source == placement.HomeOfOperator { // otherwise each rebalance would undo this move
 		handOver = d.handOverWithHome(q.Epoch)
@@ -124,6 +126,7 @@ func (d *Dispatcher) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	if err := d.cluster.Table().WaitIndex(tableCtx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
 		return err
 	}
+
 	handOver := d.HandOver
 	if q.Cause == "move" {
 		handOver = d.handOverWithHome(q.Epoch)
@@ -133,6 +136,7 @@ func (d *Dispatcher) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 		q.Epoch = row.Epoch
 		return d.Move(ctx, row.Backend, q)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -140,18 +144,20 @@ func (d *Dispatcher) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	return nil
 }
 
-// handOverWithHome returns a HandOver that also makes the target's region the home of the room with the given epoch. It does so between
-// the save and the transfer, so a move that is refused changes no home, and the room never runs on the target with its old one.
+// handOverWithHome returns a HandOver that also makes the target's region the home of the room with the given epoch. It sets the home
+// between the save and the transfer. So a refused move changes no home, and the room never runs on the target with its old home.
 func (d *Dispatcher) handOverWithHome(epoch wire.Epoch) func(context.Context, owner.Handover) error {
 	return func(ctx context.Context, q owner.Handover) error {
 		if err := d.HandOver(ctx, q); err != nil || q.Probe {
 			return err
 		}
+
 		table := d.cluster.Table()
 		to, _ := table.Backend(q.To)
 		if table.Level() < placement.HomesLevel || to.Region == "" || to.Region == table.Home(q.App, q.ID).Region {
 			return nil
 		}
+
 		home := placement.Home{Region: to.Region, Source: placement.HomeOfOperator}
 		return d.cluster.SetHomes(ctx, []placement.SetHome{{App: q.App, Room: q.ID, Epoch: epoch, Home: home}})
 	}
@@ -176,7 +182,8 @@ func (d *Dispatcher) awaitLocalArrival(ctx context.Context, q owner.MoveRequest)
 	return d.owner.AwaitArrival(ctx, q)
 }
 
-// settleLocal waits for as long as its caller does, because a slow load is no failure.
+// settleLocal begins the stay of an evacuated room, and waits until the room is loaded. It waits for as long as its caller does, because
+// a slow load is no failure.
 func (d *Dispatcher) settleLocal(ctx context.Context, q settleRequest) error {
 	start := time.Now()
 	d.stays.begin(q.Move.Key, q.Stay)

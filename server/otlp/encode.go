@@ -58,8 +58,8 @@ func (x *Exporter) envelope(signal, field string, items any) object {
 	}}}
 }
 
-// encodeMetrics keeps the names of Prometheus, so that one dashboard fits both paths. It omits the one summary, which has Go's
-// garbage collection pauses.
+// encodeMetrics converts Prometheus metrics to OTLP. It keeps their names, so that one dashboard works for both. It omits the only
+// summary, which has Go's garbage collection pauses.
 func encodeMetrics(families []*dto.MetricFamily, start, now time.Time) (metrics []object) {
 	for _, family := range families {
 		var points []object
@@ -76,12 +76,16 @@ func encodeMetrics(families []*dto.MetricFamily, start, now time.Time) (metrics 
 				points = append(points, point)
 			}
 		}
+
 		kind, data := "gauge", object{"dataPoints": points}
 		switch family.GetType() {
 		case dto.MetricType_COUNTER:
-			kind, data["aggregationTemporality"], data["isMonotonic"] = "sum", temporalityCumulative, true
+			kind = "sum"
+			data["aggregationTemporality"] = temporalityCumulative
+			data["isMonotonic"] = true
 		case dto.MetricType_HISTOGRAM:
-			kind, data["aggregationTemporality"] = "histogram", temporalityCumulative
+			kind = "histogram"
+			data["aggregationTemporality"] = temporalityCumulative
 		}
 		if points != nil {
 			metrics = append(metrics, object{"name": family.GetName(), "description": family.GetHelp(), kind: data})
@@ -90,17 +94,19 @@ func encodeMetrics(families []*dto.MetricFamily, start, now time.Time) (metrics 
 	return metrics
 }
 
-// encodeValue returns nil for a summary, and for a value that JSON cannot represent.
+// encodeValue converts a metric's value to a data point. It returns nil for a summary, and for a value that JSON cannot represent.
 func encodeValue(m *dto.Metric) object {
 	if h := m.GetHistogram(); h != nil {
 		bounds, counts, below := []float64{}, []string{}, uint64(0)
 		for _, bucket := range h.GetBucket() { // Prometheus's buckets are cumulative, and OTLP's are not
-			bounds, counts = append(bounds, bucket.GetUpperBound()), append(counts, integer(bucket.GetCumulativeCount()-below))
+			bounds = append(bounds, bucket.GetUpperBound())
+			counts = append(counts, integer(bucket.GetCumulativeCount()-below))
 			below = bucket.GetCumulativeCount()
 		}
 		counts = append(counts, integer(h.GetSampleCount()-below))
 		return object{"count": integer(h.GetSampleCount()), "sum": h.GetSampleSum(), "explicitBounds": bounds, "bucketCounts": counts}
 	}
+
 	value := m.GetGauge().GetValue() + m.GetCounter().GetValue() // the getters of the absent type return 0
 	if m.GetGauge() == nil && m.GetCounter() == nil || math.IsNaN(value) || math.IsInf(value, 0) {
 		return nil
@@ -108,14 +114,16 @@ func encodeValue(m *dto.Metric) object {
 	return object{"asDouble": value}
 }
 
-// encodeEvent names the attributes like the event's JSON fields.
+// encodeEvent converts an event to a log record, whose attributes have the names of the event's JSON fields.
 func encodeEvent(e admin.Event) logRecord {
 	record := logRecord{Time: nanos(e.Time), Severity: severityInfo, EventName: "trunkline." + e.Kind, Body: anyValue{String: new(e.Text)}}
+
 	var fields object
 	data, _ := json.Marshal(e) // events have only finite numbers
 	_ = json.Unmarshal(data, &fields)
 	delete(fields, "time")
 	delete(fields, "text")
+
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
 		switch value := fields[key].(type) {
 		case string:

@@ -52,7 +52,7 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// Exporter is safe for concurrent use.
+// Exporter pushes one node's metrics and events to the receiver. It is safe for concurrent use.
 type Exporter struct {
 	cfg     Config
 	client  *http.Client
@@ -96,9 +96,11 @@ func (x *Exporter) Run(ctx context.Context) error {
 	defer x.client.CloseIdleConnections()
 	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
+
 	var loops sync.WaitGroup
 	loops.Go(func() { x.repeat(requests, ctx.Done(), metricsInterval, x.exportMetrics) })
 	loops.Go(func() { x.repeat(requests, ctx.Done(), eventsInterval, x.exportEvents) })
+
 	<-ctx.Done()
 	defer time.AfterFunc(shutdownTimeout, abort).Stop()
 	loops.Wait()
@@ -119,6 +121,7 @@ func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval ti
 		if last {
 			return
 		}
+
 		wait := interval
 		if retry, ok := errors.AsType[retryable](err); ok {
 			wait = max(retry.after, backoff.Jitter(pause))
@@ -126,6 +129,7 @@ func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval ti
 		} else {
 			pause = firstBackoff
 		}
+
 		select {
 		case <-time.After(wait):
 		case <-stop:
@@ -186,10 +190,12 @@ func (x *Exporter) exportEvents(ctx context.Context) error {
 	if len(events) == 0 {
 		return nil
 	}
+
 	records := make([]logRecord, len(events))
 	for i, e := range events {
 		records[i] = encodeEvent(e)
 	}
+
 	err := x.post(ctx, "v1/logs", x.envelope("Logs", "logRecords", records))
 	if partial, ok := errors.AsType[partialSuccess](err); ok {
 		x.stats.Dropped.Add(min(partial.rejected, uint64(len(events))))

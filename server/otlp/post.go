@@ -42,6 +42,7 @@ func (x *Exporter) post(ctx context.Context, path string, message object) error 
 	if err := errors.Join(json.NewEncoder(compressor).Encode(message), compressor.Close()); err != nil {
 		return fmt.Errorf("encode /%s: %w", path, err)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, x.cfg.Endpoint.JoinPath(path).String(), &body)
 	if err != nil {
 		return err
@@ -49,15 +50,18 @@ func (x *Exporter) post(ctx context.Context, path string, message object) error 
 	maps.Copy(req.Header, x.cfg.Header)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Content-Encoding", "gzip")
+
 	resp, err := x.client.Do(req)
 	if err != nil {
 		return retryable{error: err}
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	response, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if resp.StatusCode/100 == 2 {
 		return x.checkPartialSuccess(path, response)
 	}
+
 	err = fmt.Errorf("post /%s: status %d", path, resp.StatusCode)
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
@@ -75,6 +79,7 @@ func (x *Exporter) checkPartialSuccess(path string, response []byte) error {
 		}
 	}
 	_ = json.Unmarshal(response, &parsed) // some receivers confirm with an empty body
+
 	p := parsed.PartialSuccess
 	if rejected, _ := strconv.ParseUint(string(cmp.Or(p.RejectedDataPoints, p.RejectedLogRecords)), 10, 64); rejected > 0 {
 		return partialSuccess{path, p.ErrorMessage, rejected}

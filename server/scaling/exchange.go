@@ -39,11 +39,13 @@ type ledger struct {
 func (l *ledger) add(r report) demands {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	r.received = time.Now()
 	l.reports[r.Node] = r
 	if !r.WantTotal {
 		return nil
 	}
+
 	maps.DeleteFunc(l.reports, func(_ string, r report) bool { return time.Since(r.received) > reportLifetime })
 	total := make(demands)
 	for _, r := range l.reports {

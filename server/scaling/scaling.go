@@ -1,8 +1,8 @@
 // Package scaling tells autoscalers how many backends each app needs.
 //
-// Every node knows the rooms and loads of all backends. Only the clients that wait for a backend are local knowledge. A node that has
-// such clients reports them to the leader, and a reading asks the leader for the sum. A reading therefore costs one call, and
-// an idle cluster makes none. The package starts no goroutines.
+// Every node knows the rooms and loads of all backends, but only its own clients that wait for a backend. A node that has such clients
+// reports them to the leader, and a node that reads the signal asks the leader for the sum. A reading therefore costs one call, and an
+// idle cluster makes none. The package starts no goroutines.
 package scaling
 
 import (
@@ -56,6 +56,7 @@ func (s *Signal) Collect(emit admin.Emit) {
 	if len(apps) == 0 {
 		return
 	}
+
 	demand, _ := s.clusterDemand(context.Background())
 	unlisted := 0
 	for _, app := range apps {
@@ -64,6 +65,7 @@ func (s *Signal) Collect(emit admin.Emit) {
 				continue
 			}
 		}
+
 		id := app.ID.String()
 		signal := compute(s.cfg.Backends(app.ID), demand[id])
 		metrics.Collect(emit, &metrics.Scaling{

@@ -28,10 +28,12 @@ func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 		total += capacity
 		work += max(reported, 1000*float64(b.Rows))
 	}
+
 	count := len(backends)
 	if count == 0 {
 		count, total = 1, new(placement.Candidate).RoomCapacity()
 	}
+
 	// Rounding up keeps the load of a single room above zero.
 	permille := math.Ceil(work * float64(count) / float64(total))
 	s.Load, s.WantedBackends = permille/1000, int(math.Ceil(permille/1000))

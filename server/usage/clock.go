@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// maxStep is the largest change of the wall clock that is no jump. A recorder reads its clock every few seconds.
+	// maxStep is the largest change of the wall clock that does not count as a jump. A recorder reads its clock every few seconds.
 	maxStep = time.Minute
 	// maxSpans bounds the memory for a clock that keeps jumping.
 	maxSpans = 16
@@ -14,7 +14,7 @@ const (
 
 // clock is the recorder's only defense against a wrong wall clock. It divides time into eras, and begins a new one whenever the
 // wall clock jumps back. Within an era, time never runs backwards, so a finished period stays finished and the keys of chunks rise.
-// An era can repeat the times of an earlier one, so it writes its own records, and takes no second sample of a moment.
+// An era can repeat the times of an earlier era, so each era writes its own records, and no moment is sampled twice.
 type clock struct {
 	wall    func() time.Time
 	era     uint64
@@ -29,12 +29,13 @@ func newClock(wall func() time.Time) clock {
 	return clock{wall: wall, current: span{t, t}}
 }
 
-// now stands still after a small step back, until the wall clock has caught up.
+// now returns the current time. After a small step back of the wall clock, the result stands still until the clock has caught up.
 func (c *clock) now() time.Time {
 	t := c.wall().Round(0) // without the monotonic reading, which would hide a jump
 	switch step := t.Sub(c.current.last); {
 	case step.Abs() > maxStep:
-		c.past, c.current = append(c.past[max(len(c.past)-maxSpans+1, 0):], c.current), span{t, t}
+		c.past = append(c.past[max(len(c.past)-maxSpans+1, 0):], c.current)
+		c.current = span{t, t}
 		if step < 0 {
 			c.era++
 		}
@@ -44,7 +45,7 @@ func (c *clock) now() time.Time {
 	return c.current.last
 }
 
-// repeats reports whether the clock has passed a moment before its last jump.
+// repeats reports whether the clock had already passed the moment t before its last jump.
 func (c *clock) repeats(t time.Time) bool {
 	return slices.ContainsFunc(c.past, func(s span) bool { return !t.Before(s.first) && !t.After(s.last) })
 }

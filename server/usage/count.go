@@ -22,7 +22,7 @@ const (
 	maxChunkSpan       = time.Minute
 )
 
-// keptOnAnyDay clears the half of a hash that decides whether the log keeps an event.
+// keptOnAnyDay is a mask that clears the lower half of a hash. The log keeps an event with such a hash however full the day is.
 const keptOnAnyDay = math.MaxUint32 << 32
 
 // app holds one app's open periods and unwritten events.
@@ -68,7 +68,7 @@ func (c *chunk) accepts(t time.Time) bool {
 	return c != nil && c.events < maxChunkEvents && t.Sub(c.oldest).Abs() < maxChunkSpan/2 && t.Truncate(day).Equal(c.oldest.Truncate(day))
 }
 
-// isFull reports whether a resource of all apps has no room for an app. Unlisted apps leave half of it free.
+// isFull reports whether a resource that all apps share is exhausted for the given app. Unlisted apps may use only half of it.
 func (r *Recorder) isFull(id wire.AppID, used, capacity int) bool {
 	return used >= capacity || used >= capacity/2 && r.cfg.IsListed != nil && !r.cfg.IsListed(id)
 }
@@ -83,6 +83,7 @@ func (r *Recorder) app(id wire.AppID) *app {
 		a = &app{players: map[string]uint64{}, periods: map[periodKey]*period{}}
 		r.apps[id] = a
 	}
+
 	if minute := r.clock.now().Truncate(time.Minute); !minute.Equal(a.minute) {
 		a.addRecent()
 		a.minute = minute
@@ -130,12 +131,14 @@ func (r *Recorder) Record(e events.Event) {
 	if kind == events.OfBackend {
 		hash &= keptOnAnyDay
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.app(e.AppID)
 	if a == nil {
 		return
 	}
+
 	a.count(&e, hash)
 	if e.Scope == events.Logged {
 		r.log(e.AppID, a, &loggedEvent{e.Event, hash})
@@ -157,6 +160,7 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 		r.droppedEvents++
 		return
 	}
+
 	e.Time = earlier(e.Time, r.clock.current.last) // the event may precede the era
 	class := ofUsers
 	if e.User == "" {
@@ -166,24 +170,30 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 		a.chunks[class] = &chunk{app: id, class: class, era: r.clock.era, oldest: e.Time}
 		r.chunks = append(r.chunks, a.chunks[class])
 	}
+
 	c := a.chunks[class]
 	before := len(c.b)
 	e.encode(&c.encoder)
-	if c.events++; e.Time.After(c.newest) {
+	c.events++
+	if e.Time.After(c.newest) {
 		c.newest = e.Time
 	}
 	if c.events == maxChunkEvents {
-		c.seen = nil // takes more memory than the events
+		c.seen = nil // the table of repeated strings takes more memory than the events
 	}
+
 	a.unwritten += len(c.b) - before
 	r.unwritten += len(c.b) - before
 }
 
 func (a *app) count(e *events.Event, hash uint64) {
 	t := &a.recent
-	if e.User != "" && isOfOpenSession(e.Kind) { // it may have begun yesterday; with the server's own login, it has no user
+	// Any event of an open session counts its user, because the session may have begun yesterday. With the server's own login, a
+	// session has no user.
+	if e.User != "" && isOfOpenSession(e.Kind) {
 		a.addUser(hash)
 	}
+
 	switch e.Kind {
 	case admin.EventLimited: // the event that it replaces is counted
 		return
@@ -210,6 +220,7 @@ func (a *app) count(e *events.Event, hash uint64) {
 	case admin.EventUnserved:
 		t.observe("failover_gap", time.Duration(e.WaitedMillis*float64(time.Millisecond)), "backend", e.Previous)
 	}
+
 	if e.User != "" && e.Backend != "" && e.Kind != admin.EventRefused { // the samples can miss a short session
 		t.of(seriesKey{"players", "backend", e.Backend}).raise(0, 1)
 	}
@@ -265,7 +276,7 @@ type Backend struct {
 	Name     string
 	Sessions int // of this node's clients
 
-	// Attached reports whether this node holds the backend's tunnel. Only then the recorder reads the fields below.
+	// Attached reports whether this node holds the backend's tunnel. The recorder reads the fields below only if it does.
 	Attached      bool
 	Rooms, Queued int
 	RTT           time.Duration
@@ -275,6 +286,7 @@ type Backend struct {
 func (r *Recorder) sampleGauges(backends []Backend) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	gauges := map[wire.AppID]*totals{}
 	of := func(id wire.AppID) *totals {
 		if gauges[id] == nil {
@@ -282,11 +294,13 @@ func (r *Recorder) sampleGauges(backends []Backend) {
 		}
 		return gauges[id]
 	}
+
 	for id, a := range r.apps {
 		for transport, n := range a.players {
 			of(id).add("players", n, "transport", transport)
 		}
 	}
+
 	for _, b := range backends {
 		if b.Sessions > 0 {
 			*of(b.App).of(seriesKey{"players", "backend", b.Name}).at(0) += uint64(b.Sessions)
@@ -301,6 +315,7 @@ func (r *Recorder) sampleGauges(backends []Backend) {
 			a.recent.observe("tunnel_rtt", b.RTT, "backend", b.Name)
 		}
 	}
+
 	at := r.clock.now().Truncate(sampleInterval)
 	repeated := r.clock.repeats(at) // a query would add both samples
 	for id, a := range r.apps {

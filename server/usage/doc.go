@@ -7,5 +7,5 @@
 // Memory and the file are bounded. A full file loses the oldest records of its largest app. The package is never called for a
 // message, and recording never waits for the disk.
 //
-// [Recorder.Run] owns the goroutines. It stops waiting for them after two seconds, so that a hung disk cannot block a shutdown.
+// [Recorder.Run] owns the goroutines, and waits for them before it closes the file.
 package usage

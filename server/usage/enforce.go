@@ -20,7 +20,8 @@ const (
 	fillPercent = 75
 )
 
-// A class is a part of an app's events with its own daily budget, so that a user who opens many rooms pushes out no other user.
+// A class is a part of an app's events with its own daily budget. The separate budgets keep a user who opens many rooms from pushing
+// other users out of the log.
 type class uint64
 
 const (
@@ -44,7 +45,7 @@ func (s *store) budgetBytes(budget uint64) uint64 {
 	return uint64(s.maxBytes / dayBudgetDivisor)
 }
 
-// halvings returns N if a budget keeps one of 2^N users or rooms.
+// halvings returns how often a budget has been halved. After N halvings, the budget keeps one in 2^N users or rooms.
 func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
 	for r := range t.records(app, kindHalvings, budget, budget) {
 		halvings = max(halvings, int(r.Data[0]))
@@ -68,10 +69,12 @@ func (t tx) filter(r record) []byte {
 	case kindDeletedUser, kindDeletedApp, kindHalvings, kindRun, kindOutage:
 		return r.Data
 	}
+
 	appDeletedAt := t.deletedAt(r.App, kindDeletedApp, 0, 0)
 	if r.At <= appDeletedAt {
 		return nil
 	}
+
 	hasDeletions := t.group(r.App, kindDeletedUser) != nil
 	if r.Kind == kindUsers && hasDeletions {
 		from, s, _ := decodeSample(r.Data)
@@ -84,6 +87,7 @@ func (t tx) filter(r record) []byte {
 		s.hashes = slices.DeleteFunc(s.hashes, func(hash uint32) bool { return deleted[hash] })
 		return s.encode(from)
 	}
+
 	if halvings := t.halvings(r.App, budgetOf(r.At)); r.Kind == kindEvents && (hasDeletions || halvings > 0 || appDeletedAt > 0) {
 		var kept encoder
 		for e := range decodeEvents(r.Data) {
@@ -103,6 +107,7 @@ func (s *store) enforce(written []record) error {
 		if err := s.applyRules(); err != nil {
 			return err
 		}
+
 		var raised *record
 		err := s.view(func(t tx) {
 			for _, r := range written {
@@ -118,13 +123,14 @@ func (s *store) enforce(written []record) error {
 		if err != nil || raised == nil {
 			return errors.Join(err, s.trim(s.maxBytes*fillPercent/100))
 		}
+
 		if err := s.updateOrTrim(func(t tx) error { return s.accept(t, *raised) }); err != nil {
 			return err
 		}
 	}
 }
 
-// applyRules filters the records that were stored before a halving or a deletion. It continues after a crash.
+// applyRules applies each pending halving or deletion to the records that were stored before it. After a crash, it resumes the work.
 func (s *store) applyRules() error {
 	for {
 		var group []byte
@@ -132,7 +138,8 @@ func (s *store) applyRules() error {
 		err := s.view(func(t tx) {
 			c := t.Bucket(bucketRules).Cursor()
 			for key, _ := c.First(); key != nil && bytes.HasPrefix(key, group); key, _ = c.Next() {
-				group, ats = bytes.Clone(key[:groupSize]), append(ats, numberOf(key[groupSize:]))
+				group = bytes.Clone(key[:groupSize])
+				ats = append(ats, numberOf(key[groupSize:]))
 				if _, k := parseGroup(group); k != kindDeletedUser {
 					break
 				}
@@ -141,6 +148,7 @@ func (s *store) applyRules() error {
 		if err != nil || group == nil {
 			return err
 		}
+
 		app, k := parseGroup(group)
 		at := ats[0]
 		kinds, from, to, affects := dataKinds, uint64(0), uint64(math.MaxUint64), func(record) bool { return true }
@@ -151,6 +159,7 @@ func (s *store) applyRules() error {
 		case kindDeletedUser:
 			kinds, affects = []kind{kindEvents, kindUsers}, hasAnyUser(ats)
 		}
+
 		for _, k := range kinds {
 			err = errors.Join(err, s.rewrite(app, k, from, to, func(t tx, r record) []byte {
 				if !affects(r) {
@@ -159,6 +168,7 @@ func (s *store) applyRules() error {
 				return t.filter(r)
 			}))
 		}
+
 		if err == nil {
 			err = s.updateOrTrim(func(t tx) (err error) {
 				for _, at := range ats {
@@ -180,17 +190,20 @@ func hasAnyUser(hashes []uint64) func(record) bool {
 			return slices.ContainsFunc(hashes, func(hash uint64) bool { return hasUser(r, hash) })
 		}
 	}
+
 	var hasPrefix [1 << 16]bool
 	for _, hash := range hashes {
 		hasPrefix[hash>>48] = true
 	}
+
 	return func(r record) bool {
 		if r.Kind != kindEvents {
 			return true
 		}
 		window := uint64(0) // the last eight bytes
 		for _, b := range r.Data {
-			if window = window<<8 | uint64(b); hasPrefix[window>>48] {
+			window = window<<8 | uint64(b)
+			if hasPrefix[window>>48] {
 				if _, found := slices.BinarySearch(hashes, window); found {
 					return true
 				}
@@ -205,11 +218,13 @@ func hasUser(r record, hash uint64) bool {
 	if r.Kind == kindEvents {
 		return bytes.Contains(r.Data, keyOf(nil, hash))
 	}
+
 	d := newDecoder(r.Data)
 	d.source()
 	if hash>>32 >= d.Uvarint() {
 		return false
 	}
+
 	sum := uint64(0)
 	for d.More() && sum < hash>>32 {
 		sum += d.Uvarint()
@@ -225,7 +240,8 @@ func (s *store) rewrite(app wire.AppID, k kind, from, to uint64, f func(tx, reco
 		more = false
 		err := s.view(func(t tx) {
 			for r := range t.records(app, k, from, to) {
-				if more = size >= s.batchBytes(); more {
+				more = size >= s.batchBytes()
+				if more {
 					from = r.At
 					break
 				}
@@ -236,6 +252,7 @@ func (s *store) rewrite(app wire.AppID, k kind, from, to uint64, f func(tx, reco
 				}
 			}
 		})
+
 		if err == nil && len(changed) > 0 {
 			err = s.updateOrTrim(func(t tx) error { return t.putAll(changed) })
 		}

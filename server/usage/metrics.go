@@ -18,6 +18,7 @@ var metricLabels = map[string]string{
 // Collect emits this node's totals by app. Labels alternate between keys and values.
 func (r *Recorder) Collect(emit func(name string, value float64, labels ...string)) {
 	file := metrics.UsageFile{Bytes: r.store.usedBytes()}
+
 	r.mu.Lock()
 	file.DroppedEvents, file.FailedWrites = r.droppedEvents, r.failedWrites
 	apps := map[string]*totals{}
@@ -29,6 +30,7 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 			unlisted = append(unlisted, id.String())
 		}
 		a.addRecent()
+
 		t := &totals{}
 		// Prometheus sees an increase only after an earlier sample, so rare events start at zero.
 		t.of(seriesKey{metric: "moves"})
@@ -43,7 +45,9 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 		apps[id.String()] = t
 	}
 	r.mu.Unlock()
+
 	metrics.Collect(emit, &file)
+
 	// A scrape has a limit on series. The fixed order makes it omit the same ones each time: histograms first, and among
 	// equals those of unlisted apps.
 	slices.Sort(listed)
@@ -52,6 +56,7 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 	for _, m := range admin.Metrics() {
 		names[m.Name] = m.PrometheusName()
 	}
+
 	for _, histograms := range []bool{false, true} {
 		for _, app := range slices.Concat(listed, unlisted) {
 			for key, c := range apps[app].series {

@@ -45,6 +45,7 @@ func findMetrics(names []string, by string) (metrics []admin.Metric, err error) 
 			}
 			return nil, admin.BadRequest.Errorf("unknown metric %.64q; use %s", name, strings.Join(known, ", "))
 		}
+
 		if options := append([]string{"region", "node"}, all[i].By...); by != "" && !slices.Contains(options, by) {
 			return nil, admin.BadRequest.Errorf("cannot split %s by %.64q; use %s", name, by, strings.Join(options, ", "))
 		}
@@ -62,11 +63,14 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 	if q.metrics, err = findMetrics(in.Metrics, in.By); err != nil {
 		return q, err
 	}
+
 	if i := slices.IndexFunc(q.metrics, func(m admin.Metric) bool { return m.Daily }); i >= 0 {
-		if in.Step = cmp.Or(in.Step, admin.StepDay); in.Step != admin.StepDay {
+		in.Step = cmp.Or(in.Step, admin.StepDay)
+		if in.Step != admin.StepDay {
 			return q, admin.BadRequest.Errorf("%s is counted per day; use the step 'day'", q.metrics[i].Name)
 		}
 	}
+
 	to, length := cmp.Or(in.To, now), time.Hour
 	if in.Step == admin.StepDay {
 		length = 30 * day
@@ -75,6 +79,7 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 	if !from.Before(to) {
 		return q, admin.BadRequest.Errorf("the range is empty; set 'from' before 'to'")
 	}
+
 	i := slices.IndexFunc(steps, func(s step) bool {
 		fits := to.Sub(from) <= preferredSteps*s.length && now.Sub(from) <= s.retention
 		return s.name == in.Step || in.Step == "" && (fits || s == dayStep)
@@ -82,8 +87,12 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 	if i < 0 {
 		return q, admin.BadRequest.Errorf("unknown step %.64q; use minute, hour or day", in.Step)
 	}
-	q.by, q.step, q.from = in.By, steps[i], from.Truncate(steps[i].length).UTC()
-	if q.count = int((to.Sub(q.from)-1)/q.step.length) + 1; q.count > maxSteps {
+
+	q.by = in.By
+	q.step = steps[i]
+	q.from = from.Truncate(steps[i].length).UTC()
+	q.count = int((to.Sub(q.from)-1)/q.step.length) + 1
+	if q.count > maxSteps {
 		return q, admin.BadRequest.Errorf("the range has more than %d steps; shorten it, or use a longer step", maxSteps)
 	}
 	q.to = q.start(q.count)
@@ -97,10 +106,12 @@ func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuer
 	if err != nil {
 		return admin.Usage{}, err
 	}
+
 	out := admin.Usage{Step: q.step.name, Series: []admin.Series{}}
 	for i := range q.count {
 		out.Times = append(out.Times, q.start(i))
 	}
+
 	err = r.read(ctx, app, flushTotals, func(t tx, failed []Peer) error {
 		apps, covered := t.apps(app), r.coverage(t, failed, q.from, q.to)
 		found, err := t.readTotals(apps, &q)
@@ -109,6 +120,7 @@ func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuer
 		}
 		t.raiseRecentPeaks(apps, &q, now, found)
 		t.readUsers(apps, &q, now, found)
+
 		out.Silent = covered.silent
 		for _, m := range q.metrics {
 			keptFrom := t.keptFrom(apps, &q, m, now)
@@ -153,13 +165,15 @@ func (l lines) of(q *query, metric, label string) line {
 func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 	found, by := lines{}, q.by
 	for _, m := range q.metrics {
-		if found[m.Name] = map[string]line{}; by == "" {
+		found[m.Name] = map[string]line{}
+		if by == "" {
 			found.of(q, m.Name, "")
 		}
 	}
 	if by == "node" || by == "region" {
 		by = ""
 	}
+
 	for _, app := range apps {
 		for r := range t.records(app, q.step.kind, nanosOf(q.from), max(nanosOf(q.to), 1)-1) {
 			err := decodeTotals(r.Data, func(from source, key seriesKey, c cells) {
@@ -169,6 +183,7 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 					l[q.count].merge(key.metric, c)
 				}
 			})
+
 			values := 0
 			for _, labels := range found {
 				values += len(labels) * q.count
@@ -187,11 +202,13 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 // raiseRecentPeaks adds the more frequent samples of the last hour's minutes, so that a new cluster has the right peaks at once.
 func (t tx) raiseRecentPeaks(apps []wire.AppID, q *query, now time.Time, found lines) {
 	recent := query{by: q.by, step: minuteStep, from: now.Truncate(time.Minute).Add(-time.Hour), count: 61}
-	recent.to, recent.metrics = recent.start(recent.count), slices.DeleteFunc(slices.Clone(q.metrics), func(m admin.Metric) bool { return !isGauge(m.Name) })
+	recent.to = recent.start(recent.count)
+	recent.metrics = slices.DeleteFunc(slices.Clone(q.metrics), func(m admin.Metric) bool { return !isGauge(m.Name) })
 	if q.step == minuteStep || len(recent.metrics) == 0 {
 		return
 	}
-	minutes, _ := t.readTotals(apps, &recent) // the longer steps have peaks without them
+
+	minutes, _ := t.readTotals(apps, &recent) // on an error, the longer steps still have their own peaks
 	for metric, labels := range minutes {
 		for label, l := range labels {
 			for i, c := range l[:recent.count] {
@@ -209,6 +226,7 @@ func (l line) series(m admin.Metric, stat, label string, isKnown func(step int) 
 	if slices.Contains(m.By, "reason") {
 		s.Label, s.Fault, _ = strings.Cut(label, faultSeparator)
 	}
+
 	for i := range s.Values {
 		if len(l[i]) > 0 || isKnown(i) {
 			s.Values[i] = l[i].statistic(stat)
@@ -217,6 +235,7 @@ func (l line) series(m admin.Metric, stat, label string, isKnown func(step int) 
 			s.Total = s.Values[i]
 		}
 	}
+
 	if stat != "peak" && s.Total != nil {
 		s.Total = l[len(l)-1].statistic(stat)
 	}
@@ -237,6 +256,7 @@ func (c cells) statistic(stat string) *float64 {
 	case "ratio":
 		value, ok = min(100*float64(c.get(1))/value, 100), value > 0
 	}
+
 	if !ok {
 		return nil
 	}

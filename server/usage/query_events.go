@@ -16,8 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A cursor has the At of the last chunk that a client has read, by origin. Chunks of different nodes arrive in any order, so
-// one time would skip events.
+// A cursor maps each origin to the At of the last chunk that a client has read from it. Chunks of different nodes arrive in any order,
+// so a single time for all origins would skip events.
 type cursor map[uint64]uint64
 
 func (c cursor) String() string {
@@ -88,6 +88,7 @@ func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []re
 			}
 		}
 	}
+
 	slices.SortFunc(chunks, func(a, b record) int { return cmp.Compare(a.At, b.At) })
 	return chunks, end
 }
@@ -126,6 +127,7 @@ func (f *eventFilter) newest(chunks []record) (events []admin.Event, more bool) 
 			}
 		}
 	}
+
 	slices.Reverse(parts)
 	events = slices.Concat(parts...)
 	sortEvents(events)
@@ -138,7 +140,8 @@ func (f *eventFilter) next(chunks []record, c cursor) (events []admin.Event, mor
 		if len(events) >= f.Limit {
 			return events, true
 		}
-		events, c[chunk.Origin] = append(events, f.matching(chunk)...), chunk.At
+		events = append(events, f.matching(chunk)...)
+		c[chunk.Origin] = chunk.At
 	}
 	return events, false
 }
@@ -153,6 +156,7 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 	if err != nil {
 		return out, err
 	}
+
 	err = r.read(ctx, app, flushEvents, func(t tx, failed []Peer) error {
 		apps := t.apps(app)
 		chunks, end := f.chunks(t, apps, after)
@@ -161,14 +165,17 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 		} else if out.Events, out.More = f.next(chunks, after); out.More {
 			end = after
 		}
-		out.Events, out.Cursor = append([]admin.Event{}, out.Events...), end.String()
+		out.Events = append([]admin.Event{}, out.Events...)
+		out.Cursor = end.String()
 		sortEvents(out.Events)
+
 		covered := r.coverage(t, failed, f.From, f.To)
 		out.Silent, out.Missing = covered.silent, []admin.MissingDay{}
 		expiry := covered.now.Add(-eventRetention)
 		if f.From.Before(expiry) && slices.ContainsFunc(covered.runs, func(u run) bool { return u.start.Before(expiry) }) {
 			out.KeptSince = expiry.UTC()
 		}
+
 		for _, app := range apps {
 			out.Missing = append(out.Missing, r.missingDays(t, app, &f, out.Events)...)
 			if until := timeOf(t.trimmedUntil(app, kindEvents)); until.After(f.From) && until.After(out.KeptSince) && until.Unix() > 0 {
@@ -185,6 +192,7 @@ func (r *Recorder) missingDays(t tx, app wire.AppID, f *eventFilter, found []adm
 	if i := slices.IndexFunc(found, func(e admin.Event) bool { return e.App == app.String() }); user != "" && i >= 0 {
 		user = found[i].User // the query may have a name
 	}
+
 	for record := range t.records(app, kindHalvings, dayOf(nanosOf(f.From)), nanosOf(f.To.Add(-1))) {
 		at := dayOf(record.At)
 		if len(days) > 0 && nanosOf(days[len(days)-1].Day) == at {

@@ -54,7 +54,8 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 	for r := range t.records(app, kindUsers, 0, max(nanosOf(q.to), 1)-1) {
 		days = append(days, dayOf(r.At))
 	}
-	// Below limit, seen has every user of the earlier days.
+
+	// seen has every user of the earlier days whose hash is below limit.
 	seen, limit := map[uint32]bool{}, uint64(noLimit)
 	inRange, newInRange := samples{}, map[string]float64{}
 	for _, at := range slices.Compact(days) {
@@ -63,6 +64,7 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 		if at < nanosOf(q.from) {
 			parts = nil
 		}
+
 		for label, s := range parts {
 			candidates := s.below(limit)
 			newcomers := &userSample{limit, slices.DeleteFunc(slices.Clone(candidates), func(hash uint32) bool { return seen[hash] })}
@@ -70,6 +72,7 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 			add("users", label, q.index(at), s.count())
 			add("newcomers", label, q.index(at), count)
 			add("returning", label, q.index(at), math.Round(s.count())-math.Round(count))
+
 			inRange.of(label).merge(s)
 			newInRange[label] += math.Round(count)
 			for _, m := range q.metrics {
@@ -80,10 +83,12 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 				}
 			}
 		}
+
 		for _, hash := range all.below(limit) {
 			seen[hash] = true
 		}
 	}
+
 	for label, s := range inRange {
 		add("users", label, q.count, s.count())
 		add("newcomers", label, q.count, newInRange[label])
@@ -97,7 +102,8 @@ func (t tx) returned(app wire.AppID, cohort *userSample, later uint64) (size, re
 	limit := min(cohort.limit, then.limit)
 	weight := noLimit / float64(max(limit, 1))
 	for _, hash := range cohort.below(limit) {
-		if size += weight; then.has(hash) {
+		size += weight
+		if then.has(hash) {
 			returned += weight
 		}
 	}

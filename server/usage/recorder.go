@@ -89,6 +89,7 @@ func Open(cfg Config) (*Recorder, error) {
 		path, _ = f.Name(), f.Close()
 		defer func() { _ = os.Remove(path) }() // Windows keeps an open file, so close removes it again
 	}
+
 	s, replaced, err := openStore(path, cfg.MaxBytes, rand.Uint64()|1)
 	if err != nil {
 		return nil, fmt.Errorf("open usage file %s: %w; check its permissions and that no other node uses it, or set --usage off", path, err)
@@ -97,8 +98,10 @@ func Open(cfg Config) (*Recorder, error) {
 		cfg.Log.Warn("replaced a damaged usage file; the node copies the records from its peers", "file", path)
 	}
 	s.db.NoSync = cfg.Path == ""
+
 	r := &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}, outages: map[string]*run{}}
-	r.clock, r.run = newClock(cfg.Now), run{source: r.source, start: r.started}
+	r.clock = newClock(cfg.Now)
+	r.run = run{source: r.source, start: r.started}
 	r.topic = cfg.Spread.Add("usage", replica{r})
 	return r, nil
 }
@@ -111,6 +114,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 	loops.Go(func() { r.every(ctx, flushInterval, r.flushUnlessBusy) })
 	loops.Go(func() { r.every(ctx, flushInterval, func(time.Time) { r.follow(ctx) }) })
 	loops.Go(func() { r.every(ctx, expireInterval, func(at time.Time) { r.report(r.store.expire(at)) }) })
+
 	r.report(r.flush(flushTotals))
 	r.report(r.store.expire(r.cfg.Now()))
 	loops.Wait()
@@ -144,6 +148,7 @@ func (r *Recorder) report(err error) {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, bolterrors.ErrDatabaseNotOpen) { // a peer may push while the node stops
 		return
 	}
+
 	r.mu.Lock()
 	r.failedWrites++
 	quiet := r.clock.now().Sub(r.lastFailure) < time.Minute
@@ -151,6 +156,7 @@ func (r *Recorder) report(err error) {
 		r.lastFailure = r.clock.now()
 	}
 	r.mu.Unlock()
+
 	if !quiet {
 		r.cfg.Log.Error("failed to store usage records; check the disk of --data-dir", "err", err)
 	}
@@ -188,13 +194,16 @@ func (r *Recorder) flushUnlessBusy(at time.Time) {
 func (r *Recorder) flush(scope flushScope) error {
 	r.flushing.Lock()
 	defer r.flushing.Unlock()
+
 	records := append(r.failed, r.takeRecords(scope)...)
 	err := r.store.write(records)
-	if r.failed = nil; err != nil {
+	r.failed = nil
+	if err != nil {
 		r.failed = latestOf(records)
 		return err
 	}
-	// Even an idle node renews its run and its gauges. They are small, so a query can fetch them when it needs them.
+
+	// Even an idle node renews its run and its gauges. These records are small, so a query can fetch them when it needs them.
 	if scope == flushLast || slices.ContainsFunc(records, func(r record) bool { return r.Kind == kindEvents }) {
 		r.topic.Publish()
 	} else if len(records) > 0 {
@@ -208,7 +217,9 @@ func latestOf(records []record) (latest []record) {
 	seen, size := map[string]bool{}, 0
 	for _, r := range slices.Backward(records) {
 		if key := string(keyOf(groupOf(r.App, r.Kind), r.At)); !seen[key] && size < maxUnwritten {
-			seen[key], size, latest = true, size+len(r.Data)+recordOverhead, append(latest, r)
+			seen[key] = true
+			size += len(r.Data) + recordOverhead
+			latest = append(latest, r)
 		}
 	}
 	slices.Reverse(latest)
@@ -218,6 +229,7 @@ func latestOf(records []record) (latest []record) {
 func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, c := range r.chunks {
 		if c.era != r.lastChunkEra {
 			r.lastChunk, r.lastChunkEra = 0, c.era
@@ -232,18 +244,22 @@ func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 	if scope == flushEvents {
 		return records
 	}
+
 	for id, a := range r.apps {
 		records = append(records, r.takeTotals(id, a, scope)...)
 		if len(a.periods) == 0 && a.allPlayers() == 0 {
 			delete(r.apps, id)
 		}
 	}
+
 	for _, outage := range r.outages {
 		if outage.end.Sub(outage.start) >= minOutage {
 			records = append(records, outage.record(kindOutage, outage.start))
 		}
 	}
-	r.run.end, r.run.stopped = r.clock.now(), r.run.stopped || scope == flushLast
+
+	r.run.end = r.clock.now()
+	r.run.stopped = r.run.stopped || scope == flushLast
 	r.run.start = earlier(r.run.start, r.clock.current.first)
 	return append(records, r.run.record(kindRun, r.started))
 }
@@ -256,13 +272,17 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 		if scope == flushMinutes && key.step != minuteStep && !finished {
 			continue
 		}
+
 		if p.changed {
 			records = append(records, record{App: id, Kind: key.step.kind, At: p.at, Data: p.encode(r.source)})
 		}
 		if p.usersAdded {
 			records = append(records, record{App: id, Kind: kindUsers, At: p.at, Data: p.users.encode(r.source)})
 		}
-		if p.changed, p.usersAdded = false, false; finished {
+
+		p.changed = false
+		p.usersAdded = false
+		if finished {
 			delete(a.periods, key)
 		}
 	}

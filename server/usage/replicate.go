@@ -74,6 +74,7 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, fmt.Errorf("decode usage request: %w", err)
 	}
+
 	if request.PullFrom != "" {
 		peers := r.cfg.Peers()
 		i := slices.IndexFunc(peers, func(p Peer) bool { return p.Node == request.PullFrom })
@@ -82,12 +83,14 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		}
 		return nil, r.pull(ctx, peers[i], pullRequest{})
 	}
+
 	if request.Flush != flushNothing {
 		if err := r.flush(min(request.Flush, flushTotals)); err != nil { // the peer then reports this node as silent
 			r.report(err)
 			return nil, err
 		}
 	}
+
 	response, err := r.store.since(request.Seen, request.All)
 	if err != nil {
 		return nil, err
@@ -103,6 +106,7 @@ func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
 		if !all {
 			return
 		}
+
 		response.Trimmed = t.allTrimmed()
 		for origin, seq := range t.allSeen() {
 			if origin != s.origin && seq > seen[origin] {
@@ -149,6 +153,7 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
+
 		body, _ := json.Marshal(request) // cannot fail, because the request has only numbers and strings
 		if body, err = peer.Call(ctx, body); err != nil {
 			return err
@@ -157,14 +162,15 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 			return err
 		}
 	}
+
 	if request.All {
 		r.copiedAll.Store(true)
 	}
 	return nil
 }
 
-// pullAll pulls from the peers at once, and returns those that have failed. It asks the first suppliers for the records of
-// all origins.
+// pullAll pulls from the peers concurrently, and returns the peers that have failed. suppliers is the number of peers, at the start of
+// the list, that are asked for the records of all origins.
 func (r *Recorder) pullAll(ctx context.Context, peers []Peer, suppliers int, flush flushScope) (failed []Peer) {
 	errs := make([]error, len(peers))
 	var pulls sync.WaitGroup
@@ -172,6 +178,7 @@ func (r *Recorder) pullAll(ctx context.Context, peers []Peer, suppliers int, flu
 		pulls.Go(func() { errs[i] = r.pull(ctx, peer, pullRequest{All: i < suppliers, Flush: flush}) })
 	}
 	pulls.Wait()
+
 	for i, err := range errs {
 		if err != nil {
 			failed = append(failed, peers[i])
@@ -180,16 +187,18 @@ func (r *Recorder) pullAll(ctx context.Context, peers []Peer, suppliers int, flu
 	return failed
 }
 
-// follow notes the peers that record nothing, and polls those of earlier releases. Those take turns in supplying the records of
-// dead nodes and earlier runs.
+// follow records the outages of peers that record nothing, and polls the peers of earlier releases. The polled peers take turns in
+// supplying the records of dead nodes and earlier runs.
 func (r *Recorder) follow(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, flushInterval)
 	defer cancel()
+
 	polled := slices.DeleteFunc(r.cfg.Peers(), func(p Peer) bool { return !p.Polled })
 	slices.SortFunc(polled, func(a, b Peer) int { return cmp.Compare(a.Node, b.Node) })
 	r.round++
 	turn := r.round % max(len(polled), 1)
 	failed := r.pullAll(ctx, slices.Concat(polled[turn:], polled[:turn]), 1, flushNothing)
+
 	for _, p := range r.topic.Unreached() {
 		failed = append(failed, Peer{Node: p.Name, Region: p.Region})
 	}
@@ -211,23 +220,28 @@ func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f
 	return cmp.Or(viewErr, err)
 }
 
-// sync writes and copies the latest records. Concurrent queries share a sync, and all syncs write for a small share of the time.
+// sync writes and copies the latest records, and returns the nodes that have failed. Concurrent queries share one sync, and syncs are
+// spaced so that their writes take only a small share of the time.
 func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	s, asked := &r.eventSyncs, time.Now()
 	if scope != flushEvents {
 		s = &r.totalSyncs
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.startedAt.After(asked) {
 		return s.failed
 	}
+
 	time.Sleep(time.Until(s.nextAt))
 	s.startedAt = time.Now()
 	err := r.flush(scope)
 	r.report(err)
 	s.nextAt = s.startedAt.Add(min(max(minSyncInterval, 5*time.Since(s.startedAt)), flushInterval))
-	if s.failed = r.pullCurrent(context.WithoutCancel(ctx), scope, s.failed); err != nil {
+
+	s.failed = r.pullCurrent(context.WithoutCancel(ctx), scope, s.failed)
+	if err != nil {
 		s.failed = append(s.failed, Peer{Node: r.cfg.Node})
 	}
 	return s.failed
@@ -241,12 +255,14 @@ func (r *Recorder) pullCurrent(ctx context.Context, scope flushScope, failedBefo
 		defer cancel()
 		return r.pullAll(ctx, peers, suppliers, scope)
 	}
+
 	peers, suppliers := r.cfg.Peers(), 1
 	if r.copiedAll.Load() {
 		suppliers = 0
 	}
 	failed = pull(peers, suppliers, scope)
 	r.noteOutages(failed)
+
 	if len(except(failed, failedBefore)) > 0 {
 		pull(except(peers, failed), len(peers), flushNothing)
 	}
@@ -295,6 +311,7 @@ func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error
 	if err != nil || len(response.Records)+len(response.Trimmed) == 0 {
 		return page, err
 	}
+
 	for _, record := range response.Records {
 		if record.Origin == r.store.origin {
 			page.Last = record.Seq

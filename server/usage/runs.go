@@ -44,7 +44,8 @@ func (t tx) runs(k kind) (runs []run) {
 	return runs
 }
 
-// noteOutages tracks since when each peer has failed. A node with --usage off writes no record, so its peers note that time.
+// noteOutages tracks since when each failed peer has been failing. A node with --usage off writes no records, so its peers record that
+// period for it.
 func (r *Recorder) noteOutages(failed []Peer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,7 +53,8 @@ func (r *Recorder) noteOutages(failed []Peer) {
 	for i, peer := range failed {
 		// The start is the record's key, so it must differ between peers.
 		outage := cmp.Or(r.outages[peer.Node], &run{source: source{peer.Node, peer.Region}, start: r.clock.now().Add(-time.Duration(i))})
-		outage.end, outages[peer.Node] = r.clock.now(), outage
+		outage.end = r.clock.now()
+		outages[peer.Node] = outage
 	}
 	r.outages = outages
 }
@@ -74,11 +76,13 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 	for _, peer := range failed {
 		live[peer.Node] = false
 	}
+
 	nextStart := map[string]time.Time{}
 	for i, u := range slices.Backward(runs) {
 		next, restarted := nextStart[u.node]
 		responds, hasLease := live[u.node]
-		switch nextStart[u.node] = u.start; {
+		nextStart[u.node] = u.start
+		switch {
 		case !restarted && responds:
 			runs[i].end = now
 		case !restarted && hasLease:
@@ -87,6 +91,7 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 			gaps = append(gaps, run{source: u.source, start: u.end, end: earlier(cmp.Or(next, now), u.end.Add(maxSilence))})
 		}
 	}
+
 	outages := t.runs(kindOutage)
 	for i := range outages {
 		outages[i].end = earlier(outages[i].end.Add(2*sampleInterval), now) // the record was written before the outage ended
@@ -96,9 +101,11 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 		outages = append(outages, run{source: outage.source, start: outage.start, end: now})
 	}
 	r.mu.Unlock()
+
 	for _, outage := range outages {
 		gaps = append(gaps, outage.without(runs)...)
 	}
+
 	outside := func(u run) bool { return !u.start.Before(to) || u.end.Before(from) }
 	return coverage{slices.DeleteFunc(runs, outside), silencesOf(slices.DeleteFunc(gaps, outside)), now}
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// kind is the type of a record. It determines the meaning of record.At and record.Data. At also encodes the class of a chunk,
-// and the clock's era of a period: see budgetOf and period.at.
+// kind is the type of a record. It determines the meaning of record.At and record.Data. For a chunk, At also encodes the class (see
+// budgetOf). For a period, it also encodes the clock's era (see period.at).
 type kind byte
 
 const (
@@ -84,7 +84,7 @@ func keyOf(prefix []byte, numbers ...uint64) []byte {
 	return key
 }
 
-// numberOf returns 0 for a missing value.
+// numberOf decodes the big-endian number at the start of b. It returns 0 for a missing value.
 func numberOf(b []byte) uint64 {
 	if len(b) < 8 {
 		return 0
@@ -105,7 +105,7 @@ type store struct {
 	writing  sync.Mutex   // makes a write and the following cleanup one step
 }
 
-// openStore replaces a damaged file, because the other nodes have its records.
+// openStore opens the file. It replaces a damaged file with an empty one, because the other nodes have copies of the records.
 func openStore(path string, maxBytes int64, origin uint64) (s *store, replaced bool, err error) {
 	open := func() (*store, error) {
 		s := &store{path: path, maxBytes: maxBytes, origin: origin}
@@ -115,6 +115,7 @@ func openStore(path string, maxBytes int64, origin uint64) (s *store, replaced b
 		}
 		return s, err
 	}
+
 	if s, err = open(); errors.Is(err, errDamaged) {
 		s, err = open()
 		replaced = true
@@ -136,6 +137,7 @@ func (s *store) open() (err error) {
 	if err != nil {
 		return err
 	}
+
 	info, err := os.Stat(s.path)
 	if err != nil {
 		return err
@@ -144,6 +146,7 @@ func (s *store) open() (err error) {
 	if info.Size() > s.maxBytes { // the file cannot shrink, so a lower limit lowers only its content
 		s.db.MaxSize = int(info.Size() + 2*s.batchBytes())
 	}
+
 	return s.update(func(t tx) error {
 		for _, name := range [][]byte{bucketGroups, bucketBySeq, bucketOrigins, bucketBudgets, bucketTrimmed, bucketRules} {
 			if _, err := t.CreateBucketIfNotExists(name); err != nil {
@@ -199,11 +202,13 @@ func (s *store) batchBytes() int64 { return min(s.maxBytes/64, 2<<20) }
 func (s *store) write(records []record) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+
 	for len(records) > 0 {
 		count, size := 0, int64(0)
 		for ; count < len(records) && size < s.batchBytes(); count++ {
 			size += int64(len(records[count].Data) + recordOverhead)
 		}
+
 		err := s.updateOrTrim(func(t tx) error {
 			for _, r := range records[:count] {
 				if err := s.accept(t, r); err != nil {
@@ -231,6 +236,7 @@ func (s *store) accept(t tx, r record) error {
 	if r.Seq <= t.seen(r.Origin) {
 		return nil
 	}
+
 	if err := t.Bucket(bucketOrigins).Put(keyOf(nil, r.Origin), keyOf(nil, r.Seq)); err != nil {
 		return err
 	}
@@ -239,6 +245,7 @@ func (s *store) accept(t tx, r record) error {
 			return err
 		}
 	}
+
 	r.Data = t.filter(r)
 	return t.put(r)
 }
@@ -262,6 +269,7 @@ func (t tx) put(r record) error {
 		return err
 	}
 	group.FillPercent = 0.9 // most records are appended
+
 	bySeq, grown := t.Bucket(bucketBySeq), 0
 	if old := group.Get(key); old != nil {
 		grown -= len(old) - 8 + recordOverhead
@@ -271,6 +279,7 @@ func (t tx) put(r record) error {
 		grown += len(r.Data) + recordOverhead
 		err = errors.Join(err, group.Put(key, append(keyOf(nil, r.Seq), r.Data...)), bySeq.Put(keyOf(nil, r.Origin, r.Seq), keyOf(name, r.At)))
 	}
+
 	if r.Kind == kindEvents {
 		budgets, key := t.Bucket(bucketBudgets), keyOf(r.App[:], budgetOf(r.At))
 		if size := numberOf(budgets.Get(key)) + uint64(grown); size > 0 {
@@ -279,6 +288,7 @@ func (t tx) put(r record) error {
 			err = errors.Join(err, budgets.Delete(key))
 		}
 	}
+
 	if size := group.Sequence() + uint64(grown); size > 0 {
 		return errors.Join(err, group.SetSequence(size))
 	}

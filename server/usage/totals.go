@@ -29,7 +29,8 @@ var (
 	steps      = []step{minuteStep, hourStep, dayStep}
 )
 
-// slotOf returns the interval between the samples of a gauge. Only backends are too many for a sample per minute.
+// slotOf returns the interval between the samples of a gauge. That is at most a minute, except for the series by backend, which are too
+// many.
 func (s step) slotOf(key seriesKey) time.Duration {
 	if key.by != "backend" {
 		return min(s.slot, time.Minute)
@@ -102,7 +103,8 @@ func bucketEnd(bucket float64) float64 {
 	return shortest.Seconds() * 1000 * math.Exp2(bucket/bucketsPerOctave)
 }
 
-// quantile returns milliseconds, or false without a duration. The result never exceeds the longest duration.
+// quantile returns the q-quantile of the durations in milliseconds, or false if there are none. The result never exceeds the longest
+// duration.
 func (c cells) quantile(q float64) (float64, bool) {
 	var count, seen uint64
 	for i := 1; i < len(c); i++ {
@@ -123,6 +125,7 @@ func (c cells) longestAtLeast() float64 {
 	for c[top] == 0 {
 		top--
 	}
+
 	rest, start := float64(c[0])/1000, 0.0
 	for i := 1; i < top; i++ {
 		rest -= float64(c[i]) * bucketEnd(float64(i))
@@ -150,6 +153,7 @@ func (t *totals) of(key seriesKey) *cells {
 	if c := t.series[key]; c != nil {
 		return c
 	}
+
 	if t.series == nil {
 		t.series, t.labels = map[seriesKey]*cells{}, map[seriesKey]int{}
 	}
@@ -216,6 +220,7 @@ func (t *totals) encode(from source) []byte {
 func decodeTotals(data []byte, f func(source, seriesKey, cells)) error {
 	d := newDecoder(data)
 	from := d.source()
+
 	var c cells
 	for d.More() {
 		key := seriesKey{d.text(), d.text(), d.text()}

@@ -39,12 +39,15 @@ func (s *store) trim(target int64) error {
 				r.Data = nil
 				oldest = append(oldest, r)
 			}
-			if more = len(oldest) > 0; !more {
+
+			more = len(oldest) > 0
+			if !more {
 				return nil
 			}
 			at := max(oldest[len(oldest)-1].At, t.trimmedUntil(app, k))
 			return errors.Join(t.putAll(oldest), t.Bucket(bucketTrimmed).Put(groupOf(app, k), keyOf(nil, at)))
 		})
+
 		// bbolt copies the remaining records of a changed page, and needs adjacent free pages for large ones.
 		switch {
 		case err == nil:
@@ -78,6 +81,7 @@ func (s *store) adoptTrimmed(trimmed map[string]uint64) error {
 		own := t.allTrimmed()
 		maps.DeleteFunc(trimmed, func(group string, at uint64) bool { return at <= own[group] })
 	})
+
 	if err != nil || len(trimmed) == 0 {
 		return err
 	}
@@ -90,7 +94,8 @@ func (s *store) adoptTrimmed(trimmed map[string]uint64) error {
 	})
 }
 
-// nextToTrim returns the largest app, and its first kind that exceeds a quarter of all later kinds together.
+// nextToTrim returns the app with the most data, and the kind to trim there: the first kind in trimOrder whose size exceeds a quarter of
+// all later kinds together.
 func (t tx) nextToTrim() (largest wire.AppID, next kind) {
 	var largestSize uint64
 	for _, app := range t.apps(wire.AppID{}) {
@@ -104,7 +109,9 @@ func (t tx) nextToTrim() (largest wire.AppID, next kind) {
 			}
 		}
 		if size > largestSize {
-			largest, next, largestSize = app, first, size
+			largest = app
+			next = first
+			largestSize = size
 		}
 	}
 	return largest, next
@@ -114,6 +121,7 @@ func (t tx) nextToTrim() (largest wire.AppID, next kind) {
 func (s *store) expire(now time.Time) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+
 	var apps []wire.AppID
 	err := s.view(func(t tx) { apps = append(t.apps(wire.AppID{}), wire.AppID{}) })
 	for _, app := range apps {

@@ -19,7 +19,7 @@ const noLimit = 1 << 32
 
 func newSample() *userSample { return &userSample{limit: noLimit} }
 
-// add reports whether the sample has changed.
+// add adds a user's hash, and reports whether the sample has changed.
 func (s *userSample) add(hash uint32) bool {
 	i, found := slices.BinarySearch(s.hashes, hash)
 	if found || uint64(hash) >= s.limit {

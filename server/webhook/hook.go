@@ -99,18 +99,20 @@ func (h Hook) sign(m message, timestamp string) string {
 	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// post makes one attempt. Its error may contain the receiver's host name, and so must not be logged.
+// post makes one attempt to deliver a message. Its error may contain the receiver's host name, and so must not be logged.
 func (s *Sender) post(ctx context.Context, h Hook, m message) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.URL, bytes.NewReader(m.body))
 	if err != nil {
 		return errors.New("invalid URL")
 	}
+
 	timestamp := strconv.FormatInt(time.Now().Unix(), 10)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "trunkline")
 	req.Header.Set("Webhook-Id", m.id)
 	req.Header.Set("Webhook-Timestamp", timestamp)
 	req.Header.Set("Webhook-Signature", h.sign(m, timestamp))
+
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return fmt.Errorf("%.200v", errors.Unwrap(err)) // the outer error quotes the URL

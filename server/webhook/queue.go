@@ -46,7 +46,8 @@ func (q *queue) trim(limit int) {
 
 func (q *queue) remove(n int) {
 	clear(q.events[:n])
-	if q.events = q.events[n:]; len(q.events) == 0 {
+	q.events = q.events[n:]
+	if len(q.events) == 0 {
 		q.events = nil // frees the array of a long queue
 	}
 }
@@ -62,6 +63,7 @@ func (s *Sender) work(ctx context.Context, q *queue) {
 		case <-ctx.Done():
 			return
 		}
+
 		for more := true; more; {
 			var data admin.WebhookData
 			if data, more = s.take(q); len(data.Events) == 0 {
@@ -74,7 +76,7 @@ func (s *Sender) work(ctx context.Context, q *queue) {
 	}
 }
 
-// wait reports false if the sender is stopping or ctx has ended. A signal on early ends the wait.
+// wait sleeps for d, or until a signal on early. It returns false if the sender is stopping or ctx has ended.
 func (s *Sender) wait(ctx context.Context, d time.Duration, early <-chan struct{}) bool {
 	select {
 	case <-time.After(d):
@@ -123,20 +125,24 @@ func (s *Sender) attempt(ctx context.Context, q *queue, m message, reported uint
 	s.mu.Lock()
 	hook := q.hook
 	s.mu.Unlock()
+
 	err := s.post(ctx, hook, m)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
 		q.counts.Failures++
-		q.counts.LastError, q.counts.LastErrorAt = err.Error(), time.Now().UTC()
+		q.counts.LastError = err.Error()
+		q.counts.LastErrorAt = time.Now().UTC()
 		return err
 	}
 	q.counts.Delivered += uint64(q.sending)
-	q.sending, q.unreported = 0, q.unreported-reported
+	q.sending = 0
+	q.unreported -= reported
 	return nil
 }
 
-// discard drops the current message, and with all also the rest of the queue. It returns the number of dropped events.
+// discard drops the current message and, if all is set, the rest of the queue. It returns the number of dropped events.
 func (s *Sender) discard(q *queue, all bool) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,6 +151,7 @@ func (s *Sender) discard(q *queue, all bool) uint64 {
 		q.trim(0)
 	}
 	q.counts.Dropped += uint64(q.sending)
-	q.sending, q.unreported = 0, q.unreported+uint64(q.sending)
+	q.unreported += uint64(q.sending)
+	q.sending = 0
 	return q.counts.Dropped - before
 }

@@ -62,6 +62,7 @@ func (s *Sender) Run(ctx context.Context) error {
 	defer s.client.CloseIdleConnections()
 	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
+
 	var workers sync.WaitGroup
 	ticker := time.NewTicker(refreshInterval)
 	defer ticker.Stop()
@@ -97,12 +98,14 @@ func (s *Sender) refresh(ctx context.Context, workers *sync.WaitGroup) {
 	hooks := s.cfg.Hooks()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for app, q := range s.queues {
 		if _, ok := hooks[app]; !ok {
 			q.cancel()
 			delete(s.queues, app)
 		}
 	}
+
 	s.maxQueued = min(maxQueuedPerApp, maxQueuedTotal/max(len(hooks), 1))
 	for app, hook := range hooks {
 		q := s.queues[app]
@@ -112,6 +115,7 @@ func (s *Sender) refresh(ctx context.Context, workers *sync.WaitGroup) {
 			s.queues[app] = q
 			workers.Go(func() { s.work(ctx, q) })
 		}
+
 		if hook.URL != q.hook.URL || hook.Secret != q.hook.Secret {
 			chans.Wake(q.changed)
 		}
