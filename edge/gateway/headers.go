@@ -67,7 +67,8 @@ func (c *Call) AppendHeaders(dst wire.Headers) wire.Headers {
 	return c.appendForwarded(dst)
 }
 
-// AppendTrailers appends the trailers that the backend gets, after the body is read. Some servers treat them as headers, so they are filtered.
+// AppendTrailers appends the trailers that the backend gets, after the body has been read. They are filtered like headers, because some
+// servers treat them as headers.
 func (c *Call) AppendTrailers(dst wire.Headers) wire.Headers {
 	return c.appendFromClient(dst, c.request.Trailer, false)
 }

@@ -26,7 +26,8 @@ func (w *response) serveContent(r *http.Request, f *file, encoding string) {
 	http.ServeContent(w, r, "", time.Time{}, f.content())
 }
 
-// WriteHeader completes the headers, and counts the response. Content-Encoding is set only here, or http.ServeContent would omit the length.
+// WriteHeader completes the headers, and counts the response. It sets Content-Encoding only at this point, because http.ServeContent
+// would otherwise omit the length.
 func (w *response) WriteHeader(status int) {
 	header := w.Header()
 	if (status == http.StatusOK || status == http.StatusPartialContent) && w.encoding != "" {
