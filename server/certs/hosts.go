@@ -80,7 +80,7 @@ func (h *hostOrders) forget(ctx context.Context, host string) bool {
 	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
 
 	table, root := h.acme.cfg.Table, certmagic.StorageKeys.CertsSitePrefix(h.state.issuer.IssuerKey(), host)
-	isInFile := h.acme.hasRoute(host) && !h.acme.ordersHost(host) // a certificate file covers the host here, but other nodes may lack that file
+	isInFile := h.acme.hasRoute(host) && !h.acme.ordersHost(host) // other nodes may lack the certificate file that covers the host here
 	if isInFile || len(table.Records(root)) == 0 {
 		return true
 	}
