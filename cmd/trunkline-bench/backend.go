@@ -30,6 +30,7 @@ func (c *backendCommand) Run(ctx context.Context, out io.Writer) error {
 	if !c.Native {
 		return c.runLegacy(out)
 	}
+
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs:      []string{c.Tunnel},
 		Plain:      true,
@@ -66,6 +67,7 @@ func (c *backendCommand) runLegacy(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	nc, err := net.Dial("tcp", c.Tunnel)
 	if err != nil {
 		return err
@@ -75,6 +77,7 @@ func (c *backendCommand) runLegacy(out io.Writer) error {
 		return fmt.Errorf("register backend: %w", err)
 	}
 	fmt.Fprintln(out, "ready")
+
 	b := legacyBackend{
 		broadcast: c.Broadcast,
 		nc:        pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, WriteTimeout: 30 * time.Second}),
@@ -107,6 +110,7 @@ func (b *legacyBackend) serve() error {
 		if err != nil {
 			return err
 		}
+
 		used := 0
 		for {
 			body, n, err := hathora.SplitFrame(buf[used:], hathora.MaxFrame)
@@ -121,6 +125,7 @@ func (b *legacyBackend) serve() error {
 			}
 			used += n
 		}
+
 		if err := b.flushAbove(0); err != nil {
 			return err
 		}
@@ -135,6 +140,7 @@ func (b *legacyBackend) handle(frame, body []byte) error {
 		b.out[len(b.out)-len(body)] = hathora.SendMessage
 		return nil
 	}
+
 	f, err := hathora.DecodeToStore(body)
 	if err != nil {
 		return err

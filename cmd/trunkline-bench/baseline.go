@@ -54,11 +54,13 @@ func (b *baselineCommand) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	admin, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
 	go http.Serve(admin, nil)
+
 	ready := func(addr net.Addr) {
 		json.NewEncoder(out).Encode(baselineInfo{
 			Addr:        addr.String(),
@@ -66,6 +68,7 @@ func (b *baselineCommand) Run(ctx context.Context, out io.Writer) error {
 			Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}),
 		})
 	}
+
 	cfg := &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{nativeALPN}}
 	if b.Protocol == "quic" {
 		return serveQUIC(ctx, cfg, ready)
@@ -82,12 +85,14 @@ func (b *baselineCommand) serveTCP(cfg *tls.Config, ready func(net.Addr)) error 
 		ln = tls.NewListener(ln, cfg)
 	}
 	ready(ln.Addr())
+
 	switch b.Protocol {
 	case "http":
 		return http.Serve(ln, http.HandlerFunc(echoRequest))
 	case "uploads":
 		return http.Serve(ln, http.HandlerFunc(b.serveUpload))
 	}
+
 	for {
 		nc, err := ln.Accept()
 		if err != nil {
@@ -123,6 +128,7 @@ func (b *baselineCommand) echoMessages(nc net.Conn) {
 		b.mu.Unlock()
 		flush = func() error { return b.flushToAll(c) }
 	}
+
 	echo := func(message []byte) error {
 		c.out = append(websocket.AppendHeader(c.out, ws.OpBinary, len(message)), message...)
 		return nil
@@ -165,6 +171,7 @@ func serveQUIC(ctx context.Context, cfg *tls.Config, ready func(net.Addr)) error
 		return err
 	}
 	ready(ln.Addr())
+
 	for {
 		conn, err := ln.Accept(ctx)
 		if err != nil {

@@ -29,7 +29,7 @@ text { font: 13px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; fill: #1f
 }
 </style>`
 
-// chart draws from top to bottom.
+// chart collects the elements of an SVG image, from top to bottom.
 type chart struct {
 	body  bytes.Buffer
 	y     int
@@ -43,6 +43,7 @@ func drawChart(verdicts []verdict) []byte {
 	for _, v := range verdicts {
 		c.limit = max(c.limit, math.Ceil(v.Ratio.Median), math.Ceil(v.targetRatio()))
 	}
+
 	c.text(chartMargin, c.y, `class="heading"`, "Trunkline divided by its best peer")
 	c.legend()
 	for _, m := range []*metric{cpuMetric, rateMetric, memoryMetric} {
@@ -50,6 +51,7 @@ func drawChart(verdicts []verdict) []byte {
 			c.panel(m, group)
 		}
 	}
+
 	height := c.y + chartMargin
 	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img">
 <title>Trunkline divided by its best peer</title>
@@ -84,6 +86,7 @@ func (c *chart) panel(m *metric, verdicts []verdict) {
 		direction = ", higher is better"
 	}
 	c.text(chartMargin, c.y, `class="heading"`, m.heading+direction)
+
 	top := c.y + 8
 	bars := &chart{y: top, limit: c.limit}
 	for rest := verdicts; len(rest) > 0; {
@@ -94,6 +97,7 @@ func (c *chart) panel(m *metric, verdicts []verdict) {
 		bars.contest(rest[:n])
 		rest = rest[n:]
 	}
+
 	for step, ratio := math.Ceil(c.limit/8), 1.0; ratio <= c.limit; ratio += step {
 		style := `class="grid"`
 		if ratio == 1 {
@@ -102,6 +106,7 @@ func (c *chart) panel(m *metric, verdicts []verdict) {
 		c.line(style, c.x(ratio), top, c.x(ratio), bars.y)
 		c.text(c.x(ratio), top-6, `class="note" text-anchor="middle"`, fmt.Sprintf("%v×", ratio))
 	}
+
 	c.body.Write(bars.body.Bytes())
 	c.y = bars.y
 }
@@ -112,12 +117,14 @@ func (c *chart) contest(verdicts []verdict) {
 	height := 2*chartBar + 4
 	c.text(chartMargin, c.y+19, "", verdicts[0].contest.work)
 	c.text(chartMargin, c.y+35, `class="note"`, "against "+verdicts[0].Peer)
+
 	for i, v := range verdicts {
 		y := c.y + (height+(2*i+1-len(verdicts))*chartBar)/2
 		class := "behind"
 		if v.contest.metric.compare(v.Ratio.Median, 1) <= 0 {
 			class = "ahead"
 		}
+
 		c.text(chartClients, y+4, `class="note" text-anchor="end"`, v.Clients)
 		c.rect(class, chartLeft, y, c.x(v.Ratio.Median)-chartLeft)
 		c.line(`class="mark"`, c.x(v.Ratio.Min), y, c.x(v.Ratio.Max), y)

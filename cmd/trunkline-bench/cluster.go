@@ -44,7 +44,7 @@ func (c *clusterCommand) Validate() error {
 	return nil
 }
 
-// clusterResult has the figures of one cluster size, in the order of the report.
+// clusterResult holds the figures of one cluster size, in the order of the report.
 type clusterResult struct {
 	Nodes     int      `json:"nodes"`
 	Figures   []figure `json:"figures"`
@@ -65,6 +65,7 @@ func (c *clusterCommand) Run(ctx context.Context, out io.Writer) error {
 	if err := enterNetworkNamespace(ctx, true); err != nil {
 		return err
 	}
+
 	var results []*clusterResult
 	for _, size := range slices.Compact(slices.Sorted(slices.Values(c.Nodes))) {
 		r := &clusterResult{Nodes: size}
@@ -73,6 +74,7 @@ func (c *clusterCommand) Run(ctx context.Context, out io.Writer) error {
 		}
 		results = append(results, r)
 	}
+
 	if c.JSON {
 		return json.NewEncoder(out).Encode(results)
 	}
@@ -86,8 +88,10 @@ func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
 	}
 	defer e.close()
 	defer e.group.Kill() // nodes that stop together would each wait for the others
+
 	otherLoad := trackOtherLoad()
 	defer func() { r.OtherLoad = otherLoad() }()
+
 	nodes := new(servedCluster)
 	if err := nodes.start(ctx, e, binaryPath(c.Binary), r.Nodes, regionalFlags); err != nil {
 		return err
@@ -95,15 +99,18 @@ func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
 	if err := nodes.findLeader(ctx); err != nil {
 		return err
 	}
+
 	m := &clusterMeasurement{servedCluster: nodes, result: r, duration: c.Duration}
 	if err := m.measureEmpty(ctx); err != nil {
 		return err
 	}
+
 	stop, err := nodes.attachBackends(ctx)
 	defer stop()
 	if err != nil {
 		return err
 	}
+
 	if c.Profile != "" {
 		s := &server{name: e.name}
 		for _, n := range nodes.nodes {
@@ -113,6 +120,7 @@ func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
 			return err
 		}
 	}
+
 	if err := m.measureRequests(ctx); err != nil || c.Steady == 0 || r.Nodes < slices.Max(c.Nodes) {
 		return err
 	}
@@ -136,7 +144,7 @@ func (m *clusterMeasurement) idle(ctx context.Context, settle time.Duration) (co
 }
 
 func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
-	idle, err := m.idle(ctx, m.duration*5/2) // the connections of the start close after 15 s
+	idle, err := m.idle(ctx, m.duration*5/2) // the connections that were opened during startup close after 15 s
 	if err != nil {
 		return err
 	}
@@ -154,7 +162,8 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 		return err
 	}
 	m.result.add("idle CPU of a follower with a backend, ms/s", 1e3*idle.followerCPU/idle.seconds)
-	// A node's first login opens its connections to all others, which a busy cluster has already.
+
+	// A node's first login opens its connections to all other nodes. A busy cluster already has them, so this login is not measured.
 	for i := range m.nodes {
 		m.token, err = m.logIn(ctx, i)
 		if err != nil {
@@ -164,6 +173,7 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 	if !chans.Sleep(ctx, m.duration/4) {
 		return context.Cause(ctx)
 	}
+
 	login, err := m.costOfOne(ctx, idle, loginsPerSecond, func(ctx context.Context, i int) error {
 		_, err := m.logIn(ctx, i)
 		return err
@@ -173,6 +183,7 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 	}
 	m.result.add("traffic of the cluster for one login, kB", login.clusterBytes/1e3)
 	m.result.add("CPU of a follower for one login, ms", login.followerCPU*1e3)
+
 	room, err := m.costOfOne(ctx, idle, createsPerSecond, m.create)
 	if err != nil {
 		return fmt.Errorf("create a room: %w", err)

@@ -36,7 +36,7 @@ type servedCluster struct {
 	term   float64         // the Raft term at the last findLeader
 }
 
-// start launches the nodes. flags returns those of node i, including its addresses.
+// start launches the nodes. flags returns the flags of node i, including its addresses.
 func (c *servedCluster) start(ctx context.Context, e *environment, binary string, size int, flags func(i int) []string) (err error) {
 	c.secret = rand.Text()
 	c.client = &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}
@@ -59,6 +59,7 @@ func (c *servedCluster) attachBackends(ctx context.Context) (stop func(), err er
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	stop = func() { cancel(); running.Wait() }
+
 	for _, n := range c.nodes {
 		attached := make(chan struct{})
 		notify := sync.OnceFunc(func() { close(attached) })
@@ -69,6 +70,7 @@ func (c *servedCluster) attachBackends(ctx context.Context) (stop func(), err er
 		if err != nil {
 			return stop, err
 		}
+
 		running.Go(func() { _ = backend.Run(ctx) })
 		select {
 		case <-attached:
@@ -112,7 +114,7 @@ type counters struct {
 	followerMemory            float64 // resident bytes at the later reading; the mean of the followers
 }
 
-// read returns the counters without a request to any node.
+// read returns the current counters. It sends no request to any node.
 func (c *servedCluster) read(ctx context.Context) (out counters, err error) {
 	external, fromLeader, err := tcpBytes(ctx, c.leader.PID())
 	if err != nil {
@@ -125,6 +127,7 @@ func (c *servedCluster) read(ctx context.Context) (out counters, err error) {
 	}
 	out.clusterBytes = all - external
 	out.leaderBytes = fromLeader
+
 	for _, n := range c.nodes {
 		var u usage
 		u.addProcess(fmt.Sprint(n.PID()))

@@ -58,6 +58,7 @@ func (p roomProgram) measureJoins(ctx context.Context, e *environment, s *server
 	if err != nil {
 		return sample{}, err
 	}
+
 	// The first room waits for the agent to attach, and is not measured.
 	if err := retry(ctx, setupTimeout, func() error { return joinOwnRoom(ctx, s, secret, "first") }); err != nil {
 		return sample{}, err
@@ -79,7 +80,8 @@ func (p roomProgram) timeEach(start func(i int) error) (result sample, err error
 	return result, nil
 }
 
-// joinOwnRoom opens and closes a WebSocket to the room that has the user's name. At /room/, the upgrade is the server's own.
+// joinOwnRoom opens and closes a WebSocket to the room that has the user's name. It uses the path /room/, where the room's own server
+// answers the upgrade.
 func joinOwnRoom(ctx context.Context, s *server, secret sdk.Secret, user string) error {
 	token, err := sdk.IssueToken(secret, sdk.UserToken{User: user})
 	if err != nil {
@@ -102,12 +104,14 @@ func (c *roomServerCommand) Run(ctx context.Context, out io.Writer) error {
 	if !chans.Sleep(ctx, c.Startup) {
 		return nil
 	}
+
 	listener, err := net.Listen("tcp", "127.0.0.1:"+c.Port)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "listening")
 	context.AfterFunc(ctx, func() { os.Exit(0) })
+
 	return http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if nc, _, _, err := ws.UpgradeHTTP(r, w); err == nil {
 			defer nc.Close()

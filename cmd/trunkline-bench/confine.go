@@ -35,13 +35,14 @@ func reserveCPU(ctx context.Context) (launcher []string, err error) {
 // cgroup is the directory of a control group.
 type cgroup string
 
-// newCgroup creates a control group with a quota of so many CPUs, in either version of the hierarchy.
+// newCgroup creates a control group that is limited to the given number of CPUs. It supports cgroups v1 and v2.
 func newCgroup(cpus float64) (cgroup, error) {
 	quota := int(cpus * quotaPeriod)
 	parent, file, value := cgroupRoot, "cpu.max", fmt.Sprint(quota, quotaPeriod)
 	if _, err := os.Stat(cgroupRoot + "/cgroup.controllers"); err != nil {
 		parent, file, value = cgroupRoot+"/cpu", "cpu.cfs_quota_us", fmt.Sprint(quota) // its default period is quotaPeriod
 	}
+
 	dir, err := os.MkdirTemp(parent, "trunkline-bench-")
 	if err == nil {
 		if err = os.WriteFile(filepath.Join(dir, file), []byte(value), 0o644); err == nil {
@@ -52,10 +53,10 @@ func newCgroup(cpus float64) (cgroup, error) {
 	return "", fmt.Errorf("create a cgroup: %w; --quota needs Linux, root, and a writable %s with the cpu controller", err, cgroupRoot)
 }
 
-// launcher enters the group before the program starts, because Go reads the quota at its start.
+// launcher returns a command prefix that enters the group before the program starts, because Go reads the quota at startup.
 func (g cgroup) launcher() []string {
 	return []string{"sh", "-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(string(g), "cgroup.procs")}
 }
 
-// remove fails while a process is in the group.
+// remove deletes the group. It fails while a process is in the group.
 func (g cgroup) remove() error { return os.Remove(string(g)) }

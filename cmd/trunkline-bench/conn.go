@@ -59,6 +59,7 @@ func (c *conn) queue(message []byte) {
 		c.out = appendClientFrame(c.out, ws.OpBinary, message)
 		return
 	}
+
 	c.seq++
 	f := wire.Frame{Type: wire.Data, Seq: c.seq, Payload: message}
 	if c.unreliable {
@@ -109,6 +110,7 @@ func (c *conn) receive(handle func(message []byte) error) error {
 	if err := c.fill(); err != nil {
 		return err
 	}
+
 	if c.requestStart != nil {
 		return c.parseResponses(handle)
 	} else if c.nats {
@@ -116,6 +118,7 @@ func (c *conn) receive(handle func(message []byte) error) error {
 	} else if c.legacy {
 		return c.parseWebSocket(handle)
 	}
+
 	var f wire.Frame
 	for {
 		ok, err := c.nextFrame(&f)
@@ -204,12 +207,14 @@ func (c *conn) joinNative(body *wire.ConnectBody, resumed bool) (reply wire.Conn
 	if err := c.write(wire.AppendFrame(wire.AppendHello(nil, hello), &f)); err != nil {
 		return reply, err
 	}
+
 	for len(c.unread) < wire.HelloSize {
 		if err := c.fill(); err != nil {
 			return reply, err
 		}
 	}
 	c.unread = c.unread[wire.HelloSize:]
+
 	for f.Type != wire.Connected {
 		if err := c.readFrame(&f); err != nil {
 			return reply, err

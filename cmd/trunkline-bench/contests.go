@@ -30,7 +30,7 @@ type contestLoad struct {
 	tls           bool
 }
 
-// lineup describes who takes part in a contest.
+// lineup describes the servers that take part in a contest.
 type lineup struct {
 	programs []string // must be installed
 	entries  func(*peersCommand, contestLoad) []entry
@@ -149,7 +149,7 @@ func (c *peersCommand) datagramEntries(l contestLoad) []entry {
 	return []entry{{nativeClients, over("udp-datagrams"), []*row{over("quic-datagrams")}, "QUIC datagrams"}}
 }
 
-// idleLineup measures as the benchmark `idle` does, after a forced collection. No peer serves these transports.
+// idleLineup measures memory as the benchmark `idle` does, after a forced garbage collection. No peer serves these transports.
 func idleLineup(transport string) lineup {
 	return lineup{nil, func(c *peersCommand, l contestLoad) []entry {
 		return []entry{{clients: nativeClients, ours: c.appRow(1, transportNamed(transport).idle(), backendCommand{}, c.idle(l, c.Duration).measure)}}
@@ -166,10 +166,11 @@ func (c *peersCommand) scriptEntries(l contestLoad) []entry {
 	return []entry{{clients: nativeClients, ours: ours, peers: []*row{peer}}}
 }
 
-// runScript lets the JavaScript benchmark measure one server once.
+// runScript runs the JavaScript benchmark once against one server.
 func (c *peersCommand) runScript(ctx context.Context, e *environment, l contestLoad, server, binary string) (sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout+c.Warmup+c.Duration)
 	defer cancel()
+
 	const jitWarmup = time.Second
 	p, err := e.group.Start(ctx, subprocess.Command{Name: c.Script, Path: "node", WaitReady: true, Args: []string{
 		c.Script, "--server", server, "--binary", binary, "--warmup", fmt.Sprint((jitWarmup + c.Warmup).Milliseconds()),
@@ -178,6 +179,7 @@ func (c *peersCommand) runScript(ctx context.Context, e *environment, l contestL
 	if err != nil {
 		return sample{}, err
 	}
+
 	var r struct{ Rate, ServerMicros, NodeMicros, P50Millis, P99Millis float64 }
 	if err := json.Unmarshal([]byte(p.ReadyLine()), &r); err != nil {
 		return sample{}, fmt.Errorf("decode the output of %s: %w", c.Script, err)

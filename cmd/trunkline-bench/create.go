@@ -25,6 +25,7 @@ func (c *createCommand) measure(ctx context.Context, t *target) (sample, error) 
 	if err := t.warmUp(ctx, int(c.Conns)); err != nil {
 		return sample{}, err
 	}
+
 	latencies := newLatencyHistogram()
 	var conns []*conn
 	result, err := t.measureRate(ctx, func() (_ int64, err error) {
@@ -36,6 +37,7 @@ func (c *createCommand) measure(ctx context.Context, t *target) (sample, error) 
 		})
 		return int64(len(conns)), err
 	})
+
 	closeAll(conns)
 	t.api.HTTPClient.CloseIdleConnections()
 	result.P50Micros, result.P99Micros = latencies.percentiles()

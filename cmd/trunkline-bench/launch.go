@@ -32,6 +32,7 @@ func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*su
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range plan.size {
 		name := fmt.Sprintf("node-%d", i+1)
 		flags := append([]string{"--node-id", name, "--key-file", key, "--pprof", "--log-level=warn"}, plan.flags(i)...)
@@ -41,6 +42,7 @@ func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*su
 		if i > 0 {
 			flags = append(flags, "--join", nodes[0].Node)
 		}
+
 		var n *subprocess.Dev
 		if plan.serve {
 			n, err = e.startServe(ctx, dir, name, flags)
@@ -50,6 +52,7 @@ func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*su
 		if err != nil {
 			return nil, err
 		}
+
 		nodes = append(nodes, n)
 		if err := subprocess.WaitForCluster(ctx, nodes); err != nil {
 			return nil, cmp.Or(checkRunning(nodes), fmt.Errorf("%w; output of %s: %s", err, name, n.Tail()))
@@ -66,6 +69,7 @@ func (e *environment) startServe(ctx context.Context, dir, name string, flags []
 	if err != nil {
 		return nil, err
 	}
+
 	n := &subprocess.Dev{Process: p}
 	err = retry(ctx, setupTimeout, func() (err error) {
 		n.Ports, err = subprocess.ReadPorts(portsFile)

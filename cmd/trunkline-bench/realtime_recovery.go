@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// recovery is a line of the row recovery: a number of kills in a row, and the time after the last in which the rooms should recover.
+// recovery is one line of the benchmark row "recovery": the number of consecutive backend kills, and the time after the last kill
+// within which the rooms should recover.
 type recovery struct {
 	label  string
 	kills  int
@@ -29,7 +30,8 @@ func (r *realtimeRun) recoveryTrials(game gameConfig) (trials []trial) {
 	return trials
 }
 
-// killInARow kills each backend as soon as it ticks for all players and has a spare. It plays until some time after the last kill.
+// killInARow kills several backends in succession, each as soon as it ticks for all players and has a spare. The match then goes on
+// until the duration after has passed since the last kill.
 func (m *match) killInARow(ctx context.Context, kills int, after time.Duration) error {
 	for range kills {
 		if err := m.replaceBackend(ctx); err != nil {
@@ -48,13 +50,14 @@ func (r *realtimeRun) reportRecovery(result matchResult, line string, hz int, ta
 		kept = max(kept, ticks.keeps(hz*9/10))
 		lowest = min(lowest, ticks.lowestRate(target))
 	}
+
 	title := fmt.Sprintf("%d rooms after the last kill", r.KilledRooms)
 	r.tables.add(title, line, "full rate after, ms", float64(full.Milliseconds()))
 	r.tables.add(title, line, "nine tenths for good after, ms", float64(kept.Milliseconds()))
 	r.tables.add(title, line, "lowest rate after the target, Hz", float64(lowest))
 }
 
-// tickTimes has the arrivals of one player's ticks in a measurement, as times since its start.
+// tickTimes holds the arrival times of one player's ticks, relative to the start of a measurement.
 type tickTimes struct {
 	arrivals []time.Duration
 	end      time.Duration
@@ -71,10 +74,10 @@ func (t tickTimes) rateAfter(at time.Duration) int {
 	return t.countUntil(at+time.Second) - t.countUntil(at)
 }
 
-// starts returns the ticks that a whole second of the measurement follows.
+// starts returns the arrival times of the ticks that are followed by at least one more second of the measurement.
 func (t tickTimes) starts() []time.Duration { return t.arrivals[:t.countUntil(t.end-time.Second)] }
 
-// reaches returns the time of the first tick after which the player gets a rate, or else the end of the measurement.
+// reaches returns the time of the first tick after which the player receives rate ticks in a second, or else the end of the measurement.
 func (t tickTimes) reaches(rate int) time.Duration {
 	for _, at := range t.starts() {
 		if t.rateAfter(at) >= rate {
@@ -84,7 +87,7 @@ func (t tickTimes) reaches(rate int) time.Duration {
 	return t.end
 }
 
-// keeps returns the time of the first tick from which the player never gets less than a rate, or else the end of the measurement.
+// keeps returns the time of the first tick from which the player's tick rate never drops below rate, or else the end of the measurement.
 func (t tickTimes) keeps(rate int) time.Duration {
 	since := t.end
 	for _, at := range slices.Backward(t.starts()) {

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/world"
 )
 
-// A worldFault breaks a world whose leader is in fra. It returns the region whose players it has cut off, or nil.
+// A worldFault injects a fault into a world whose leader is in fra. It returns the region whose players are now cut off, or nil.
 type worldFault func(w *world.World, backends map[*world.Region]world.Backend) (lost *world.Region)
 
 func faultTrials() []worldTrial {
@@ -18,6 +18,7 @@ func faultTrials() []worldTrial {
 	pause := func(row, line string, fault worldFault) worldTrial {
 		return worldTrial{row, func(s *stage, ctx context.Context) error { return s.measurePause(ctx, line, fault) }}
 	}
+
 	return []worldTrial{
 		{"restart", (*stage).measureRestart},
 		{"cut-line", (*stage).measureCutLine},
@@ -49,7 +50,8 @@ func faultTrials() []worldTrial {
 	}
 }
 
-// measurePause gives each region a room with a player from every region, and reports the longest wait of those who are not cut off.
+// measurePause gives each region a room with a player from every region, and injects a fault. It reports the longest wait for an answer
+// among the players who are not cut off.
 func (s *stage) measurePause(ctx context.Context, line string, fault worldFault) error {
 	app, backends, err := s.startApp(ctx, s.Regions()...)
 	if err != nil {
@@ -59,10 +61,12 @@ func (s *stage) measurePause(ctx context.Context, line string, fault worldFault)
 	if err != nil {
 		return err
 	}
+
 	chans.Sleep(ctx, world.SettleTime)
 	if err := s.CheckLeader(ctx, s.FRA); err != nil {
 		return err
 	}
+
 	lost := fault(s.World, backends)
 	delete(players, lost)
 	longest, err := longestPing(ctx, slices.Concat(players[s.FRA], players[s.IAD], players[s.SYD]), s.flags.Watch)
@@ -73,7 +77,7 @@ func (s *stage) measurePause(ctx context.Context, line string, fault worldFault)
 	return nil
 }
 
-// joinEachRoom gives each of some regions a room with a player from each of them. It returns the players by their own region.
+// joinEachRoom opens one room in each given region, with a player from every given region. It returns the players by their own region.
 func (s *stage) joinEachRoom(ctx context.Context, app *world.App, regions ...*world.Region) (map[*world.Region][]*world.Player, error) {
 	players := map[*world.Region][]*world.Player{}
 	for i, home := range regions {
@@ -88,7 +92,7 @@ func (s *stage) joinEachRoom(ctx context.Context, app *world.App, regions ...*wo
 	return players, nil
 }
 
-// longestPing keeps all players asking for some time.
+// longestPing has all players ping repeatedly for the duration watch, and returns the slowest round trip.
 func longestPing(ctx context.Context, players []*world.Player, watch time.Duration) (time.Duration, error) {
 	longest, end := make([]time.Duration, len(players)), time.Now().Add(watch)
 	err := inParallel(len(players), func(i int) error {
@@ -109,6 +113,7 @@ func (s *stage) measureRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	old, err := s.joinLocalRooms(ctx, app)
 	if err != nil {
 		return err
@@ -116,15 +121,18 @@ func (s *stage) measureRestart(ctx context.Context) error {
 	if err := s.reportPing(ctx, "before a rolling restart", old); err != nil {
 		return err
 	}
+
 	if err := s.RestartNodes(ctx); err != nil {
 		return err
 	}
+
 	if _, err := longestPing(ctx, old, s.flags.Settle); err != nil {
 		return err
 	}
 	if err := s.reportPing(ctx, fmt.Sprintf("%g s after it, old players", s.flags.Settle.Seconds()), old); err != nil {
 		return err
 	}
+
 	newcomers, err := s.joinLocalRooms(ctx, app)
 	if err != nil {
 		return err
@@ -141,7 +149,7 @@ func (s *stage) joinLocalRooms(ctx context.Context, app *world.App) ([]*world.Pl
 	})
 }
 
-// reportPing reports the median ping of the player who is worst off, beside that of a direct connection.
+// reportPing reports the highest median ping among the players, beside the median ping of a direct connection.
 func (s *stage) reportPing(ctx context.Context, line string, players []*world.Player) error {
 	const table, pings = "local ping in syd, ms", 21
 	direct, err := s.direct[s.SYD].Join(ctx, s.SYD)
@@ -149,6 +157,7 @@ func (s *stage) reportPing(ctx context.Context, line string, players []*world.Pl
 		return err
 	}
 	defer direct.Leave()
+
 	players = append([]*world.Player{direct}, players...)
 	medians := make([]float64, len(players))
 	err = inParallel(len(players), func(i int) (err error) {
@@ -164,6 +173,7 @@ func (s *stage) reportPing(ctx context.Context, line string, players []*world.Pl
 	if err != nil {
 		return err
 	}
+
 	s.report(table, line, throughNodes, slices.Max(medians[1:]))
 	s.report(table, line, directly, medians[0])
 	return nil

@@ -16,7 +16,7 @@ const (
 	downloadRate = 50e6
 )
 
-// startRunningRoom starts an app with one backend, and a local player who keeps runningRoom there.
+// startRunningRoom starts an app with one backend in a region, and joins a local player who keeps runningRoom open on that backend.
 func (s *stage) startRunningRoom(ctx context.Context, r *world.Region) (*world.App, error) {
 	app, _, err := s.startApp(ctx, r)
 	if err != nil {
@@ -78,6 +78,7 @@ func (s *stage) measureNewRooms(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, kind := range []struct {
 		line string
 		room func() string
@@ -100,6 +101,7 @@ func (s *stage) measureDownload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s.LimitRate(s.FRA, s.SYD, downloadRate)
 	defer s.Heal()
 	err = s.reportMedian(ctx, table, line, throughNodes, func() (time.Duration, error) {
@@ -114,6 +116,7 @@ func (s *stage) measureDownload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return s.reportMedian(ctx, table, line, directly, func() (time.Duration, error) {
 		began := time.Now()
 		err := s.direct[s.FRA].Download(ctx, s.SYD, size)

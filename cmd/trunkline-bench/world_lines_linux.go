@@ -15,7 +15,7 @@ const (
 	askInterval = 100 * time.Millisecond
 	// flapInterval is how long a flapping line is cut, and then how long it works.
 	flapInterval = 300 * time.Millisecond
-	// detour is the least that a way through another region adds to a ping in syd.
+	// detour is the minimum time that a route through another region adds to a ping in syd.
 	detour = 200 * time.Millisecond
 )
 
@@ -30,6 +30,7 @@ func (s *stage) measureCutLine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	p.KeepAsking(askInterval)
 	before, err := p.WaitsBetween(ctx, time.Now(), time.Now().Add(world.SettleTime))
 	if err != nil {
@@ -38,18 +39,21 @@ func (s *stage) measureCutLine(ctx context.Context) error {
 	if err := s.CheckLeader(ctx, s.FRA); err != nil {
 		return err
 	}
+
 	cutAt := time.Now()
 	s.Cut(s.FRA, s.SYD)
 	during, err := p.WaitsBetween(ctx, cutAt, cutAt.Add(s.flags.Watch))
 	if err != nil {
 		return err
 	}
+
 	var slowUntil time.Duration
 	for _, w := range during {
 		if w.Took >= detour {
 			slowUntil = w.Asked.Add(w.Took).Sub(cutAt)
 		}
 	}
+
 	s.report(table, "median before the cut", throughNodes, waitQuantile(before, 0.5))
 	s.report(table, "median in the last third of the cut", throughNodes, waitQuantile(during[len(during)*2/3:], 0.5))
 	s.report(table, "longest", throughNodes, waitQuantile(during, 1))
@@ -65,7 +69,8 @@ func waitQuantile(waits []world.Wait, share float64) float64 {
 	return quantileMillis(times, share)
 }
 
-// measureFlapping lets the lines of the leader's region fail for half of the time. Bystanders and their rooms are in the other regions.
+// measureFlapping repeatedly cuts and heals the lines of the leader's region, so that they are down half of the time. It measures the
+// effect on bystanders: players who, like their rooms, are in the other regions.
 func (s *stage) measureFlapping(ctx context.Context) error {
 	const table = "bystanders of a flapping leader"
 	app, _, err := s.startApp(ctx, s.Regions()...)
@@ -76,6 +81,7 @@ func (s *stage) measureFlapping(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	players := slices.Concat(byRegion[s.IAD], byRegion[s.SYD])
 	for _, p := range players {
 		p.KeepAsking(askInterval)
@@ -84,6 +90,7 @@ func (s *stage) measureFlapping(ctx context.Context) error {
 	if err := s.CheckLeader(ctx, s.FRA); err != nil {
 		return err
 	}
+
 	began := time.Now()
 	for ctx.Err() == nil && time.Since(began) < s.flags.Watch {
 		s.Cut(s.FRA, s.IAD, s.SYD)
@@ -91,6 +98,7 @@ func (s *stage) measureFlapping(ctx context.Context) error {
 		s.Heal()
 		chans.Sleep(ctx, flapInterval)
 	}
+
 	waits, err := world.LongestWaits(ctx, players, began, time.Now())
 	if err != nil {
 		return err
@@ -99,6 +107,7 @@ func (s *stage) measureFlapping(ctx context.Context) error {
 	for _, p := range players {
 		gaps += p.Gaps()
 	}
+
 	s.report(table, "longest wait for an answer, s", throughNodes, slices.Max(waits).Seconds())
 	s.report(table, "gaps", throughNodes, float64(gaps))
 	return nil

@@ -28,7 +28,7 @@ type worldTrial struct {
 	measure func(*stage, context.Context) error
 }
 
-// sharedTrials leave the cluster as it was, and so take turns in one world. The first one needs links that nobody has used.
+// sharedTrials leave the cluster unchanged, so they run one after another in one world. The first trial needs links that are still unused.
 var sharedTrials = []worldTrial{
 	{"first-player", (*stage).measureFirstPlayer},
 	{"far-room", (*stage).measureFarRoom},
@@ -54,10 +54,12 @@ func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
 	if c.StormInterval <= 0 || c.StormInterval > c.Watch && slices.Contains(c.Only, "storm") {
 		return fmt.Errorf("--storm-interval must be positive and at most --watch, got %v", c.StormInterval)
 	}
-	// The players run in this process. Root keeps the machine's users, because PostgreSQL must run as one of them.
+
+	// The players run in this process. Root gets no user namespace, because PostgreSQL must run as one of the machine's users.
 	if err := enterNetworkNamespace(ctx, os.Geteuid() != 0); err != nil {
 		return err
 	}
+
 	run := &worldRun{flags: c}
 	var rows []*row
 	for _, sdk := range c.SDK {
@@ -69,6 +71,7 @@ func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
 	if err := measureRounds(ctx, int(c.Rounds), rows); err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return errors.Join(writeJSON(out, run.tables), run.failures)
 	}
@@ -77,15 +80,15 @@ func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
 
 func (worldBackendCommand) Run(ctx context.Context) error { return world.RunBackend(ctx) }
 
-// worldRun collects the results of all worlds. A trial that fails does not keep the others from their figures.
+// worldRun collects the results of all worlds. If a trial fails, the other trials still report their figures.
 type worldRun struct {
 	flags    *worldCommand
 	tables   figureTables
 	failures error
 }
 
-// measure runs the selected trials with one SDK. Those with a fault mostly wait, so they run at once, each in a world of its own.
-// The storm needs the processors to itself.
+// measure runs the selected trials with one SDK. The fault trials mostly wait, so they run in parallel, each in a world of its own.
+// The storm runs alone, because it needs all processors.
 func (r *worldRun) measure(ctx context.Context, sdk string) {
 	if trials := r.selected(sharedTrials); len(trials) > 0 {
 		r.runWorlds(ctx, sdk, nil, [][]worldTrial{trials})
@@ -109,6 +112,7 @@ func (r *worldRun) runWorlds(ctx context.Context, sdk string, moreNodes []string
 		all.Go(func() { s.failure = s.run(ctx, moreNodes, trials) })
 	}
 	all.Wait()
+
 	for _, s := range stages {
 		r.failures = errors.Join(r.failures, s.failure)
 		for _, f := range s.figures {
@@ -139,12 +143,14 @@ func (s *stage) run(ctx context.Context, moreNodes []string, trials []worldTrial
 		return fmt.Errorf("start a world: %w", err)
 	}
 	defer s.Close()
+
 	s.direct = map[*world.Region]*world.DirectServer{}
 	for _, r := range s.Regions() {
 		if s.direct[r], err = s.StartDirectServer(r); err != nil {
 			return err
 		}
 	}
+
 	for _, t := range trials {
 		began := time.Now()
 		if failure := t.measure(s, ctx); failure != nil {

@@ -12,7 +12,7 @@ import (
 
 const (
 	storeTable = "store in fra and room in syd, ms"
-	// pauseWait is the wait for an answer from which a local room counts as paused.
+	// pauseWait is the threshold for a pause: a local room counts as paused if an answer takes at least this long.
 	pauseWait = 800 * time.Millisecond
 	// joinInterval is the time between the openings of busy rooms.
 	joinInterval = 150 * time.Millisecond
@@ -38,6 +38,7 @@ func (s *stage) measureFarStore(ctx context.Context) error {
 		return err
 	}
 	defer backend.Kill()
+
 	var players []*world.Player
 	defer func() { world.Leave(players) }()
 	err = s.reportMedian(ctx, storeTable, "a new room's first acknowledgement", throughNodes, func() (time.Duration, error) {
@@ -51,6 +52,7 @@ func (s *stage) measureFarStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	p := players[len(players)-1]
 	err = s.reportMedian(ctx, storeTable, "a later acknowledgement", throughNodes, func() (time.Duration, error) {
 		chans.Sleep(ctx, 400*time.Millisecond) // lets the room finish what follows a commit
@@ -70,6 +72,7 @@ func (s *stage) reportMoves(ctx context.Context, app *world.App, p *world.Player
 		return err
 	}
 	defer spare.Kill()
+
 	p.KeepAsking(askInterval)
 	from, to := s.SYD.Name, spareName
 	return s.reportMedian(ctx, storeTable, "the pause of a move within syd", throughNodes, func() (time.Duration, error) {
@@ -93,6 +96,7 @@ func (s *stage) measureBusyStore(ctx context.Context) error {
 		return err
 	}
 	defer backend.Kill()
+
 	players := make([]*world.Player, s.flags.BusyRooms)
 	defer world.Leave(players)
 	err = inParallel(len(players), func(i int) (err error) {
@@ -106,11 +110,13 @@ func (s *stage) measureBusyStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	from := time.Now().Add(world.SettleTime)
 	waits, err := world.LongestWaits(ctx, players, from, from.Add(s.flags.Duration))
 	if err != nil {
 		return err
 	}
+
 	table := fmt.Sprintf("%d busy rooms in syd, with the store in fra and a pool of %d", len(players), world.PoolSize)
 	s.report(table, "longest wait for an answer, ms", throughNodes, quantileMillis(waits, 1))
 	paused := slices.DeleteFunc(waits, func(d time.Duration) bool { return d < pauseWait })

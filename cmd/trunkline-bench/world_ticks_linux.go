@@ -13,7 +13,8 @@ import (
 
 const (
 	tickTable = "delay of ticks from fra to syd beyond the minimum, ms"
-	// usualRooms is also the most direct connections. They share nothing, so more of them would only load the machine.
+	// usualRooms is the default number of rooms, and also the maximum number of direct connections. Direct connections share nothing,
+	// so more of them would only load the machine.
 	usualRooms = 30
 	tickWarmup = 2 * time.Second
 	lateTick   = 50 * time.Millisecond
@@ -46,14 +47,15 @@ func (s *stage) measureLastMile(ctx context.Context) error {
 	return nil
 }
 
-// tickDelays gives each of some rooms in fra one player in syd, and has direct connections tick at the same time. It returns the
-// delays of all ticks, by column.
+// tickDelays opens rooms in fra with one player in syd each, and runs ticking direct connections beside them. It returns the delays
+// of all ticks, by the column of the report.
 func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLoss float64) (map[string][]time.Duration, error) {
 	app, backends, err := s.startApp(ctx, s.FRA)
 	if err != nil {
 		return nil, err
 	}
 	defer backends[s.FRA].Kill() // ends the ticks
+
 	players := make([]*world.Player, rooms+min(rooms, usualRooms))
 	defer world.Leave(players)
 	err = inParallel(len(players), func(i int) (err error) {
@@ -67,6 +69,7 @@ func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLos
 	if err != nil {
 		return nil, err
 	}
+
 	for _, p := range players {
 		if err := p.StartTicks(); err != nil {
 			return nil, err
@@ -74,6 +77,7 @@ func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLos
 		time.Sleep(world.TickInterval / usualRooms) // rooms do not tick in step
 	}
 	chans.Sleep(ctx, tickWarmup)
+
 	s.SetLoss(longLoss, lastMileLoss)
 	defer s.SetLoss(0, 0)
 	began := time.Now()
@@ -88,6 +92,7 @@ func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLos
 		if len(ticks) == 0 {
 			return nil, fmt.Errorf("a room sent no tick in %v", s.flags.Duration)
 		}
+
 		column := throughNodes
 		if i >= rooms {
 			column = directly

@@ -64,12 +64,14 @@ func writeRegionTable(t io.Writer, regions []admin.Region) {
 	if len(regions) == 0 {
 		return
 	}
+
 	header := []any{"ROUND TRIP"}
 	for _, to := range regions {
 		header = append(header, to.Name)
 	}
 	writeRow(t, "")
 	writeRow(t, append(header, "NEW ROOM IF IT LEADS")...)
+
 	for _, from := range regions {
 		row := []any{from.Name}
 		for _, to := range regions {

@@ -26,8 +26,8 @@ const (
 
 func isAway(r admin.Room) bool { return r.Home.Region != "" && r.Home.Region != r.Region }
 
-// planReturns moves the rooms that are away to the backends of their homes, as far as these have spare capacity. It updates the
-// shares, so that evening them out moves no room again.
+// planReturns plans moves that bring rooms back to backends in their home regions, as far as those backends have spare capacity. It
+// updates the shares, so that the balancing step does not move the same rooms again.
 func planReturns(shares []*backendShare) (plan []plannedMove) {
 	type exile struct {
 		admin.Room
@@ -42,12 +42,14 @@ func planReturns(shares []*backendShare) (plan []plannedMove) {
 		}
 	}
 	slices.SortStableFunc(exiles, func(a, b exile) int { return compareUrgency(a.Room, b.Room) })
+
 	isPlanned := map[[2]string]bool{}
 	for _, e := range exiles {
 		to := homeShare(shares, e.Room, e.from.backend)
 		if to == nil {
 			continue
 		}
+
 		move := planMove(e.Room, to.backend)
 		move.Reason, move.Home = reasonHome, e.Home
 		plan = append(plan, move)
@@ -55,19 +57,20 @@ func planReturns(shares []*backendShare) (plan []plannedMove) {
 		e.from.count--
 		to.count++
 	}
+
 	for _, s := range shares {
 		s.movable = slices.DeleteFunc(s.movable, func(r admin.Room) bool { return isPlanned[[2]string{r.App, r.Room}] })
 	}
 	return plan
 }
 
-// compareUrgency puts the rooms with a named home first, since they would take their places anyway, and then the fullest ones.
+// compareUrgency sorts rooms with a named home first, since they would return by themselves anyway, and then rooms with more sessions.
 func compareUrgency(a, b admin.Room) int {
 	rank := map[admin.HomeSource]int{admin.HomeNamed: -1}
 	return cmp.Or(cmp.Compare(rank[a.Home.Source], rank[b.Home.Source]), cmp.Compare(b.Sessions, a.Sessions))
 }
 
-// homeShare returns the emptiest backend in a room's home that may take it, or nil. It prefers the version that the room has.
+// homeShare returns the emptiest backend in a room's home region that may take the room, or nil. It prefers the room's current version.
 func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backendShare {
 	var fit, sameVersion []*backendShare
 	for _, s := range shares {
@@ -80,6 +83,7 @@ func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backen
 			sameVersion = append(sameVersion, s)
 		}
 	}
+
 	if len(sameVersion) > 0 || r.RequiredVersion != "" {
 		fit = sameVersion
 	}
@@ -89,7 +93,7 @@ func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backen
 	return emptiestShare(fit)
 }
 
-// dropOwnReturns removes the rooms that have returned to their homes by themselves from the failed moves.
+// dropOwnReturns filters the failed moves: it waits briefly, and drops those whose rooms have returned to their homes by themselves.
 func dropOwnReturns(ctx context.Context, client *admin.Client, left []plannedMove) []plannedMove {
 	returnsByItself := func(p plannedMove) bool { return p.Reason == reasonHome && p.Home.Source == admin.HomeNamed }
 	hasReturned := func(p plannedMove) bool {
@@ -99,6 +103,7 @@ func dropOwnReturns(ctx context.Context, client *admin.Client, left []plannedMov
 		found, err := client.FindRoom(ctx, p.App, p.Room)
 		return err == nil && len(found) == 1 && found[0].Region == p.Home.Region
 	}
+
 	for end := time.Now().Add(ownReturnWait); ; {
 		left = slices.DeleteFunc(left, hasReturned)
 		if !slices.ContainsFunc(left, returnsByItself) || time.Now().After(end) || !chans.Sleep(ctx, ownReturnPoll) {

@@ -29,7 +29,7 @@ func (c *giveUpCommand) Run(ctx context.Context, w *cli, client *admin.Client, a
 	})
 }
 
-// writeReminder says what the cluster loads a room for.
+// writeReminder prints why the cluster will load a room: for its alarm, or for pending retries.
 func writeReminder(t io.Writer, name string, e admin.RoomExplanation, now time.Time) {
 	if alarm := e.Room.Alarm; alarm != nil {
 		text := describeAlarm(*alarm, now)
@@ -84,7 +84,7 @@ var (
 	quotableRoomName = regexp.MustCompile(`^[\pL\pN\w.:/@+,#= -]+$`)
 )
 
-// quoteRoom returns the placeholder for a name that shells would quote in different ways.
+// quoteRoom quotes a room's name for a shell. It returns the placeholder instead if shells differ in how the name must be quoted.
 func quoteRoom(name, placeholder string) string {
 	switch {
 	case plainRoomName.MatchString(name):

@@ -41,6 +41,7 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 	if err := c.check(); err != nil {
 		return err
 	}
+
 	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
 
@@ -55,7 +56,7 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 		},
 	})
 
-	// The status tells a script whether the new backends have passed, so it must not depend on an output that has closed.
+	// The exit status tells a script whether the new backends have passed, so a closed output must not change that status.
 	_ = c.print(w, report, func(t io.Writer) { writeRollout(t, report, err == nil) })
 	if err != nil {
 		return fmt.Errorf("rollout: %w", err)
@@ -73,6 +74,7 @@ func writeRollout(t io.Writer, report rollout.Report, hasSucceeded bool) {
 	for _, name := range report.Needed {
 		writeRow(t, fmt.Sprintf("backend %q is still needed for the rooms that it has saved, and is drained", name))
 	}
+
 	if !hasSucceeded {
 		return
 	}

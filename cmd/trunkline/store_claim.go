@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// storeClaimCommand resolves a room that callers by ID have stored without a name, although its name selects a kind. Backends refuse
-// the callers by name of such a room, because the kind's handlers have not written its content.
+// storeClaimCommand repairs a room that was stored without its name, because its callers used its ID, although the name selects a kind.
+// Backends refuse callers who address such a room by name, because the kind's handlers have not written its content.
 type storeClaimCommand struct {
 	storeFlags
 	Name    string `arg:"" help:"Name of the room."`
@@ -65,7 +65,7 @@ func (c *storeClaimCommand) resolveRoom() (wire.RoomID, error) {
 	return id, err
 }
 
-// readClaimable returns an error if the room needs no claim. It writes nothing, so a refusal disturbs no backend.
+// readClaimable reads the room, and fails if it needs no claim. It writes nothing, so a refusal disturbs no backend.
 func (c *storeClaimCommand) readClaimable(ctx context.Context, bucket listableBucket, id wire.RoomID) (store.Room, error) {
 	room, err := store.ReadRoom(ctx, bucket, id.String())
 	if errors.Is(err, store.ErrNoRoom) {
@@ -95,7 +95,8 @@ func checkClaimable(room store.Room) error {
 	return nil
 }
 
-// claim opens the room in its stored epoch. That fences a backend that has the room, and lets it open the room again.
+// claim keeps or discards the room's content. It opens the room in its stored epoch, which fences a backend that runs the room, but
+// lets that backend open the room again.
 func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room store.Room) error {
 	writer, state, err := store.Open(ctx, bucket, room.ID, room.Epoch)
 	if err != nil {
@@ -137,7 +138,7 @@ func forWriting(bucket store.Bucket) store.Bucket {
 	return bucket
 }
 
-// ownerKeepingDir gives each new file to the owner of its folder, because a backend could not read a file of root.
+// ownerKeepingDir gives each new file to the owner of its folder, because a backend could not read a file that belongs to root.
 type ownerKeepingDir struct{ store.Dir }
 
 func (d ownerKeepingDir) Create(ctx context.Context, folder, name string, data []byte) error {

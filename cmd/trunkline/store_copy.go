@@ -42,11 +42,13 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 	if err != nil {
 		return err
 	}
+
 	source, err := from.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer closeBucket(source)
+
 	target, err := to.open(ctx)
 	if err != nil {
 		return err
@@ -61,6 +63,7 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 	if _, ofSource := errors.AsType[storecopy.SourceError](err); ofSource {
 		return adviseOnLocation(ctx, source, err)
 	}
+
 	err = errors.Join(err, returnToOwner(target))
 	if c.Move {
 		err = errors.Join(err, returnToOwner(source))
@@ -100,6 +103,7 @@ func (c *storeCopyCommand) writeResult(t io.Writer, result storecopy.Result, tar
 	} else {
 		writeRow(t, fmt.Sprintf("Rooms verified: %d. Written: %d, with %d bytes, to %s.", result.Rooms, result.Written, result.Bytes, target))
 	}
+
 	switch {
 	case c.Move:
 		writeRow(t, "The store has moved, and no backend can use the source any more. Start the backends on the target.")

@@ -13,14 +13,14 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// targetDir is the target of a copy, which creates it once the source has proved usable.
+// targetDir is a directory as the target of a copy. The copy creates the directory only once the source has proved usable.
 type targetDir struct {
 	store.Dir
 	top    string // the directory without the prefix
 	source store.Bucket
 }
 
-// Prepare creates no parent of top, so that a missing mount causes an error.
+// Prepare creates the directory. It creates no parent of top, so that a missing mount causes an error.
 func (d targetDir) Prepare(context.Context) error {
 	if source, isDir := d.source.(store.Dir); isDir && liesInside(string(d.Dir), string(source)) {
 		return errors.New("it lies inside the source, and would be lost with it; choose a directory outside of --store")
@@ -34,7 +34,7 @@ func (d targetDir) Prepare(context.Context) error {
 	return errors.Join(osfile.SyncDir(filepath.Dir(filepath.Clean(d.top))), osfile.SyncDir(d.top))
 }
 
-// liesInside reports whether dir is one of the parents in a path, which need not exist.
+// liesInside reports whether dir is an ancestor of path. The path need not exist.
 func liesInside(path, dir string) bool {
 	outer, dirErr := os.Stat(dir)
 	path, pathErr := filepath.Abs(path)
@@ -50,18 +50,20 @@ func liesInside(path, dir string) bool {
 	return false
 }
 
-// returnToOwner gives what root has written into a store to the owner of its directory, because a backend could not read it. It covers
-// the files of an interrupted run too.
+// returnToOwner gives the files that root has written into a store to the owner of the store's directory, because a backend could not
+// read them otherwise. It covers the files of an interrupted run too.
 func returnToOwner(bucket store.Bucket) error {
 	dir, isDir := bucket.(store.Dir)
 	if !isDir || os.Geteuid() != 0 {
 		return nil
 	}
+
 	root, err := os.OpenRoot(string(dir))
-	if err != nil { // the copy has reported that
+	if err != nil { // the copy has already reported this error
 		return nil
 	}
 	defer root.Close()
+
 	top, err := root.Stat(".")
 	if err != nil {
 		return err
@@ -71,7 +73,7 @@ func returnToOwner(bucket store.Bucket) error {
 		return nil
 	}
 
-	// The folder store comes last, so no backend starts before it can read all rooms.
+	// The walk reaches the folder "store" last, so no backend starts before it can read all rooms.
 	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
 		folder, _, _ := strings.Cut(path, "/")
 		isOfStore := folder == "store" || strings.HasPrefix(folder, "room-")

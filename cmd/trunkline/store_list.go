@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A list reads up to parallelReads rooms at a time, and fewer if their content would exceed parallelBytes.
+// 'store list' reads up to parallelReads rooms at a time, and fewer if their content would exceed parallelBytes.
 const (
 	parallelReads = 16
 	parallelBytes = 8 << 20
@@ -31,19 +31,21 @@ func (c *storeListCommand) readRooms(ctx context.Context, bucket store.Bucket, i
 				reads.Go(func() { rooms[i] = c.readRoom(ctx, bucket, ids[i]) })
 			}
 			reads.Wait()
+
 			for _, room := range rooms {
 				if !yield(room) {
 					return
 				}
 				largest = max(largest, room.Size)
 			}
+
 			ids = ids[len(rooms):]
 			count = max(1, min(2*count, parallelReads, parallelBytes/largest))
 		}
 	}
 }
 
-// readRoom also describes a room that it cannot read, so that one damaged room does not hide the others.
+// readRoom describes a stored room. A read error becomes part of the description, so that one damaged room does not hide the others.
 func (c *storeListCommand) readRoom(ctx context.Context, bucket store.Bucket, id wire.RoomID) storedRoom {
 	room, err := store.ReadRoom(ctx, bucket, id.String())
 	switch {
@@ -62,10 +64,12 @@ func streamRoomsAsJSON(w io.Writer, rooms iter.Seq[storedRoom], next string) (un
 	if _, err := io.WriteString(w, "{\n  \"rooms\": ["); err != nil {
 		return nil, err
 	}
+
 	var element bytes.Buffer
 	encoder := json.NewEncoder(&element)
 	encoder.SetIndent("    ", "  ")
 	encoder.SetEscapeHTML(false)
+
 	separator, end := "\n    ", "]"
 	for room := range rooms {
 		if room.Error != "" {
@@ -81,6 +85,7 @@ func streamRoomsAsJSON(w io.Writer, rooms iter.Seq[storedRoom], next string) (un
 		}
 		separator, end = ",\n    ", "\n  ]"
 	}
+
 	if next != "" {
 		end += fmt.Sprintf(",\n  \"next\": %q", next)
 	}

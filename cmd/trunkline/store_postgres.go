@@ -34,11 +34,11 @@ var (
 	// errMisplacedURL replaces an error that would repeat the URL with its password.
 	errMisplacedURL = usageErrorf("unexpected URL of a database; pass it as --store to a command of 'trunkline store', or as --to to 'store copy'")
 
-	// nodeSSLMode is a spelling of the JavaScript driver pg.
+	// nodeSSLMode matches sslmode=no-verify, a spelling of the JavaScript driver pg.
 	nodeSSLMode = regexp.MustCompile(`([?&]sslmode=)no-verify\b`)
 
-	// postgresSettings decide which table a statement finds, and who reads it. The server would refuse many other parameters of a URL,
-	// because they are meant for a driver, such as pgbouncer=true.
+	// postgresSettings are the URL parameters that are passed to the server. They decide which table a statement finds, and who reads it.
+	// The server would refuse many other parameters, because they are meant for a driver, such as pgbouncer=true.
 	postgresSettings = []string{"options", "search_path", "role", "application_name"}
 )
 
@@ -48,9 +48,11 @@ func (f storeLocation) openPostgres(ctx context.Context) (store.Postgres, error)
 	if err != nil {
 		return store.Postgres{}, usageErrorf("invalid %s: %w", f.addressFlag, err)
 	}
+
 	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return !slices.Contains(postgresSettings, name) })
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // PgBouncer may not support prepared statements
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, postgresTimeout)
+
 	db := stdlib.OpenDB(*config)
 	db.SetMaxOpenConns(f.connections)
 	db.SetMaxIdleConns(f.connections)
@@ -61,10 +63,11 @@ func (f storeLocation) openPostgres(ctx context.Context) (store.Postgres, error)
 	return store.Postgres{DB: db, Prefix: f.Prefix, Table: f.Table}, nil
 }
 
-// parsePostgresAddress accepts what the drivers of both SDKs do. Its errors repeat no part of the address.
+// parsePostgresAddress accepts the same addresses as the drivers of both SDKs. Its errors repeat no part of the address.
 func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 	invalid := fmt.Errorf("use postgres://USER:PASSWORD@HOST:PORT/DATABASE, percent-encode any of %q in its parts, "+
 		"and check its parameters and the files that they name", "@/?#%")
+
 	scheme, rest, _ := strings.Cut(address, "://")
 	if scheme == "postgres" || scheme == "postgresql" {
 		authority, _, _ := strings.Cut(rest, "/")
@@ -72,11 +75,13 @@ func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 		if strings.Contains(rest[len(authority):], "@") {
 			return nil, invalid
 		}
+
 		// pg ends a password at the last @, and pgx at the first.
 		inner := max(strings.Count(authority, "@")-1, 0)
 		address = scheme + "://" + strings.Replace(rest, "@", url.QueryEscape("@"), inner)
 		address = nodeSSLMode.ReplaceAllString(address, "${1}require")
 	}
+
 	config, err := pgx.ParseConfig(address)
 	if err != nil {
 		return nil, invalid
@@ -95,6 +100,7 @@ func adviseOnPostgres(ctx context.Context, bucket store.Postgres, err error) err
 	case !errors.Is(err, store.ErrNoStore):
 		return err
 	}
+
 	if prefixes := prefixesIn(ctx, bucket); len(prefixes) > 0 {
 		return fmt.Errorf("%w; the table has stores with the prefixes %q, so set --prefix to one of them", err, prefixes)
 	}
@@ -105,6 +111,7 @@ func adviseOnPostgres(ctx context.Context, bucket store.Postgres, err error) err
 func prefixesIn(ctx context.Context, bucket store.Postgres) (prefixes []string) {
 	ctx, cancel := context.WithTimeout(ctx, postgresTimeout)
 	defer cancel()
+
 	table := pgx.Identifier(strings.Split(cmp.Or(bucket.Table, "trunkline_files"), ".")).Sanitize()
 	query := "SELECT prefix FROM " + table + " WHERE folder = 'store' AND name = 'id' ORDER BY prefix LIMIT $1"
 	rows, err := bucket.DB.QueryContext(ctx, query, maxProbedFolders)
@@ -112,6 +119,7 @@ func prefixesIn(ctx context.Context, bucket store.Postgres) (prefixes []string) 
 		return nil
 	}
 	defer rows.Close()
+
 	for rows.Next() {
 		var prefix string
 		if err := rows.Scan(&prefix); err != nil {

@@ -36,6 +36,7 @@ func (c *tokenCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if err != nil {
 		return err
 	}
+
 	token, err := client.MintToken(ctx, app, admin.TokenRequest{User: c.User, Name: c.Name, Room: room})
 	if err != nil {
 		return err
@@ -43,6 +44,7 @@ func (c *tokenCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if token.NeedsRoom {
 		w.warn("the app's rooms have hosts of their own, so only its ordinary routes take a token for all rooms; add --room")
 	}
+
 	text := token.Token
 	if c.Link {
 		text = token.Link

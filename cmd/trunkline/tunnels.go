@@ -9,20 +9,22 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// ownerTimeout is the time that a table waits for another node. That node may itself wait for a silent one.
+// ownerTimeout is how long a listing waits for the owner node of a backend. That node may itself be waiting for a silent node.
 const ownerTimeout = 5 * time.Second
 
-// askOwnerNodes replaces each backend whose tunnel ends at another node with that node's report, because only it knows the tunnel.
-// A backend stays as it is if its node does not answer.
+// askOwnerNodes replaces each backend whose tunnel ends at another node with that node's report, because only the owner node knows the
+// tunnel's state. A backend stays as it is if its node does not answer.
 func askOwnerNodes(ctx context.Context, client *admin.Client, app appID, backends []*admin.Backend) {
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
+
 	byNode := make(map[string][]*admin.Backend)
 	for _, b := range backends {
 		if b != nil && b.Elsewhere {
 			byNode[b.NodeID] = append(byNode[b.NodeID], b)
 		}
 	}
+
 	var requests sync.WaitGroup
 	for node, owned := range byNode {
 		requests.Go(func() {

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// writeActivity writes nothing for nil.
+// writeActivity prints a room's tick rate and the errors that it has survived. It writes nothing if a is nil.
 func writeActivity(t io.Writer, a *admin.RoomActivity) {
 	if a == nil {
 		return

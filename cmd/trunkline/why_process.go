@@ -9,12 +9,13 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// writeProcessSummary writes nothing for a room without a process of its own.
+// writeProcessSummary describes the latest process of a room that has its own, and any refusal of the room by a full agent.
 func writeProcessSummary(t io.Writer, e admin.RoomExplanation, now time.Time) {
 	if full := e.AgentFull; full != nil {
 		writeRow(t, fmt.Sprintf("Agent %s refused it at %s, because it was full. Add an agent, or raise --max-rooms.",
 			full.BackendName, formatTime(full.Time)))
 	}
+
 	n := len(e.Processes)
 	if n == 0 {
 		return
@@ -49,6 +50,7 @@ func writeProcesses(t io.Writer, all []admin.RoomProcess) {
 	if len(former) == 0 {
 		return
 	}
+
 	writeRow(t)
 	writeRow(t, "FORMER PID", "AGENT", "FROM", "UNTIL", "MEMORY", "END")
 	for _, p := range former {
@@ -58,6 +60,7 @@ func writeProcesses(t io.Writer, all []admin.RoomProcess) {
 		}
 		writeRow(t, formatPID(p), p.BackendName, formatTime(p.StartedAt), until, formatProcessMemory(p), end)
 	}
+
 	for _, p := range slices.Backward(former) {
 		if p.End != nil && p.End.Failure != "" {
 			writeFailureOutput(t, p)

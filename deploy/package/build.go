@@ -55,7 +55,8 @@ func askGit(args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// command returns a command whose errors reach the user. A Go workspace around the clone would change the versions of its modules.
+// command returns a command whose stderr reaches the user. It sets GOWORK=off, because a Go workspace around the clone would change the
+// versions of the clone's modules.
 func command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.FromSlash(name), args...)
 	cmd.Env = append(os.Environ(), "GOWORK=off")
@@ -95,7 +96,7 @@ func (b *build) compile(p platform, packages ...string) error {
 	return p.compile(".", p.folder(), append([]string{"-ldflags", "-s -w -X main.revision=" + b.revision}, packages...)...)
 }
 
-// writeTexts lets a trunkline for this computer print its manual page and its completions.
+// writeTexts builds trunkline for this computer, and runs it to generate the manual page and the shell completions.
 func (b *build) writeTexts() error {
 	host := hostPlatform()
 	if err := errors.Join(b.compile(host, "./cmd/trunkline"), os.MkdirAll(texts, 0o755)); err != nil {

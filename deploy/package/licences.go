@@ -14,7 +14,8 @@ import (
 
 const licencesFile = "THIRD-PARTY-LICENSES"
 
-// goLicensed is a module in every program, with the same licence text as Go. Debian, Homebrew and others move Go's own copy.
+// goLicensed is a module that every program contains, and whose licence text is the same as Go's. It stands in for Go's own licence
+// file, which Debian, Homebrew and others move elsewhere.
 const goLicensed = "golang.org/x/sys"
 
 var licenceName = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice)`)

@@ -37,7 +37,7 @@ func run(args []string) error {
 	}
 }
 
-// buildDeb gives the package a name without a version, so that a command can name it in a shell that has no wildcards.
+// buildDeb builds the Debian package. Its file name has no version, so that a command can name it in a shell without wildcards.
 func buildDeb(arch string) error {
 	const file = dist + "/trunkline.deb"
 	if arch != "amd64" && arch != "arm64" {

@@ -14,10 +14,10 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// stuckTime is how long the way back goes on while no room leaves the new backends.
+// stuckTime is how long a rollback keeps trying while no room leaves the new backends.
 const stuckTime = 30 * time.Second
 
-// bringBack opens the old backends, drains the new ones, and moves their rooms back. It returns those that remain.
+// bringBack rolls back: it reopens the old backends, drains the new ones, and moves their rooms back. It returns the rooms left behind.
 func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 	left = []LeftRoom{}
 	for fewest, deadline := 0, (time.Time{}); ; chans.Sleep(ctx, retryPause) {
@@ -25,6 +25,7 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 		if err != nil {
 			return left, err
 		}
+
 		rooms, err := r.cluster.rooms(ctx)
 		if err != nil {
 			return left, err
@@ -33,6 +34,7 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 		if len(rooms) == 0 {
 			return []LeftRoom{}, nil
 		}
+
 		if deadline.IsZero() || len(rooms) < fewest {
 			fewest = len(rooms)
 			deadline = time.Now().Add(stuckTime)
@@ -49,12 +51,14 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 	}
 }
 
-// reopenOldBackends gives the new rooms to the old backends, and returns those. It also drains a new backend that has restarted.
+// reopenOldBackends makes the old backends receive the new rooms again, and returns those backends. It drains the new backends, including
+// any that has restarted.
 func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error) {
 	live, err := r.cluster.backends(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	serving := r.fleet.serving()
 	targets := slices.DeleteFunc(r.fleet.oldAmong(live), func(b admin.Backend) bool { return !hasName(serving, b.BackendName) })
 	if len(targets) == 0 {
@@ -70,7 +74,7 @@ func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error
 	return targets, r.cluster.setDraining(ctx, open, true)
 }
 
-// moveBack tries each room once, and returns those whose move has failed.
+// moveBack tries once to move each room to one of the targets, and returns the rooms whose move has failed.
 func (r *rollout) moveBack(ctx context.Context, rooms []admin.Room, targets []admin.Backend) []LeftRoom {
 	errs := make([]error, len(rooms))
 	var moves errgroup.Group
@@ -106,7 +110,7 @@ func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []a
 	return r.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), DiscardState: true})
 }
 
-// checkReturnedRooms fails if the old backends cannot load a room that the new ones have had.
+// checkReturnedRooms fails if the old backends cannot load a room that has run on a new backend.
 func (r *rollout) checkReturnedRooms(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentChecks)
@@ -116,7 +120,7 @@ func (r *rollout) checkReturnedRooms(ctx context.Context) error {
 	return group.Wait()
 }
 
-// checkReturnedRoom accepts a room about which it cannot learn anything.
+// checkReturnedRoom fails if the old backends cannot load the room. A room passes if nothing can be learned about it.
 func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
 	why, err := r.cluster.explain(ctx, id)
 	if err != nil || r.judge.wasFailing(id) {
@@ -133,6 +137,7 @@ func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
 			cannotLoad = result.FailedHandler == "load"
 		}
 	}
+
 	if cannotLoad {
 		return fmt.Errorf("the old backends cannot load room %s since the new ones have had it", label(id, why.Room.Name))
 	}

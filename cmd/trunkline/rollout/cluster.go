@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// retryPause precedes the next try of a call, and the next look at a room that is between two states.
+	// retryPause is the pause before a call is retried, and before a room that is between two states is polled again.
 	retryPause = 250 * time.Millisecond
-	// retryTime outlasts an election, and a backend's change of its tunnel.
+	// retryTime is how long calls are retried. It outlasts an election, and a backend's change of its tunnel.
 	retryTime = 10 * time.Second
 	// callTimeout exceeds the node's own timeouts for any call but a move.
 	callTimeout = 20 * time.Second
 )
 
-// hangs takes the place of a handler's name if a check has not ended within Config.Timeout.
+// hangs is reported instead of a handler's name if a check has not ended within Config.Timeout.
 const hangs = "hangs"
 
 // API is what a rollout uses of an [admin.Client].
@@ -37,7 +37,7 @@ type API interface {
 	CheckBackend(ctx context.Context, backend uint64, req admin.CheckRequest) (admin.CheckResult, error)
 }
 
-// cluster makes the calls for one app, and repeats those that are safe to repeat. It is constant once findFleet has returned.
+// cluster makes the admin API calls for one app, and retries the calls that are safe to repeat. It is constant once findFleet has returned.
 type cluster struct {
 	api     API
 	app     string
@@ -55,6 +55,7 @@ func retry[T any](ctx context.Context, call func(context.Context) (T, error)) (T
 		if err == nil || answered && failure.Status < http.StatusInternalServerError || time.Now().After(deadline) {
 			return result, err
 		}
+
 		slept := chans.Sleep(ctx, retryPause)
 		if !slept {
 			return result, ctx.Err()
@@ -77,7 +78,7 @@ func (c *cluster) rooms(ctx context.Context) ([]admin.Room, error) {
 	return slices.DeleteFunc(rooms, func(room admin.Room) bool { return !isPlaced(room) }), err
 }
 
-// allRooms also returns the rooms that wait for their alarm or for a backend.
+// allRooms is like rooms, but also returns the rooms that wait for their alarm or for a backend.
 func (c *cluster) allRooms(ctx context.Context) ([]admin.Room, error) {
 	rooms, err := c.list(ctx, c.api.Rooms)
 	if err != nil {
@@ -106,7 +107,7 @@ func (c *cluster) list(ctx context.Context, read func(context.Context, string, s
 
 func isPlaced(room admin.Room) bool { return room.Backend != 0 && room.Status != "free" }
 
-// explain returns an empty history for a room of which the cluster knows nothing.
+// explain returns a room's state and history. The history is empty if the cluster does not know the room.
 func (c *cluster) explain(ctx context.Context, room string) (admin.RoomExplanation, error) {
 	why, err := retry(ctx, func(ctx context.Context) (admin.RoomExplanation, error) {
 		return c.api.ExplainRoom(ctx, admin.Filter{App: c.app, Room: room, Limit: 1})
@@ -117,7 +118,7 @@ func (c *cluster) explain(ctx context.Context, room string) (admin.RoomExplanati
 	return why, err
 }
 
-// move waits for the result even if ctx ends, because the node would complete the move behind the back of the rollout.
+// move moves a room. It waits for the result even if ctx ends, because the node would otherwise complete the move unobserved.
 func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveRequest) error {
 	req.From = room.Backend
 	req.Cause = "drain" // unlike "move", it keeps the room's home
@@ -125,7 +126,7 @@ func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveReque
 	return err
 }
 
-// setDraining skips the backends that have ended. Like move, it completes a call that has begun.
+// setDraining starts or cancels the drain of backends, and skips any that has ended. Like move, it completes a call that has begun.
 func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, draining bool) error {
 	for _, b := range backends {
 		_, err := retry(ctx, func(context.Context) (admin.Backend, error) {
@@ -143,7 +144,7 @@ func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, dra
 	return nil
 }
 
-// check waits for a backend's check of a room, or for its sample if room is empty.
+// check has a backend check a room, and waits for the result. If room is empty, the result is a sample of the stored rooms.
 func (c *cluster) check(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
 	req := admin.CheckRequest{Room: room, ID: rand.Uint64()}
 	for deadline := time.Now().Add(c.timeout); time.Now().Before(deadline); {

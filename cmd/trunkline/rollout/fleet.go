@@ -33,6 +33,7 @@ func findFleet(ctx context.Context, c *cluster, cfg Config) (*fleet, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := &fleet{checks: map[uint64]bool{}, chosen: map[uint64]int{}}
 	f.new, err = selectNew(all, cfg)
 	if err != nil {
@@ -89,7 +90,8 @@ func namesOf(backends []admin.Backend) (names []string) {
 	return names
 }
 
-// askAbilities checks the new backends too, because rooms must be able to come back.
+// askAbilities records which backends answer checks, and fails unless all can save their rooms to one store. That includes the new
+// backends, because rooms must be able to come back.
 func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 	var store string
 	for i, b := range slices.Concat(f.old, f.new) {
@@ -141,7 +143,8 @@ func (f *fleet) serving() []admin.Backend {
 	return open
 }
 
-// witnesses returns the old backends whose failures excuse a room. One that is drained and empty may be a release that has failed.
+// witnesses returns the old backends on which a failure shows that a room was already failing. It omits a backend that is drained and
+// empty, which may be left over from a failed release.
 func (f *fleet) witnesses() []admin.Backend {
 	serving := f.serving()
 	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return b.Rooms == 0 && !hasID(serving, b.ID) })
@@ -151,10 +154,10 @@ func (f *fleet) isWitness(id uint64, name string) bool {
 	return f.isOld(id, name) && hasName(f.witnesses(), name)
 }
 
-// isOld is also true for an old backend that has restarted under its name.
+// isOld reports whether a backend is one of the old ones, even if it has since restarted under the same name.
 func (f *fleet) isOld(id uint64, name string) bool { return !hasID(f.new, id) && hasName(f.old, name) }
 
-// isNew is also true for a new backend that has restarted under its name.
+// isNew reports whether a backend is one of the new ones, even if it has since restarted under the same name.
 func (f *fleet) isNew(id uint64, name string) bool { return !f.isOld(id, name) && hasName(f.new, name) }
 
 func (f *fleet) hasOnOld(room admin.Room) bool {
@@ -171,7 +174,7 @@ func (f *fleet) newAmong(backends []admin.Backend) []admin.Backend {
 	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.isNew(b.ID, b.BackendName) })
 }
 
-// checkers returns those of the backends that answer checks.
+// checkers filters backends down to the ones whose SDK answers checks.
 func (f *fleet) checkers(backends []admin.Backend) []admin.Backend {
 	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.checks[b.ID] })
 }
@@ -208,6 +211,7 @@ func (f *fleet) choose(room admin.Room, backends []admin.Backend) (to admin.Back
 	if len(backends) == 0 {
 		return to, false
 	}
+
 	for _, region := range []string{room.Home.Region, room.Region} {
 		near := slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return b.Region != region })
 		if len(near) > 0 {

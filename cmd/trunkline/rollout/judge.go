@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// recentTime is how long before the rollout a failure on an old backend shows that a room is failing.
+	// recentTime is the period before the rollout in which a failure on an old backend marks a room as already failing.
 	recentTime = time.Minute
-	// recentRetryTime takes its place for alarms and posts, whose retries are up to 5 minutes apart.
+	// recentRetryTime replaces recentTime for alarms and posts, whose retries are up to 5 minutes apart.
 	recentRetryTime = 10 * time.Minute
 )
 
-// Failure is what has ended a rollout. It has a Handler or a Reason.
+// Failure describes the failure that has ended a rollout. Either Handler or Reason is set.
 type Failure struct {
 	Room        string `json:"room,omitempty"` // empty if a whole backend has failed
 	Name        string `json:"name,omitempty"`
@@ -75,14 +75,14 @@ func (j *judge) isFailing(room admin.Room) bool {
 	return j.excused[room.Room] || j.tolerated[room.Room] || room.Crash != nil && room.Crash.Action == "quarantined"
 }
 
-// wasFailing reports whether a room has been excused.
+// wasFailing reports whether a room has been excused, because it was already failing on the old backends.
 func (j *judge) wasFailing(room string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.excused[room]
 }
 
-// noteSurvivedErrors keeps what an old backend forgets when the room leaves.
+// noteSurvivedErrors records the handler of a recent error that a room has survived. Its old backend forgets that when the room leaves.
 func (j *judge) noteSurvivedErrors(why admin.RoomExplanation) {
 	if why.Activity == nil || !j.fleet.hasOnOld(why.Room) || !j.isRecent(why.Activity.LastHandler, why.Activity.LastErrorAt) {
 		return
@@ -99,11 +99,13 @@ func (j *judge) isRecent(handler string, at time.Time) bool {
 	return handler != "" && j.began.Sub(at) < recentTime
 }
 
-// weigh returns the failure if it ends the rollout. movedIn is the epoch in which the rollout has moved the room to the new backend, or 0.
+// weigh judges a room's failure, and returns it as an error if it must end the rollout. movedIn is the epoch in which the rollout has moved
+// the room to the new backend, or 0.
 func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) error {
 	if j.isFailing(admin.Room{Room: failure.Room}) {
 		return nil
 	}
+
 	if failure.Handler == "load" { // the new backend has saved nothing, so the old ones can still be asked
 		movedIn = 0
 	}
@@ -111,6 +113,7 @@ func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) err
 	if err != nil {
 		return cmp.Or(ctx.Err(), error(failure))
 	}
+
 	if explains(handlers, failure.Handler) {
 		j.excuse(failure.Room, failure.Name)
 		return nil
@@ -127,18 +130,20 @@ func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) err
 	return j.count(failure)
 }
 
-// explains reports whether a room in which the given handlers fail was bound to fail in one more.
+// explains reports whether known failures of handlers account for a failure of handler. A failing "load" accounts for any failure.
 func explains(handlers []string, handler string) bool {
 	return slices.Contains(handlers, handler) || slices.Contains(handlers, "load")
 }
 
-// failuresOnOld returns the handlers of a room that fail on the old backends. Unless it knows of the given one, it has the room checked
-// there. After movedIn, the new code may have saved what the old cannot run, so nothing later counts.
+// failuresOnOld returns the handlers of a room that fail on the old backends. If the known failures do not explain handler, it has an
+// old backend check the room. From the epoch movedIn on, the new code may have saved state that the old code cannot run, so later
+// failures do not count.
 func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn uint64) ([]string, error) {
 	why, err := j.cluster.explain(ctx, room)
 	if err != nil {
 		return nil, err
 	}
+
 	handlers := j.knownFailures(why, movedIn)
 	checkers := j.fleet.checkers(j.fleet.witnesses())
 	if explains(handlers, handler) || movedIn != 0 || len(checkers) == 0 {
@@ -153,6 +158,7 @@ func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn
 	if result.FailedHandler != "" && result.Outcome != admin.CheckHindered {
 		return append(handlers, result.FailedHandler), nil
 	}
+
 	why, err = j.cluster.explain(ctx, room)
 	return j.knownFailures(why, 0), err
 }
@@ -204,7 +210,7 @@ func (j *judge) excuse(room, name string) {
 	j.excused[room] = true
 }
 
-// count returns a failure that has no excuse, unless Config.Tolerate covers it.
+// count counts a failure that has no excuse against Config.Tolerate, and returns the failure if that limit is exceeded.
 func (j *judge) count(failure *Failure) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

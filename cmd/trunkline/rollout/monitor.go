@@ -13,8 +13,8 @@ import (
 
 const monitorInterval = 500 * time.Millisecond
 
-// A monitor finds the failures that no trial sees: those of whole backends, of rooms that have passed, and of rooms that the cluster has
-// placed on a new backend. One goroutine owns it.
+// A monitor finds the failures that no trial sees: failures of whole backends, of rooms that have passed their trial, and of rooms that
+// the cluster has placed on a new backend. One goroutine owns it.
 type monitor struct {
 	cluster *cluster
 	fleet   *fleet
@@ -24,7 +24,7 @@ type monitor struct {
 	seen map[string]admin.Room // the rooms that were on new backends at the last look
 }
 
-// run returns the first failure that counts. After stepsEnded is closed, it takes one last look.
+// run polls the cluster, and returns the first failure that counts. After stepsEnded is closed, it polls one last time.
 func (m *monitor) run(ctx context.Context, stepsEnded <-chan struct{}) error {
 	for tick := time.Tick(monitorInterval); ; {
 		select {
@@ -56,6 +56,7 @@ func (m *monitor) look(ctx context.Context) error {
 			m.seen[room.Room] = room
 		}
 	}
+
 	for id, room := range before {
 		if m.seen[id].Epoch == room.Epoch {
 			continue
@@ -72,6 +73,7 @@ func (m *monitor) lookAtBackends(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, b := range m.fleet.new {
 		i := slices.IndexFunc(live, func(other admin.Backend) bool { return other.ID == b.ID })
 		if i < 0 {
@@ -81,13 +83,14 @@ func (m *monitor) lookAtBackends(ctx context.Context) error {
 			return &Failure{BackendName: b.BackendName, Reason: "it reports that it has failed"}
 		}
 	}
+
 	if len(m.fleet.old) > 0 && !m.fleet.switched.Load() && len(m.fleet.oldAmong(live)) == 0 {
 		return errors.New("the old backends have ended")
 	}
 	return nil
 }
 
-// describeEnd names the room too, if the backend had only one.
+// describeEnd returns the failure for a new backend that has ended. The failure also names the room, if the backend had only one.
 func (m *monitor) describeEnd(b admin.Backend) *Failure {
 	failure := &Failure{BackendName: b.BackendName, Reason: "the backend has crashed, stopped or lost its connection"}
 	var rooms []admin.Room
@@ -96,6 +99,7 @@ func (m *monitor) describeEnd(b admin.Backend) *Failure {
 			rooms = append(rooms, room)
 		}
 	}
+
 	if len(rooms) == 1 {
 		failure.Room, failure.Name = rooms[0].Room, rooms[0].Name
 	} else if len(rooms) > 1 {

@@ -11,7 +11,7 @@
 //	trial.go     one room's move, and the checks that follow it
 //	monitor.go   what else happens to the new backends meanwhile
 //	judge.go     whether a room's failure counts against the new backends
-//	back.go      the way back
+//	back.go      the rollback
 //
 // [Run] waits for all goroutines of the package.
 package rollout
@@ -35,7 +35,7 @@ const (
 	firstRooms = 3
 	// lastPasses is how often the rollout looks for remaining rooms, once the old backends get no new ones.
 	lastPasses = 3
-	// leastWatch is how long the new backends must stay up even without any room, unless Config.Watch is shorter.
+	// leastWatch is how long the new backends must stay up even if they get no room, unless Config.Watch is shorter.
 	leastWatch = 2 * time.Second
 )
 
@@ -58,10 +58,10 @@ type Config struct {
 type Report struct {
 	Checked int          `json:"checked"`          // the stored rooms that new backends have loaded without committing
 	Moved   int          `json:"moved"`            // the rooms that have passed on a new backend
-	Left    []LeftRoom   `json:"left"`             // the rooms that are not where they should be after the rollout, or after its way back
+	Left    []LeftRoom   `json:"left"`             // the rooms that are not where they should be after the rollout or its rollback
 	Old     []OldBackend `json:"old"`              // empty after a failure
-	Undone  []string     `json:"undone,omitempty"` // the names of the new backends after a complete way back; they may stop
-	Needed  []string     `json:"needed,omitempty"` // their names if the old backends cannot load what they have saved
+	Undone  []string     `json:"undone,omitempty"` // the names of the new backends after a complete rollback; they may stop
+	Needed  []string     `json:"needed,omitempty"` // the names of the new backends, if the old ones cannot load what they have saved
 	Failure *Failure     `json:"failure,omitempty"`
 }
 
@@ -116,6 +116,7 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	if err == nil {
 		return report, nil
 	}
+
 	if ctx.Err() != nil {
 		err = errInterrupted
 	}
@@ -160,6 +161,7 @@ func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
 	if err := r.closeNewBackends(ctx); err != nil {
 		return err
 	}
+
 	report.Checked, err = r.checkStoredRooms(ctx)
 	if err != nil {
 		return err
@@ -189,8 +191,8 @@ func (r *rollout) closeNewBackends(ctx context.Context) error {
 	return r.cluster.setDraining(ctx, r.fleet.new, true)
 }
 
-// moveRunningRooms moves a few rooms at a time until one has passed, and then the others. It also watches the rooms that the new
-// backends have got before the rollout.
+// moveRunningRooms moves a few rooms at a time until one has passed, and then all others. It also watches the rooms that were already
+// on the new backends before the rollout.
 func (r *rollout) moveRunningRooms(ctx context.Context) error {
 	rooms, err := r.cluster.rooms(ctx)
 	if err != nil {
@@ -210,13 +212,14 @@ func (r *rollout) moveRunningRooms(ctx context.Context) error {
 		hasPassed = r.trials.countPassed() > before
 		early, waiting = nil, waiting[count:]
 	}
+
 	if len(waiting) > 0 {
 		r.Progress(fmt.Sprintf("moving the other rooms (%d)", len(waiting)))
 	}
 	return r.trials.run(ctx, waiting)
 }
 
-// byRisk puts first the rooms with the fewest players. Empty rooms come last, because they may run little of the game's code.
+// byRisk sorts the rooms with the fewest players first. Empty rooms come last, because they may run little of the game's code.
 func byRisk(a, b admin.Room) int {
 	if a.Sessions == 0 || b.Sessions == 0 {
 		return cmp.Compare(b.Sessions, a.Sessions)
@@ -234,6 +237,7 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := r.cluster.setDraining(ctx, r.fleet.new, false); err != nil {
 		return nil, err
 	}
@@ -243,6 +247,7 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	result := []OldBackend{}
 	var needless []admin.Backend
 	for _, b := range r.fleet.oldAmong(live) {
@@ -255,13 +260,15 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	return result, r.cluster.setDraining(ctx, needless, true)
 }
 
-// moveLastRooms moves the rooms that have begun or returned meanwhile, and those that were already failing. It returns the rest.
+// moveLastRooms moves the rooms that have begun on an old backend or returned to one meanwhile, and the rooms that were already failing.
+// It returns the rooms that stay behind.
 func (r *rollout) moveLastRooms(ctx context.Context, old []OldBackend) ([]LeftRoom, error) {
 	for pass := 0; ; pass++ {
 		rooms, err := r.cluster.rooms(ctx)
 		if err != nil {
 			return nil, err
 		}
+
 		movable := slices.DeleteFunc(slices.Clone(rooms), func(room admin.Room) bool {
 			return !r.fleet.mayMove(room) || pass > 0 && r.judge.isFailing(room)
 		})
@@ -276,13 +283,15 @@ func (r *rollout) moveLastRooms(ctx context.Context, old []OldBackend) ([]LeftRo
 	}
 }
 
-// explainLeftRooms fails if a healthy room is still on an old backend that is about to stop.
+// explainLeftRooms lists the rooms that are still on old backends, each with its reason. It fails if a healthy room is on a backend that
+// is about to stop.
 func (r *rollout) explainLeftRooms(rooms []admin.Room, old []OldBackend) ([]LeftRoom, error) {
 	left := []LeftRoom{}
 	for _, room := range rooms {
 		if !r.fleet.hasOnOld(room) {
 			continue
 		}
+
 		var reason string
 		switch {
 		case r.fleet.needsOldVersion(room):

@@ -21,6 +21,7 @@ func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
 	if len(backends) == 0 {
 		return 0, nil
 	}
+
 	sample, err := r.cluster.check(ctx, backends[0], "")
 	if err != nil {
 		return 0, err
@@ -49,7 +50,8 @@ func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
 	return int(passed.Load()), err
 }
 
-// checkStoredRoom skips a room that runs, because its copy could disturb what the room holds outside the store, such as a lock.
+// checkStoredRoom has a new backend run a copy of a stored room. It skips a room that is running, because the copy could disturb what
+// the room holds outside the store, such as a lock.
 func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id string) (hasPassed bool, err error) {
 	why, err := r.cluster.explain(ctx, id)
 	if err != nil || r.fleet.needsOldVersion(why.Room) || r.judge.isFailing(why.Room) {

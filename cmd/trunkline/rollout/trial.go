@@ -38,7 +38,7 @@ type stay struct {
 	room, name string
 	backend    admin.Backend
 	epoch      uint64
-	moved      bool // the rollout has brought the room here
+	moved      bool // the rollout has moved the room to this backend
 	loaded     bool // the backend is known to have loaded the room
 }
 
@@ -49,7 +49,7 @@ func newTrials(c *cluster, f *fleet, j *judge, cfg Config) *trials {
 	}
 }
 
-// run returns when the trials of all rooms have ended, or after the first failure that counts.
+// run starts a trial for each room. It returns when all trials have ended, or after the first failure that counts.
 func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
 	group, trialCtx := errgroup.WithContext(ctx)
 	places := make(chan struct{}, maxConcurrentMoves)
@@ -60,6 +60,7 @@ func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
 		if trialCtx.Err() != nil {
 			break
 		}
+
 		places <- struct{}{}
 		leavePlace := sync.OnceFunc(func() { <-places })
 		group.Go(func() error { return t.try(trialCtx, room, leavePlace) })
@@ -93,7 +94,7 @@ func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) er
 	return err
 }
 
-// begin moves a room, unless it is on a new backend already. It returns nil if the room has not got there.
+// begin moves a room to a new backend, unless it is on one already. It returns a nil stay if the room has not arrived there.
 func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	before, err := t.cluster.explain(ctx, id)
 	if err != nil {
@@ -112,7 +113,8 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true})
 	t.noteMove(room, moveErr)
 
-	// An error may only mean that the load is slow. And a room that has failed may be back by now, so only its history can tell.
+	// The move's error may only mean that the load is slow, and a room that has failed may already be back on an old backend. So only
+	// the room's history shows whether it has arrived.
 	after, err := t.cluster.explain(ctx, id)
 	if err != nil {
 		return nil, err
@@ -122,6 +124,7 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 			return &stay{room: id, name: room.Name, backend: to, epoch: a.Epoch, moved: true, loaded: moveErr == nil}, nil
 		}
 	}
+
 	chans.Sleep(ctx, retryPause)
 	return nil, t.judge.examineUnmoved(ctx, after)
 }
@@ -171,7 +174,7 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 	}
 }
 
-// check falls back on the room's activity if the backend's SDK answers no checks.
+// check has the backend of the stay check the room. It falls back on the room's activity if the backend's SDK answers no checks.
 func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) (admin.CheckResult, error) {
 	switch {
 	case !t.fleet.checks[s.backend.ID] && (s.loaded || why.Activity != nil):
@@ -179,6 +182,7 @@ func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) 
 	case !t.fleet.checks[s.backend.ID]:
 		return admin.CheckResult{Outcome: admin.CheckNothing}, nil
 	}
+
 	result, err := t.cluster.check(ctx, s.backend, s.room)
 	if err != nil {
 		reason := "the backend has ended or stopped responding: " + err.Error()
@@ -192,6 +196,7 @@ func (s *stay) failedHandler(why admin.RoomExplanation) string {
 	if why.Room.Epoch == s.epoch && why.Activity != nil && why.Activity.SurvivedErrors > 0 {
 		return why.Activity.LastHandler
 	}
+
 	i := slices.IndexFunc(why.Assignments, func(a admin.Assignment) bool { return a.Epoch == s.epoch })
 	if i < 0 {
 		return ""
@@ -229,7 +234,7 @@ func (t *trials) countPassed() int {
 	return len(t.passed)
 }
 
-// origin returns the old backend that has had a room, or 0.
+// origin returns the ID of the old backend from which a room has moved, or 0.
 func (t *trials) origin(room string) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

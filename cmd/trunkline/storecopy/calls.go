@@ -27,7 +27,7 @@ func isBucketError(err error) bool {
 	return is
 }
 
-// call limits a call's time, and turns each error except the expected answer into a bucketError.
+// call runs one bucket operation with a timeout. It wraps every error in a bucketError, except for the expected error answer.
 func (p *place) call(ctx context.Context, verb string, answer error, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 
 const useEmptyTarget = "copy to an empty directory, table or prefix"
 
-// prepare sets a target up as a backend would, and loads it.
+// prepare sets a target up as a backend would, and loads its marks.
 func (p *place) prepare(ctx context.Context) error {
 	if database, ok := p.Bucket.(interface{ Prepare(context.Context) error }); ok {
 		if err := database.Prepare(ctx); err != nil {
@@ -21,7 +21,7 @@ func (p *place) prepare(ctx context.Context) error {
 	return p.load(ctx)
 }
 
-// claim makes a target a closed copy of the source's store. It refuses one that has anything else.
+// claim marks a target as a copy of the source's store, and closes it to backends. It refuses a target that holds anything else.
 func (p *place) claim(ctx context.Context, source *place) (err error) {
 	origin := source.origin()
 	switch {
@@ -47,6 +47,7 @@ func (p *place) claim(ctx context.Context, source *place) (err error) {
 	} else if found != formatID(origin) {
 		return errors.New("the target is a copy of another store; " + useEmptyTarget)
 	}
+
 	if !p.isClosed() {
 		if err := p.close(ctx, closedCopy); err != nil {
 			return err
@@ -66,7 +67,8 @@ func (p *place) reuse(ctx context.Context) error {
 	return p.unmark(ctx, movedFile)
 }
 
-// takeEmpty closes a target without rooms. A backend may have tried it out, and may even store a room at this moment.
+// takeEmpty closes a target that has no rooms. A backend may have tried the target out, and may even be storing a room right now, so
+// takeEmpty looks for rooms both before and after it closes the target.
 func (p *place) takeEmpty(ctx context.Context) error {
 	if err := p.requireNoRooms(ctx); err != nil {
 		return err
@@ -74,6 +76,7 @@ func (p *place) takeEmpty(ctx context.Context) error {
 	if err := p.unmark(ctx, copyMarks...); err != nil {
 		return err
 	}
+
 	former := p.id
 	if err := p.close(ctx, closedCopy); err != nil {
 		return err
@@ -101,7 +104,7 @@ func (p *place) requireNoRooms(ctx context.Context) error {
 	return nil
 }
 
-// checkCreate finds a server that overwrites files, on which no backend would start.
+// checkCreate fails if the target's server overwrites existing files, because no backend would start on such a server.
 func (p *place) checkCreate(ctx context.Context) error {
 	err := p.Create(ctx, storeFolder, copyOfFile, []byte(p.marks[copyOfFile]+"\n\n")) // equal bytes could pass for a retry
 	if err == nil {

@@ -19,7 +19,8 @@ func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
 	if err != nil {
 		return err
 	}
-	if err := source.unmark(ctx, copyMarks...); err != nil { // the copy that has opened the source may have left some
+
+	if err := source.unmark(ctx, copyMarks...); err != nil { // the copy that has opened the source may have left marks
 		return err
 	}
 	if _, err := source.mark(ctx, movedFile, formatID(source.origin())+" "+ticket); err != nil {
@@ -27,6 +28,7 @@ func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
 	} else if source.movedWith() != ticket {
 		return errors.New("another command has just moved the source to another target")
 	}
+
 	ids, err := freezeAll(ctx, source, rooms.passes)
 	if err != nil {
 		return err
@@ -34,10 +36,10 @@ func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
 	return rooms.update(ctx, CatchingUp, ids)
 }
 
-// freezeAll returns the rooms of a source in which no backend can commit any more.
+// freezeAll closes the source and freezes its rooms, so that no backend can commit there any more. It returns the rooms' IDs.
 //
-// A running backend accepts a changed store/id while it finds one of its rooms intact, and may then store new rooms. So the last
-// round must change the file when all rooms are already frozen, which its listing proves.
+// A running backend accepts a changed store/id while it finds one of its rooms intact, and may then store new rooms. So freezeAll
+// repeats until it has changed that file at a time when all rooms were already frozen, which the listing after the change proves.
 func freezeAll(ctx context.Context, source *place, passes passes) ([]wire.RoomID, error) {
 	var frozen []wire.RoomID
 	for range maxClosingRounds {
@@ -52,6 +54,7 @@ func freezeAll(ctx context.Context, source *place, passes passes) ([]wire.RoomID
 		if len(left) == 0 {
 			return ids, nil
 		}
+
 		err = passes.run(ctx, Closing, left, func(ctx context.Context, id wire.RoomID) (int, error) {
 			return 0, store.Freeze(ctx, source, id)
 		})

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// mirror gives a claimed target the rooms of a source. Each room there has one record, and so is not intact. No backend and no
-// cluster therefore mistakes the target for the store that they know.
+// mirror copies the rooms of a source to a claimed target. Each copied room has only one record, and so does not count as intact.
+// Therefore no backend and no cluster mistakes the target for the store that they know.
 type mirror struct {
 	source, target *place
 	passes         passes
@@ -32,7 +32,7 @@ type copiedRoom struct {
 	isWritten bool
 }
 
-// version identifies a snapshot among those of a room, because its files never change.
+// version identifies one snapshot of a room. It needs no content, because a snapshot's files never change.
 type version struct {
 	epoch     wire.Epoch
 	number    uint64
@@ -70,8 +70,8 @@ func (m *mirror) update(ctx context.Context, name Pass, ids []wire.RoomID) error
 	return nil
 }
 
-// dropRoom handles a folder of the target for which the source has no room. It removes no content, so that a source that was
-// emptied by mistake does not take its backup with it.
+// dropRoom removes a folder of the target for which the source has no room. It fails if the room has content, so that a source that
+// was emptied by mistake does not empty its backup too.
 func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 	found, err := store.ReadSnapshot(ctx, m.target, id)
 	if err != nil && !errors.Is(err, store.ErrNoRoom) {
@@ -80,16 +80,19 @@ func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 		return fmt.Errorf("the target has other rooms, such as %v; remove its folder %s if the source has lost it on purpose, or %s",
 			id, found.Folder, useEmptyTarget)
 	}
+
 	if err == nil { // a backup is about to have fewer rooms than it has recorded
 		if err := m.target.Delete(ctx, storeFolder, countFile); err != nil {
 			return err
 		}
 	}
+
 	folder := "room-" + id.String()
 	names, err := m.target.List(ctx, folder)
 	if err != nil {
 		return err
 	}
+
 	m.mu.Lock()
 	delete(m.rooms, id)
 	m.mu.Unlock()
@@ -113,6 +116,7 @@ func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) (size int, err er
 	if isKnown && before.version == versionOf(snapshot) {
 		return size, nil
 	}
+
 	isWritten, err := m.writeRoom(ctx, id, snapshot)
 	if err != nil {
 		return size, err
@@ -140,6 +144,7 @@ func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.S
 	if err != nil {
 		return false, err
 	}
+
 	for _, file := range snapshot.Files {
 		names = slices.DeleteFunc(names, func(name string) bool { return name == file.Name })
 		if isEqual {
@@ -152,7 +157,7 @@ func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.S
 	return !isEqual, m.deleteFiles(ctx, snapshot.Folder, names)
 }
 
-// compare reports whether the target has the snapshot, and fails if it has a later one. A damaged room counts as older.
+// compare reports whether the target has the snapshot, and fails if the target has a later one. A damaged room counts as older.
 func (m *mirror) compare(ctx context.Context, id wire.RoomID, snapshot store.Snapshot) (isEqual bool, err error) {
 	found, err := store.ReadSnapshot(ctx, m.target, id)
 	if isBucketError(err) {
@@ -164,7 +169,7 @@ func (m *mirror) compare(ctx context.Context, id wire.RoomID, snapshot store.Sna
 	return slices.EqualFunc(found.Files, snapshot.Files, func(a, b store.File) bool { return a.Name == b.Name && bytes.Equal(a.Data, b.Data) }), nil
 }
 
-// writeFile reads the file back. It replaces one with other bytes once.
+// writeFile writes a file to the target, and reads it back. If the bytes differ, it deletes the file and tries once more.
 func (m *mirror) writeFile(ctx context.Context, folder string, file store.File) error {
 	for range 2 {
 		if err := m.target.Create(ctx, folder, file.Name, file.Data); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -181,7 +186,7 @@ func (m *mirror) writeFile(ctx context.Context, folder string, file store.File) 
 	return bucketError{fmt.Errorf("verify %s/%s: the target does not return what was written; check its disk or server", folder, file.Name)}
 }
 
-// deleteFiles goes in ascending order, so that in a store that has moved away, a writer's seal goes before the record that fences it.
+// deleteFiles deletes in ascending order. In a store that has moved away, a writer's seal thus goes before the record that fences it.
 func (m *mirror) deleteFiles(ctx context.Context, folder string, names []string) error {
 	slices.Sort(names)
 	for _, name := range names {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// parallelBytes is the expected size of the rooms that are under way at once.
+	// parallelBytes limits the total expected size of the rooms that are in progress at once.
 	parallelBytes = 64 << 20
 	// maxShownFaults limits the rooms that an error names.
 	maxShownFaults = 10
@@ -25,13 +25,14 @@ type passes struct {
 	onProgress func(Progress)
 }
 
-// run calls visit for each room, which returns the room's size. It stops at the first failure of a bucket. After the fault of a
-// room it goes on, so that one run names several.
+// run calls visit for each room. visit returns the room's size. run stops at the first failure of a bucket, but continues after the
+// fault of a single room, so that one error can name several rooms.
 func (p passes) run(ctx context.Context, name Pass, ids []wire.RoomID, visit func(context.Context, wire.RoomID) (int, error)) error {
 	state := &pass{progress: Progress{Pass: name, Total: len(ids)}, onProgress: p.onProgress, expected: parallelBytes}
 	memory := semaphore.NewWeighted(parallelBytes)
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(p.parallel)
+
 	for _, id := range ids {
 		share := state.expectedSize()
 		if memory.Acquire(groupCtx, share) != nil {
@@ -47,6 +48,7 @@ func (p passes) run(ctx context.Context, name Pass, ids []wire.RoomID, visit fun
 			return nil
 		})
 	}
+
 	if err := group.Wait(); err != nil {
 		return err
 	}
@@ -60,7 +62,7 @@ type pass struct {
 	mu       sync.Mutex // guards the fields below
 	progress Progress
 	expected int     // the size of the largest recent room, and at first the limit; a size is known only after the read
-	faults   []error // the first ones
+	faults   []error // the first maxShownFaults faults
 	failed   int
 }
 
@@ -77,12 +79,14 @@ func (p *pass) record(size int, fault error) {
 		p.expected = 0
 	}
 	p.expected = max(size, p.expected-p.expected/8)
+
 	if fault != nil {
 		p.failed++
 	}
 	if fault != nil && len(p.faults) < maxShownFaults {
 		p.faults = append(p.faults, fault)
 	}
+
 	p.progress.Done++
 	p.onProgress(p.progress)
 }

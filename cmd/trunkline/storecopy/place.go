@@ -16,18 +16,18 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The folder store has the store's ID, and the marks, which say how far a copy has got.
+// The folder "store" holds the store's ID, and the marks: small files that record how far a copy has got.
 const (
 	storeFolder, idFile = "store", "id"
 
 	copyOfFile   = "copy-of"       // in a target: the ID of the original
 	completeFile = "copy-complete" // in a target that has had all rooms once
-	countFile    = "copy-rooms"    // in a backup: the number of rooms that it has at least
+	countFile    = "copy-rooms"    // in a backup: the minimum number of its rooms
 	ticketFile   = "copy-ticket"   // in the target of a move: random text
 	openingFile  = "copy-opening"  // in a target whose rooms are final: the mode, the ID of the original, and its own ID
 	movedFile    = "moved"         // in the source of a move: its ID, and the target's ticket
 
-	// closedPrefix begins a store/id that is no ID, which keeps backends of every release from starting.
+	// closedPrefix begins the content of a closed store/id. That content is no valid ID, so no backend of any release starts on it.
 	closedPrefix = "not for backends: "
 	closedCopy   = "this is a backup or an unfinished copy; finish it with 'trunkline store copy --move', or restore it with --restore"
 	closedSource = "'trunkline store copy --move' has moved this store; use the copy, or repeat the move if it was interrupted"
@@ -38,7 +38,7 @@ const (
 // copyMarks are in the order of their removal.
 var copyMarks = []string{ticketFile, countFile, completeFile, copyOfFile, openingFile}
 
-// place is one of the two buckets, with what its folder store says.
+// place is the source or the target bucket, together with the contents of its folder "store".
 type place struct {
 	Bucket
 	role string // "source" or "target", for errors
@@ -66,7 +66,7 @@ func (p *place) has(name string) bool {
 	return exists
 }
 
-// hasMoved works before load.
+// hasMoved reports whether the place is the source of a move. It reads the mark from the bucket, so it works before load.
 func (p *place) hasMoved(ctx context.Context) bool {
 	_, err := p.Read(ctx, storeFolder, movedFile)
 	return err == nil
@@ -96,7 +96,7 @@ func (p *place) movedWith() (ticket string) {
 	return ticket
 }
 
-// mark creates a mark unless it exists, and returns its content. Of two runs at once, both thus get the same.
+// mark creates a mark unless it exists, and returns its stored content. Two concurrent runs thus get the same content.
 func (p *place) mark(ctx context.Context, name, text string) (string, error) {
 	if p.has(name) {
 		return p.marks[name], nil
@@ -125,7 +125,7 @@ func (p *place) unmark(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// recordCount lets a later restore notice that rooms have vanished from a backup.
+// recordCount stores the number of rooms in a backup, so that a later restore notices if rooms have vanished.
 func (p *place) recordCount(ctx context.Context, rooms int) error {
 	if err := p.unmark(ctx, countFile); err != nil {
 		return err
@@ -144,12 +144,13 @@ func (p *place) checkCount(found int) error {
 		"to go on without them, and repeat the command", found, recorded, countFile)
 }
 
-// close keeps backends from starting. The text is new each time, because a running backend remembers one that it has accepted.
+// close overwrites store/id, so that no backend starts. The text is new each time, because a running backend remembers a text that it
+// has accepted.
 func (p *place) close(ctx context.Context, reason string) error {
 	return p.replaceID(ctx, fmt.Sprintf("%s%s (%s)", closedPrefix, reason, rand.Text()[:8]))
 }
 
-// replaceID needs several attempts if a backend writes the missing file.
+// replaceID replaces the content of store/id. It retries, because a backend may create the file between the deletion and the write.
 func (p *place) replaceID(ctx context.Context, text string) error {
 	for range maxReplaceAttempts {
 		if err := p.unmark(ctx, idFile); err != nil {
@@ -164,7 +165,7 @@ func (p *place) replaceID(ctx context.Context, text string) error {
 	return fmt.Errorf("a backend keeps writing the file store/id of the %s; stop that backend", p.role)
 }
 
-// beginOpening declares the rooms final. No later run touches them, because backends may be writing them by then.
+// beginOpening declares the target's rooms final. No later run touches the rooms, because backends may be writing them by then.
 func (p *place) beginOpening(ctx context.Context, mode Mode, origin, id wire.StoreID) error {
 	_, err := p.mark(ctx, openingFile, fmt.Sprint(mode, " ", formatID(origin), " ", formatID(id)))
 	return err
@@ -174,7 +175,7 @@ func (p *place) opensAfter(mode Mode, origin wire.StoreID) bool {
 	return strings.HasPrefix(p.marks[openingFile], fmt.Sprint(mode, " ", formatID(origin), " "))
 }
 
-// open lets backends in. If one starts at this very moment and writes an ID of its own, that ID stays.
+// open writes the target's ID, so that backends can use it. If a backend starts at this moment and writes its own ID, that ID stays.
 func (p *place) open(ctx context.Context) error {
 	if !p.has(openingFile) {
 		return nil
@@ -184,6 +185,7 @@ func (p *place) open(ctx context.Context) error {
 			return err
 		}
 	}
+
 	opening := p.marks[openingFile]
 	id, err := p.mark(ctx, idFile, opening[strings.LastIndex(opening, " ")+1:])
 	if err != nil {
@@ -193,6 +195,7 @@ func (p *place) open(ctx context.Context) error {
 	if p.id == 0 {
 		return errors.New("another copy is writing to the target; let it end, and repeat the command")
 	}
+
 	return p.unmark(ctx, copyMarks...)
 }
 
@@ -207,7 +210,7 @@ func WhyClosed(ctx context.Context, bucket store.Bucket) string {
 	return ""
 }
 
-// parseID returns 0 for any other text.
+// parseID parses a hexadecimal store ID, and returns 0 for any other text.
 func parseID(text string) wire.StoreID {
 	id, err := strconv.ParseUint(text, 16, 32)
 	if err != nil {

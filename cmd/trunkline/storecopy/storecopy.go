@@ -59,8 +59,8 @@ const (
 
 // Result describes a finished copy.
 type Result struct {
-	// Rooms counts the rooms in the target, including the deleted ones. Written counts those that it has lacked or had in an older
-	// version, and Bytes is their size.
+	// Rooms counts the rooms in the target, including the deleted ones. Written counts the rooms that the target lacked or had in an
+	// older version, and Bytes is the size of the written rooms.
 	Rooms   int   `json:"rooms"`
 	Written int   `json:"written"`
 	Bytes   int64 `json:"bytes"`
@@ -88,12 +88,14 @@ func (c Copy) Run(ctx context.Context) (Result, error) {
 	if err := c.checkSource(source); err != nil {
 		return Result{}, err
 	}
+
 	if err := target.prepare(ctx); err != nil {
 		return Result{}, err
 	}
 	if c.isCopied(source, target) {
 		return finish(ctx, source, target, Result{WasDone: true})
 	}
+
 	if c.Mode == Move && source.has(movedFile) && source.movedWith() != target.marks[ticketFile] {
 		return Result{}, errors.New("the source has already moved; if that move is unfinished, repeat it with its own target, or use --restore if that is lost")
 	}
@@ -139,6 +141,7 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 	if err := source.checkCount(copied.Rooms); err != nil {
 		return Result{}, err
 	}
+
 	if _, err := target.mark(ctx, completeFile, "yes"); err != nil {
 		return copied, err
 	}
