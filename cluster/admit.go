@@ -45,14 +45,14 @@ type joinResponse struct {
 	BootstrapExpect int    `json:"bootstrap_expect"`
 	Founder         string `json:"founder"` // the node that the responder expects to form the cluster
 
-	admission
+	joinGrant
 	KeyFile    []byte     `json:"key_file"`    // sent only to a caller with an invite
 	LeaderAddr string     `json:"leader_addr"` // set by a follower to redirect the caller to the leader
 	Error      *rpc.Error `json:"error"`
 	Final      bool       `json:"final"` // the outcome is decided, so the caller need not wait for other nodes
 }
 
-type admission struct {
+type joinGrant struct {
 	Server string       `json:"server"`
 	Lease  wire.LeaseID `json:"lease"`
 	runID  string
@@ -74,10 +74,10 @@ type admitter struct {
 	log             *slog.Logger
 	limitedLog      *loglimit.Logger
 
-	bootstrap  atomic.Pointer[bootstrapStatus] // nil unless the node is waiting for a new cluster to form
-	admitting  atomic.Value                    // ID of the node that is being admitted, as a string
-	admissions map[string]admission            // latest admission by node ID; guarded by Leader.serversLock
-	joins      atomic.Uint64
+	bootstrap atomic.Pointer[bootstrapStatus] // nil unless the node is waiting for a new cluster to form
+	admitting atomic.Value                    // ID of the node that is being admitted, as a string
+	grants    map[string]joinGrant            // latest grant by node ID; guarded by Leader.serversLock
+	joins     atomic.Uint64
 }
 
 // handleJoin serves the join RPC. Any node can respond, but only the leader admits the caller. A rejection goes in
@@ -139,7 +139,7 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 	}
 
 	if a.leader.isLeader() {
-		resp.admission, err = a.admit(ctx, from, req)
+		resp.joinGrant, err = a.admit(ctx, from, req)
 		return err
 	}
 	if _, addr, known := a.roster.leaderAddr(); known {
@@ -154,26 +154,26 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 	return cmp.Or(err, ErrNoLeader)
 }
 
-// admit checks a join request on the leader and commits it. A repeated request returns the same admission.
-func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
+// admit checks a join request on the leader and commits it. A repeated request returns the same grant.
+func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (joinGrant, error) {
 	// The barrier brings the table up to date. Run it before locking, so that concurrent joins share one Raft round trip.
 	term := a.roster.replica().Term()
 	if err := a.roster.replica().Barrier(ctx); err != nil {
-		return admission{}, err
+		return joinGrant{}, err
 	}
 
 	if err := a.leader.serversLock.Acquire(ctx, 1); err != nil {
-		return admission{}, err
+		return joinGrant{}, err
 	}
 	defer a.leader.serversLock.Release(1)
 	if !a.leader.isLeader() || a.roster.replica().Term() != term {
-		return admission{}, ErrNoLeader
+		return joinGrant{}, ErrNoLeader
 	}
 
 	if err := a.checkJoin(from, req); err != nil || req.Probe {
-		return admission{}, err
+		return joinGrant{}, err
 	}
-	last := a.admissions[from.NodeID]
+	last := a.grants[from.NodeID]
 	if _, open := a.table.Lease(last.Lease); open && last.runID == req.RunID {
 		return last, nil
 	}
@@ -183,10 +183,10 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 	defer cancel()
 	granted, err := a.commitJoin(ctx, from, req)
 	if err != nil {
-		return admission{}, err
+		return joinGrant{}, err
 	}
 
-	a.admissions[from.NodeID] = granted
+	a.grants[from.NodeID] = granted
 	a.joins.Add(1)
 	return granted, nil
 }
@@ -245,7 +245,7 @@ func duplicateError(node, addr string) error {
 }
 
 // commitJoin pins the caller's key, adds its replica and opens its lease. It skips the steps that a returning node does not need.
-func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (granted admission, err error) {
+func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (granted joinGrant, err error) {
 	node, term := from.NodeID, a.roster.replica().Term()
 	commit := func(cmd placement.Command) (wire.LeaseID, error) {
 		results, err := a.leader.commitInTerm(ctx, term, cmd)
@@ -267,7 +267,7 @@ func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinR
 		return granted, err
 	}
 
-	granted = admission{Server: req.Server, runID: req.RunID}
+	granted = joinGrant{Server: req.Server, runID: req.RunID}
 	if granted.Server == "" {
 		if granted.Server, err = a.addReplica(ctx, node); err != nil {
 			return granted, err

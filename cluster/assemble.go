@@ -72,7 +72,7 @@ func (n *Node) openMembership() error {
 	n.admitter = &admitter{
 		table: n.table, state: n.state, roster: n.roster, leader: n.leader, gate: n.gate, invites: n.Invites, stale: n.stale,
 		runID: rand.Text(), bootstrapExpect: n.cfg.BootstrapExpect, now: n.cfg.Now, log: n.log, limitedLog: n.limitedLog,
-		admissions: map[string]admission{},
+		grants: map[string]joinGrant{},
 	}
 	n.keeper = &leaseKeeper{
 		holder: n.holder, table: n.table, state: n.state, roster: n.roster, leader: n.leader, selfPeer: n.gate.selfPeer, log: n.log,

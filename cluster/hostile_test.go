@@ -77,7 +77,7 @@ func TestANodeCannotMakeItselfAVoter(t *testing.T) {
 	if err != nil || first.Lease == 0 {
 		t.Fatalf("join: %+v, %v", first, err)
 	}
-	if again, err := n.admitter.handleJoin(ctx, from, req); err != nil || again.admission != first.admission {
+	if again, err := n.admitter.handleJoin(ctx, from, req); err != nil || again.joinGrant != first.joinGrant {
 		t.Errorf("repeated join: %+v, %v", again, err)
 	}
 	if err := n.leader.reconcileVoters(ctx); err != nil {

@@ -255,7 +255,7 @@ func (n *Node) joinLocally(ctx context.Context) joinResult {
 	resp := joinResponse{Node: n.cfg.NodeID, Cluster: n.state.get().Cluster}
 	req, err := n.newJoinRequest(false)
 	if err == nil {
-		resp.admission, err = n.admitter.admit(ctx, n.gate.selfPeer(), req)
+		resp.joinGrant, err = n.admitter.admit(ctx, n.gate.selfPeer(), req)
 	}
 	return joinResult{n.roster.addr, &resp, err}
 }
@@ -285,7 +285,7 @@ func (j *joiner) storeResponses(results []joinResult) error {
 	return nil
 }
 
-// handleResults acts on a round of join responses. It accepts an admission, bootstraps a cluster or starts the replica.
+// handleResults acts on a round of join responses. It accepts a grant, bootstraps a cluster or starts the replica.
 func (j *joiner) handleResults(ctx context.Context, results []joinResult) error {
 	n := j.node
 	granted := slices.IndexFunc(results, func(r joinResult) bool { return r.err == nil && r.resp.Lease != 0 })
@@ -293,7 +293,7 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 	case j.admitted || n.keys.HasOnlyInvite():
 		return nil
 	case granted >= 0:
-		return j.acceptAdmission(ctx, results[granted].resp)
+		return j.acceptGrant(ctx, results[granted].resp)
 	case !n.state.get().Cluster.exists():
 		return j.bootstrap(ctx, results)
 	case n.state.get().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow:
@@ -304,8 +304,8 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 	return j.startReplicaOnce(ctx) // the cluster may need this replica's vote to elect a leader
 }
 
-// acceptAdmission saves the leader's join response in the state file and starts renewing the granted lease.
-func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error {
+// acceptGrant saves the leader's join response in the state file and starts renewing the granted lease.
+func (j *joiner) acceptGrant(ctx context.Context, resp *joinResponse) error {
 	n := j.node
 	j.admitted = true
 	n.admitter.bootstrap.Store(nil)

@@ -81,7 +81,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	n.warnOfIgnoredProfile()
 
 	p := &dataPlane{apps: s.appPolicy(n.cluster.Table())}
-	p.initAdmission(n.log)
+	p.initOverloadControl(n.log)
 	p.memory = memory.NewBudget(s.bufferMemory())
 	p.tunnels = &tunnel.Counters{}
 	p.departure = drain.NewDeparture(n.cluster, p.load, n.log)
@@ -113,7 +113,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	return p, nil
 }
 
-func (p *dataPlane) initAdmission(log *slog.Logger) {
+func (p *dataPlane) initOverloadControl(log *slog.Logger) {
 	p.slots = overload.NewSlots(cpus.Slots(), overload.NewQuota(cpus.Quota, cpus.Used))
 	p.loops = loop.NewGroup(loop.Config{
 		MaxLoops: cpus.Cores(), KeepsProcessor: cpus.AreReserved(), OnPanic: func(r any) { p.client.LogPanic(r) },

@@ -85,8 +85,8 @@ type Call struct {
 	TokenInURL bool
 	// TokenInCookie means that the token is a browser's login at a room's host.
 	TokenInCookie bool
-	// Link is set if the node answers the request itself, with a redirect that sets the login cookie.
-	Link *Link
+	// LoginURL is set if the node answers the request itself, with a redirect that sets the login cookie.
+	LoginURL *LoginURL
 	// BackendVersion is the version that the room's backend must have, or empty.
 	BackendVersion string
 	// VersionInQuery means that BackendVersion comes from the query, where it may be the app's own parameter. Its length is then unchecked.

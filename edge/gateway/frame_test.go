@@ -46,7 +46,7 @@ func TestOnlyANamedOriginOpensARoomInAFrame(t *testing.T) {
 		link, linkProblem := atFramedHost(t, "GET", "/?token=TOKEN", headers)
 		page, pageProblem := atFramedHost(t, "GET", "/", headers+"\n"+loggedIn)
 
-		if linkProblem != want || (link.Link != nil) != (want == nil) {
+		if linkProblem != want || (link.LoginURL != nil) != (want == nil) {
 			t.Errorf("%q: a link got %v", headers, linkProblem)
 		}
 		if pageProblem != want || page.TokenInCookie != (want == nil) {
@@ -83,7 +83,7 @@ func TestNamedOriginGainsNothingButTheFrame(t *testing.T) {
 		if _, p := atFramedHost(t, c.method, "/", c.headers+fromParent+"\n"+loggedIn); p != foreignPage {
 			t.Errorf("%+v with the cookie: got %v", c, p)
 		}
-		if call, _ := atFramedHost(t, c.method, "/?token=TOKEN", c.headers+fromParent); call.Link != nil {
+		if call, _ := atFramedHost(t, c.method, "/?token=TOKEN", c.headers+fromParent); call.LoginURL != nil {
 			t.Errorf("%+v has logged the browser in", c)
 		}
 	}
@@ -108,7 +108,7 @@ func TestLinkSetsAPartitionedCookieWhereFramesNeedIt(t *testing.T) {
 		{noLongerFramed, both, "no-referrer"},
 		{neverFramed, both[1:], "no-referrer"},
 	} {
-		header := c.call.Link.Exchange(time.Hour).Header
+		header := c.call.LoginURL.Exchange(time.Hour).Header
 		if !slices.Equal(header["Set-Cookie"], c.cookies) || header.Get("Referrer-Policy") != c.policy {
 			t.Errorf("link %d: got %v", i, header)
 		}

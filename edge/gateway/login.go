@@ -55,7 +55,7 @@ func (c *Call) takeLogin() *Problem {
 
 	switch {
 	case c.TokenInURL && (page.followsLink() || c.inNamedFrame):
-		c.Link = &Link{
+		c.LoginURL = &LoginURL{
 			token: c.Token, location: localReference(string(c.AppendTarget(nil))), isSecure: page.keepsSecureCookies(),
 			isPartitioned: mayBeFramed || hasTwoLogins(header), inFrame: c.inNamedFrame,
 		}
@@ -141,8 +141,8 @@ func isLoginCookie(text string) bool {
 	return false
 }
 
-// Link is a request whose token a browser exchanges for the login cookie.
-type Link struct {
+// LoginURL is a request whose token a browser exchanges for the login cookie.
+type LoginURL struct {
 	token    string
 	location string // the request's target without the token
 	isSecure bool   // the browser accepts a Secure cookie
@@ -152,7 +152,7 @@ type Link struct {
 }
 
 // Exchange returns the redirect that sets the login cookie for lifetime. The link's token must be valid for exactly the link's room.
-func (l *Link) Exchange(lifetime time.Duration) *Problem {
+func (l *LoginURL) Exchange(lifetime time.Duration) *Problem {
 	switch {
 	case !l.isSecure:
 		return needsHTTPS
@@ -167,7 +167,7 @@ func (l *Link) Exchange(lifetime time.Duration) *Problem {
 // cookies returns the values of Set-Cookie. In a frame on another site, a browser accepts only the partitioned cookie, and sends it only
 // under that site. Elsewhere it accepts both cookies, so they never differ. The ordinary cookie comes last, so that it replaces the
 // partitioned one in a browser that does not support partitions.
-func (l *Link) cookies(lifetime time.Duration) []string {
+func (l *LoginURL) cookies(lifetime time.Duration) []string {
 	ordinary := http.Cookie{
 		Name: loginCookie, Value: l.token, Path: "/", MaxAge: max(1, int(lifetime/time.Second)), Secure: true, HttpOnly: true,
 		SameSite: http.SameSiteLaxMode, // with Strict, the browser would withhold it after a click on another site

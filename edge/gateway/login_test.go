@@ -48,10 +48,10 @@ func TestLinkLeadsToItsTargetWithoutTheToken(t *testing.T) {
 		"http://a.notes.test//other?token=TOKEN":     "/.//other",
 	} {
 		c, p := atRoomHost("GET", target, fetchHeaders("cross-site", "navigate", "document")+"\nCookie: __Host-trunkline=old")
-		if p != nil || c.Link == nil {
+		if p != nil || c.LoginURL == nil {
 			t.Fatalf("%s is no link: %v", target, p)
 		}
-		header := c.Link.Exchange(time.Hour).Header
+		header := c.LoginURL.Exchange(time.Hour).Header
 		cookie := "__Host-trunkline=" + unsignedToken + "; Path=/; Max-Age=3600; HttpOnly; Secure; SameSite=Lax"
 		if header.Get("Location") != want || header.Get("Set-Cookie") != cookie || header.Get("Referrer-Policy") != "no-referrer" {
 			t.Errorf("%s: got %v, want the location %s", target, header, want)
@@ -82,8 +82,8 @@ func TestOnlyATabExchangesALink(t *testing.T) {
 		{fetchHeaders("none", "navigate", "document") + "\nSec-Purpose: prefetch;prerender", false, linkNeedsTab},
 	} {
 		call, p := atRoomHost("GET", "/?token=TOKEN", c.headers)
-		if (call.Link != nil) != c.isLink || p != c.problem || call.TokenInCookie {
-			t.Errorf("%q: got the link %v and %v", c.headers, call.Link, p)
+		if (call.LoginURL != nil) != c.isLink || p != c.problem || call.TokenInCookie {
+			t.Errorf("%q: got the link %v and %v", c.headers, call.LoginURL, p)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestLinkNeedsABrowserThatKeepsTheCookie(t *testing.T) {
 		if c.site != "" {
 			page.Header.Set("Sec-Fetch-Site", c.site)
 		}
-		link := Link{token: unsignedToken + strings.Repeat("a", c.padding), location: "/", isSecure: page.keepsSecureCookies()}
+		link := LoginURL{token: unsignedToken + strings.Repeat("a", c.padding), location: "/", isSecure: page.keepsSecureCookies()}
 		if got := link.Exchange(time.Hour); !strings.Contains(got.Message, c.want) || (got.Header != nil) != (c.want == "logged in") {
 			t.Errorf("%+v: got %+v", c, got)
 		}
@@ -169,8 +169,8 @@ func TestServerGetsItsOwnCredentialsAndNeverTheNodes(t *testing.T) {
 		{"GET", "/", loggedIn + "\nReferer: https://a.notes.test/?token=own", "/\nReferer: https://a.notes.test/?token=own"},
 	} {
 		call, p := atRoomHost(c.method, c.target, c.headers)
-		if p != nil || call.Token != unsignedToken || call.Link != nil {
-			t.Fatalf("%+v: got the token %q, the link %v and %v", c, call.Token, call.Link, p)
+		if p != nil || call.Token != unsignedToken || call.LoginURL != nil {
+			t.Fatalf("%+v: got the token %q, the link %v and %v", c, call.Token, call.LoginURL, p)
 		}
 		got := string(call.AppendTarget(nil)) + "\n" + lines(call.appendFromClient(nil, call.request.Header, false))
 		if strings.TrimSpace(got) != c.want {
@@ -185,7 +185,7 @@ func TestServerGetsItsOwnCredentialsAndNeverTheNodes(t *testing.T) {
 func TestServersOwnLoginAtARoomsHostSkipsOnlyTheNodes(t *testing.T) {
 	r, _ := http.ReadRequest(bufio.NewReader(strings.NewReader("GET /?token=" + unsignedToken + " HTTP/1.1\nHost: a.notes.test\n\n")))
 	c, p := Sites{}.Parse(roomSite(true), r, Peer{})
-	if p != nil || c.Token != "" || c.Link != nil || string(c.AppendTarget(nil)) != r.RequestURI {
+	if p != nil || c.Token != "" || c.LoginURL != nil || string(c.AppendTarget(nil)) != r.RequestURI {
 		t.Fatalf("got %+v and %v", c, p)
 	}
 	header := http.Header{}
@@ -209,13 +209,13 @@ func FuzzLogin(f *testing.F) {
 		if headers := string(c.AppendHeaders(nil)); strings.Contains(headers, unsignedToken) {
 			t.Errorf("the server gets %q", headers)
 		}
-		if c.Link == nil {
+		if c.LoginURL == nil {
 			return
 		}
-		path, _, _ := strings.Cut(c.Link.location, "?")
+		path, _, _ := strings.Cut(c.LoginURL.location, "?")
 		u, err := url.Parse(path)
 		if err != nil || u.Host != "" || path[0] != '/' || strings.HasPrefix(path, "//") || strings.ContainsAny(path, "\\\t") {
-			t.Errorf("%q may leave the host: %v", c.Link.location, err)
+			t.Errorf("%q may leave the host: %v", c.LoginURL.location, err)
 		}
 	})
 }

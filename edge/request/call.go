@@ -77,7 +77,7 @@ func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.Toke
 		c.flags |= wire.RequestServer
 	}
 
-	if c.TokenInCookie || c.Link != nil {
+	if c.TokenInCookie || c.LoginURL != nil {
 		return c.enterAsBrowser(claims)
 	}
 	return c.enterRoom(claims)
@@ -92,8 +92,8 @@ func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
 		return p
 	}
 
-	if c.Link != nil {
-		return c.Link.Exchange(time.Until(claims.Expires))
+	if c.LoginURL != nil {
+		return c.LoginURL.Exchange(time.Until(claims.Expires))
 	}
 	c.login = &Login{admitter: c.srv.deps.Admitter, token: strings.Clone(c.Token), expires: claims.Expires}
 	return nil

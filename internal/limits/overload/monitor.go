@@ -132,7 +132,7 @@ func (m *Monitor) updateOverloaded(delay time.Duration) {
 	}
 }
 
-// Collect emits the metrics of admission.
+// Collect emits the metrics of the intake of new clients.
 func (m *Monitor) Collect(emit metrics.Emit) {
 	metrics.Collect(emit, &metrics.Load{Busy: m.IsBusy(), Overloaded: m.IsOverloaded(), Waiting: m.slots.Waiting()})
 	metrics.Collect(emit, &m.counters)

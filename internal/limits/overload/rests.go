@@ -7,18 +7,19 @@ import (
 )
 
 const (
-	// workTime is the least time between two rests, so that admission always makes progress.
+	// workTime is the least time between two rests, so that the intake of new clients always makes progress.
 	workTime = 2 * time.Millisecond
 	// lateRest is the length of a rest while input is late. It leaves three quarters of the slots' time to connected clients.
 	lateRest = 3 * workTime
 
-	// quotaShare is the fraction of a CPU quota up to which admission continues at full speed. Above it, admission gets about leastShare.
+	// quotaShare is the fraction of a CPU quota up to which the intake of new clients continues at full speed. Above it, the
+	// intake gets about leastShare.
 	quotaShare = 0.8
 	leastShare = 0.1
 	// A rest for the quota stays well below the kernel's period, which is 100 ms by default, and below stuckAfter.
 	minRestLimit = 10 * time.Millisecond
 	maxRestLimit = 50 * time.Millisecond
-	// quotaRefresh is how soon admission follows a container that has been resized.
+	// quotaRefresh is how soon the intake of new clients follows a container that has been resized.
 	quotaRefresh = 5 * time.Second
 )
 
@@ -46,8 +47,8 @@ func (r *rests) left() time.Duration {
 	return r.end.Sub(now)
 }
 
-// Quota slows admission down before the process has used up its CPU quota. The kernel would then stop all threads for the rest of its
-// period, however many cores are idle.
+// Quota slows the intake of new clients down before the process has used up its CPU quota. The kernel would then stop all threads for
+// the rest of its period, however many cores are idle.
 type Quota struct {
 	read func() float64
 	used func() time.Duration
@@ -65,7 +66,7 @@ func NewQuota(read func() float64, used func() time.Duration) *Quota {
 	return &Quota{read: read, used: used, lastAt: time.Now(), lastUsed: used()}
 }
 
-// settle adds the processor time since its last call to the debt, and returns how long admission should rest.
+// settle adds the processor time since its last call to the debt, and returns how long the intake of new clients should rest.
 func (q *Quota) settle(now time.Time) time.Duration {
 	if q == nil {
 		return 0

@@ -50,29 +50,29 @@ func (n *Node) Serve(peer string, message []byte) ([]byte, error) {
 	}
 
 	n.mu.Lock()
-	var l *link
+	var e *exchange
 	t := n.topics[req.Topic]
 	if t != nil {
-		l = t.links[peer]
+		e = t.exchanges[peer]
 	}
 	n.mu.Unlock()
 
 	switch {
 	case t == nil:
 		return encode(response{Unwanted: true}, nil), nil
-	case l == nil || l.peer.Start != req.Start: // the peer would miss the records between its pull and the first push
+	case e == nil || e.peer.Start != req.Start: // the peer would miss the records between its pull and the first push
 		return nil, fmt.Errorf("replicate %s: this start of node %s is not known yet", t.name, peer)
 	}
 
-	resp, data, err := l.serve(req, data)
+	resp, data, err := e.serve(req, data)
 	if err != nil {
 		return nil, fmt.Errorf("replicate %s: %w", t.name, err)
 	}
 	return encode(resp, data), nil
 }
 
-func (l *link) serve(req request, data []byte) (response, []byte, error) {
-	t := l.topic
+func (e *exchange) serve(req request, data []byte) (response, []byte, error) {
+	t := e.topic
 	switch req.Verb {
 	case verbCompare:
 		own, err := t.log.Vector()
@@ -80,7 +80,7 @@ func (l *link) serve(req request, data []byte) (response, []byte, error) {
 	case verbPull:
 		page, err := t.log.Read(req.Seen, true)
 		if err == nil {
-			l.advance(page.Last) // the peer repeats a pull that fails
+			e.advance(page.Last) // the peer repeats a pull that fails
 		}
 		return response{More: page.More}, page.Data, err
 	case verbPush:
@@ -88,11 +88,11 @@ func (l *link) serve(req request, data []byte) (response, []byte, error) {
 			if t.log.Seen(origin) < after {
 				t.node.mu.Lock()
 				defer t.node.mu.Unlock()
-				l.startPull()
+				e.startPull()
 				return response{Gap: true}, nil, nil
 			}
 		}
-		return response{}, nil, t.log.Write(l.peer.Name, data)
+		return response{}, nil, t.log.Write(e.peer.Name, data)
 	}
 	return response{}, nil, fmt.Errorf("unknown verb %.32q", req.Verb)
 }

@@ -66,7 +66,7 @@ type Node struct {
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
-	mu     sync.Mutex // guards the maps, links and tasks of all topics, and is never held during I/O
+	mu     sync.Mutex // guards the maps, exchanges and tasks of all topics, and is never held during I/O
 	peers  map[string]Peer
 	topics map[string]*Topic
 }
@@ -85,7 +85,7 @@ func (n *Node) Add(name string, log Log) *Topic {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.topics[name] = &Topic{node: n, name: name, log: log, links: map[string]*link{}, pulling: make(chan struct{}, 1)}
+	n.topics[name] = &Topic{node: n, name: name, log: log, exchanges: map[string]*exchange{}, pulling: make(chan struct{}, 1)}
 	return n.topics[name]
 }
 
@@ -136,8 +136,8 @@ func (n *Node) repair() {
 
 	name := slices.Collect(maps.Keys(n.peers))[rand.N(len(n.peers))]
 	for _, t := range n.topics {
-		if l := t.links[name]; l != nil {
-			l.startPull()
+		if e := t.exchanges[name]; e != nil {
+			e.startPull()
 		}
 	}
 }

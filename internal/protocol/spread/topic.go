@@ -20,8 +20,8 @@ type Topic struct {
 	pulling  chan struct{} // allows one pull, because several would fetch the same records
 	failures atomic.Uint64
 
-	links   map[string]*link
-	backups []*link // nil after a change of the links
+	exchanges map[string]*exchange
+	backups   []*exchange // nil after a change of the exchanges
 }
 
 // Publish pushes this node's new records to all peers that want them. It does not block.
@@ -31,8 +31,8 @@ func (t *Topic) Publish() {
 	}
 	t.node.mu.Lock()
 	defer t.node.mu.Unlock()
-	for _, l := range t.links {
-		l.startPush()
+	for _, e := range t.exchanges {
+		e.startPush()
 	}
 }
 
@@ -47,8 +47,8 @@ func (t *Topic) BackUp() {
 	if t.backups == nil {
 		t.backups = t.backupsOf(t.node.self)
 	}
-	for _, l := range t.backups {
-		l.startPush()
+	for _, e := range t.backups {
+		e.startPush()
 	}
 }
 
@@ -59,9 +59,9 @@ func (t *Topic) Unreached() (peers []Peer) {
 	}
 	t.node.mu.Lock()
 	defer t.node.mu.Unlock()
-	for _, l := range t.links {
-		if l.unwanted || l.push.failing || l.pull.failing {
-			peers = append(peers, l.peer)
+	for _, e := range t.exchanges {
+		if e.unwanted || e.push.failing || e.pull.failing {
+			peers = append(peers, e.peer)
 		}
 	}
 	return peers
@@ -81,50 +81,50 @@ func (t *Topic) setPeers(peers map[string]Peer) {
 	defer t.node.mu.Unlock()
 
 	var gone []Peer
-	for name, l := range t.links {
-		if p, live := peers[name]; !live || p.Start != l.peer.Start {
-			l.close()
-			delete(t.links, name)
-			gone = append(gone, l.peer)
+	for name, e := range t.exchanges {
+		if p, live := peers[name]; !live || p.Start != e.peer.Start {
+			e.close()
+			delete(t.exchanges, name)
+			gone = append(gone, e.peer)
 		}
 	}
 
 	for name, p := range peers {
-		if t.links[name] != nil {
+		if t.exchanges[name] != nil {
 			continue
 		}
-		l := &link{topic: t, peer: p, sent: head} // the peer pulls the earlier records
-		l.ctx, l.close = context.WithCancel(t.node.ctx)
-		t.links[name] = l
-		l.startPull()
-		l.startPush() // for a record that was published since head was read
+		e := &exchange{topic: t, peer: p, sent: head} // the peer pulls the earlier records
+		e.ctx, e.close = context.WithCancel(t.node.ctx)
+		t.exchanges[name] = e
+		e.startPull()
+		e.startPush() // for a record that was published since head was read
 	}
 
 	t.backups = nil
 	for _, p := range gone {
-		for _, l := range t.backupsOf(p) {
-			l.startPull()
+		for _, e := range t.backupsOf(p) {
+			e.startPull()
 		}
 	}
 }
 
-// backupsOf returns the links to the peers that back up origin's records. It ranks the peers by a hash, so that all nodes find the same
+// backupsOf returns the exchanges with the peers that back up origin's records. It ranks the peers by a hash, so that all nodes find the same
 // backups, and it prefers other regions.
-func (t *Topic) backupsOf(origin Peer) []*link {
-	ranks := map[*link]uint64{}
-	var links []*link
-	for name, l := range t.links {
-		if l.unwanted || name == origin.Name {
+func (t *Topic) backupsOf(origin Peer) []*exchange {
+	ranks := map[*exchange]uint64{}
+	var exchanges []*exchange
+	for name, e := range t.exchanges {
+		if e.unwanted || name == origin.Name {
 			continue
 		}
 		sum := sha256.Sum256([]byte(origin.Name + "\x00" + name))
-		ranks[l] = binary.BigEndian.Uint64(sum[:]) >> 1
-		if l.peer.Region == origin.Region {
-			ranks[l] |= 1 << 63
+		ranks[e] = binary.BigEndian.Uint64(sum[:]) >> 1
+		if e.peer.Region == origin.Region {
+			ranks[e] |= 1 << 63
 		}
-		links = append(links, l)
+		exchanges = append(exchanges, e)
 	}
 
-	slices.SortFunc(links, func(a, b *link) int { return cmp.Compare(ranks[a], ranks[b]) })
-	return links[:min(backupCount, len(links))]
+	slices.SortFunc(exchanges, func(a, b *exchange) int { return cmp.Compare(ranks[a], ranks[b]) })
+	return exchanges[:min(backupCount, len(exchanges))]
 }

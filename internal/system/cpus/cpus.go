@@ -31,7 +31,7 @@ func Cores() int {
 	return runtime.GOMAXPROCS(0)
 }
 
-// Slots returns the number of cores that admission may use.
+// Slots returns the number of cores that the intake of new clients may use.
 func Slots() int { return max(Cores()/2, 1) }
 
 // Quota returns the CPU quota of the process's cgroup, in cores. It returns 0 if there is none, or if the machine has no more than that.

@@ -15,8 +15,8 @@ const (
 	warnAfter = 20 * time.Second
 )
 
-// link is the replication state of one topic with one run of a peer. Node.mu guards its mutable fields.
-type link struct {
+// exchange is the replication state of one topic with one run of a peer. Node.mu guards its mutable fields.
+type exchange struct {
 	topic *Topic
 	peer  Peer
 	ctx   context.Context // ends when the peer disappears
@@ -30,75 +30,75 @@ type link struct {
 // task is work that has a goroutine only while it is due. Requests during a run cause one further run.
 type task struct{ due, running, failing bool }
 
-func (l *link) startPush() {
-	if !l.unwanted {
-		l.start(&l.push, l.pushAll)
+func (e *exchange) startPush() {
+	if !e.unwanted {
+		e.start(&e.push, e.pushAll)
 	}
 }
 
-func (l *link) startPull() { l.start(&l.pull, l.pullAll) }
+func (e *exchange) startPull() { e.start(&e.pull, e.pullAll) }
 
-func (l *link) start(t *task, work func() error) {
+func (e *exchange) start(t *task, work func() error) {
 	t.due = true
-	if !t.running && l.ctx.Err() == nil {
+	if !t.running && e.ctx.Err() == nil {
 		t.running = true
-		l.topic.node.tasks.Go(func() { l.run(t, work) })
+		e.topic.node.tasks.Go(func() { e.run(t, work) })
 	}
 }
 
-func (l *link) run(t *task, work func() error) {
-	n := l.topic.node
+func (e *exchange) run(t *task, work func() error) {
+	n := e.topic.node
 	delay := minRetry
 	succeeded := time.Now()
 	warned := false
 
-	for err := error(nil); l.next(t, err); {
-		if err = work(); err == nil || l.ctx.Err() != nil {
+	for err := error(nil); e.next(t, err); {
+		if err = work(); err == nil || e.ctx.Err() != nil {
 			delay = minRetry
 			succeeded = time.Now()
 			warned = false
 			continue
 		}
 
-		l.topic.failures.Add(1)
+		e.topic.failures.Add(1)
 		if !warned && time.Since(succeeded) >= warnAfter {
 			warned = true
-			n.log.Warn("cannot exchange records with a peer; retrying", "records", l.topic.name, "peer", l.peer.Name, "err", err)
+			n.log.Warn("cannot exchange records with a peer; retrying", "records", e.topic.name, "peer", e.peer.Name, "err", err)
 		}
 
-		chans.Sleep(l.ctx, delay)
+		chans.Sleep(e.ctx, delay)
 		delay = backoff.Next(delay, minRetry, maxRetry)
 	}
 }
 
 // next reports whether the task must run again after a run that has returned err.
-func (l *link) next(t *task, err error) bool {
-	l.topic.node.mu.Lock()
-	defer l.topic.node.mu.Unlock()
+func (e *exchange) next(t *task, err error) bool {
+	e.topic.node.mu.Lock()
+	defer e.topic.node.mu.Unlock()
 	t.failing = err != nil
-	t.running = (t.due || t.failing) && l.ctx.Err() == nil
+	t.running = (t.due || t.failing) && e.ctx.Err() == nil
 	t.due = false
 	return t.running
 }
 
 // advance raises sent to at least seq. It returns sent, and whether the peer wants more.
-func (l *link) advance(seq uint64) (sent uint64, wanted bool) {
-	l.topic.node.mu.Lock()
-	defer l.topic.node.mu.Unlock()
-	l.sent = max(l.sent, seq)
-	return l.sent, !l.unwanted
+func (e *exchange) advance(seq uint64) (sent uint64, wanted bool) {
+	e.topic.node.mu.Lock()
+	defer e.topic.node.mu.Unlock()
+	e.sent = max(e.sent, seq)
+	return e.sent, !e.unwanted
 }
 
-func (l *link) pushAll() error {
-	log := l.topic.log
+func (e *exchange) pushAll() error {
+	log := e.topic.log
 	origin, head := log.Origin(), log.Seen(log.Origin())
 
-	for sent, wanted := l.advance(0); wanted && sent < head; {
+	for sent, wanted := e.advance(0); wanted && sent < head; {
 		page, err := log.Read(Vector{origin: sent}, false)
 		if err != nil || len(page.Data) == 0 {
 			return err
 		}
-		response, _, err := l.call(request{Verb: verbPush, Seen: Vector{origin: sent}}, page.Data)
+		response, _, err := e.call(request{Verb: verbPush, Seen: Vector{origin: sent}}, page.Data)
 		if err != nil {
 			return err
 		}
@@ -106,28 +106,28 @@ func (l *link) pushAll() error {
 		if response.Gap {
 			page.Last = head
 		}
-		sent, wanted = l.advance(page.Last)
+		sent, wanted = e.advance(page.Last)
 	}
 	return nil
 }
 
 // pullAll fetches the records that the peer has and this node lacks. It compares the vectors before it waits for its turn to pull, so
 // that a dead peer delays no other pull.
-func (l *link) pullAll() error {
-	log := l.topic.log
+func (e *exchange) pullAll() error {
+	log := e.topic.log
 	seen, err := log.Vector()
 	if err != nil {
 		return err
 	}
-	compared, _, err := l.call(request{Verb: verbCompare, Seen: seen}, nil)
+	compared, _, err := e.call(request{Verb: verbCompare, Seen: seen}, nil)
 	if err != nil || len(compared.Ahead) == 0 {
 		return err
 	}
 
 	select {
-	case l.topic.pulling <- struct{}{}:
-		defer func() { <-l.topic.pulling }()
-	case <-l.ctx.Done():
+	case e.topic.pulling <- struct{}{}:
+		defer func() { <-e.topic.pulling }()
+	case <-e.ctx.Done():
 		return nil
 	}
 
@@ -135,9 +135,9 @@ func (l *link) pullAll() error {
 		if seen, err = log.Vector(); err != nil || len(compared.Ahead.beyond(seen)) == 0 {
 			return err
 		}
-		response, data, err := l.call(request{Verb: verbPull, Seen: seen}, nil)
+		response, data, err := e.call(request{Verb: verbPull, Seen: seen}, nil)
 		if err == nil && len(data) > 0 {
-			err = log.Write(l.peer.Name, data)
+			err = log.Write(e.peer.Name, data)
 		}
 		if err != nil || !response.More {
 			return err
@@ -145,20 +145,20 @@ func (l *link) pullAll() error {
 	}
 }
 
-func (l *link) call(req request, data []byte) (resp response, _ []byte, err error) {
-	ctx, cancel := context.WithTimeout(l.ctx, callTimeout)
+func (e *exchange) call(req request, data []byte) (resp response, _ []byte, err error) {
+	ctx, cancel := context.WithTimeout(e.ctx, callTimeout)
 	defer cancel()
 
-	t := l.topic
+	t := e.topic
 	req.Topic = t.name
 	req.Start = t.node.start.Load()
-	if data, err = l.peer.Call(ctx, encode(req, data)); err == nil {
+	if data, err = e.peer.Call(ctx, encode(req, data)); err == nil {
 		data, err = decode(data, &resp)
 	}
 
 	if resp.Unwanted {
 		t.node.mu.Lock()
-		l.unwanted = true
+		e.unwanted = true
 		t.backups = nil
 		t.node.mu.Unlock()
 	}
