@@ -26,7 +26,7 @@ type outbox struct {
 
 	mu               sync.Mutex // guards the fields below
 	controlFrames    []byte     // whole frames that wait for the next batch
-	unreliableFrames []byte     // unreliable messages that wait for the next batch; emptied when a message would take it beyond maxUnreliableBytes
+	unreliableFrames []byte     // the same for unreliable messages; emptied when a message would take it beyond maxUnreliableBytes
 	seq              uint64     // number of the last unreliable message; each connection starts at 1
 }
 

@@ -74,7 +74,7 @@ func (p *postReceiver) begin(q *request) {
 	p.requests.respondAfterCommit(q)
 }
 
-// senderOf returns the description of a batch's sender. If the sender's SDK or node is too old to send one, the sender's name gives the kind.
+// senderOf describes a batch's sender. If the sender's SDK or node is too old to send a description, the sender's name gives the kind.
 func (p *postReceiver) senderOf(q *request) wire.PostSender {
 	if sender := wire.PostSenderOf(&q.head); sender != nil {
 		return *sender
@@ -133,7 +133,7 @@ func (p *postReceiver) takesPosts() bool {
 	return p.inPhase(phaseActive) && !p.b.messagesStopped.Load()
 }
 
-// handle processes one post, and sets the outcome and the detail of the batch's answer. finished is false if the sender must repeat the post.
+// handle processes one post, and sets the outcome and detail of the batch's answer. finished is false if the sender must repeat the post.
 func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
 	isNew, outcome := p.senders.Check(b.Sender, post)
 	if !isNew {

@@ -154,8 +154,8 @@ func (s *postSender) update() {
 	s.reportFailure()
 }
 
-// wantReminder asks the cluster for a reminder if the room has posts. It does not wait for their commit, because a backend that stops cannot
-// get a reminder any more. It ignores the uncommitted posts of a room that has accepted no one, because that room may never commit.
+// wantReminder asks the cluster for a reminder if the room has posts. It does not wait for their commit, because a backend that stops
+// cannot get a reminder any more. It ignores the uncommitted posts of a room that has accepted no one, because that room may never commit.
 func (s *postSender) wantReminder() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

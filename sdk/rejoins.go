@@ -20,7 +20,8 @@ type rejoins struct {
 	done    bool                  // the handler has run, or never will
 }
 
-// playerOf returns the stored identity of a client's player. If the client has a user, only the user counts, who may return with another client.
+// playerOf returns the stored identity of a client's player. If the client has a user, only the user ID counts, because the user may
+// return with another client.
 func playerOf(c clientKey) store.Player {
 	if c.User != "" {
 		c.ID = wire.ClientID{}

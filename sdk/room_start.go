@@ -12,7 +12,8 @@ import (
 
 // This file has the steps of a room's start in their order. room_life.go continues with the rest of its life.
 
-// loadFor records what kind of caller o is, and starts the expiry if o is a request or anonymous. It runs on the tunnel's reader before the load.
+// loadFor records which kind of caller loads the room, and starts the expiry if o is a request or anonymous. It runs on the tunnel's
+// reader before the load.
 func (r *Room) loadFor(o *tunnel.Session) {
 	var join wire.JoinBody
 	var head wire.RequestHead
@@ -39,7 +40,8 @@ func (r *Room) loadFor(o *tunnel.Session) {
 	r.startExpiry()
 }
 
-// checkLoader marks the room as unwanted if it has no handler for the request or post that has loaded it. It is then neither stored nor kept.
+// checkLoader marks the room as unwanted if it has no handler for the request or post that has loaded it. Such a room is neither stored
+// nor kept.
 func (r *Room) checkLoader() {
 	h := r.handlers()
 	if r.life.loader == byRequest && h.Request == nil || r.life.loader == byPost && (h.Post == nil || r.stored == nil) {

@@ -23,8 +23,8 @@ const (
 // warnSecretWasCleaned warns once per process, because a server issues many tokens.
 var warnSecretWasCleaned = sync.OnceFunc(func() { slog.Warn(secretWasCleaned) })
 
-// attachedReadings maps a text to the reading with which a backend of this process last attached. IssueToken contacts no node,
-// so it follows that backend to its app.
+// attachedReadings maps a configured secret to the reading with which a backend of this process last attached. IssueToken contacts no node,
+// so it uses this map to sign for that backend's app.
 var attachedReadings sync.Map
 
 // cleanText returns the text of a file as the command line reads it. It returns undecodable text unchanged.
@@ -36,16 +36,17 @@ func cleanText(text string) string {
 	return usertext.Trim(clean)
 }
 
-// secretReadings lists the secrets that a text may stand for, the likeliest first. The others can belong to an app that exists
-// already. sdk/js/backend/secret.js has the same rules.
+// secretReadings lists the secrets that a configured text may stand for, such as the text with and without white space. The likeliest
+// comes first. The other readings can belong to an app that exists already. sdk/js/backend/secret.js has the same rules.
 type secretReadings []Secret
 
-// readSecret returns no readings for a blank text.
+// readSecret returns the readings of a configured secret. A blank text has none.
 func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	raw := string(secret)
 	clean := cleanText(raw)
 	trimmed := strings.TrimSpace(raw)
 	texts := []string{clean, raw, trimmed, string([]rune(trimmed))} // JSON replaces invalid bytes on their way to the admin API
+
 	switch {
 	case exact && raw != "":
 		return secretReadings{secret}
@@ -54,6 +55,7 @@ func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	case !utf8.ValidString(clean): // random bytes resemble white space only by chance
 		texts[0], texts[1] = texts[1], texts[0]
 	}
+
 	for _, text := range texts {
 		if !slices.Contains(readings, Secret(text)) {
 			readings = append(readings, Secret(text))

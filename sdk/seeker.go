@@ -20,7 +20,8 @@ import (
 // This file finds the nearest node for a backend. sdk/js/backend/network/seeker.js has the same rules.
 
 const (
-	// probeDelay is the pause between a handshake and its probe. An immediate probe would wait for the node's work, or for a proxy's delayed ACK.
+	// probeDelay is the pause between a handshake and its probe. An immediate probe would wait for the node's work, or for a proxy's
+	// delayed ACK.
 	probeDelay = 100 * time.Millisecond
 	// pauseTimeout exceeds the time within which a node answers a request for a pause.
 	pauseTimeout = 7 * time.Second
@@ -83,7 +84,7 @@ func (s *seeker) stop() {
 	}
 }
 
-// round probes the nodes that are due. If one qualifies for a move, round pauses the tunnel's requests and returns a connection to that node.
+// round probes the nodes that are due. If one qualifies for a move, round pauses the tunnel's requests and returns a connection to it.
 func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	if s.old.tun.LeastRTT() == 0 {
 		s.timer.Reset(homing.Interval)

@@ -34,7 +34,7 @@ type Session struct {
 	joinBody []byte        // the encoded wire.JoinBody of the latest channel
 	joined   bool          // Join has succeeded, and the session has not left
 	kicked   bool          // the backend has closed the session; never cleared
-	left     bool          // the session has ended, and is no longer among its room's; never cleared
+	left     bool          // the session has ended, and is no longer among its room's sessions; never cleared
 	ending   tunnel.Ending // from the node's last Close frame, or zero
 	sent     resend.Buffer
 	lost     lostMessages
@@ -196,10 +196,12 @@ func (s *Session) closeLocked(code wire.Code, reason string) error {
 	case r.att == nil || s.att != r.att && s.att != nil:
 		return ErrDetached
 	}
+
 	waits := s.delayed.take(code, reason)
 	if waits {
 		return nil
 	}
+
 	end := event{kind: evClose, att: r.att, session: s, channel: s.channel}
 	s.closeChannels(code, reason)
 	if s.joined { // otherwise Join runs again for a returning client
@@ -223,8 +225,8 @@ func (s *Session) closeChannels(code wire.Code, reason string) {
 	}
 }
 
-// delayedClose postpones a call of Session.Close in Handlers.Error until the failed message is acknowledged. Otherwise its sender would
-// take for lost what the room has counted as handled. Room.mu guards it.
+// delayedClose postpones a call of Session.Close in Handlers.Error until the failed message is acknowledged. Otherwise the sender would
+// consider a message lost that the room has counted as handled. Room.mu guards it.
 type delayedClose struct {
 	delays bool        // Handlers.Error runs for one of the session's messages
 	close  *CloseError // nil unless a close waits. The session's further messages are then dropped
@@ -236,7 +238,7 @@ func (s *Session) delayClose() {
 	s.delayed.delays = true
 }
 
-// take reports whether a close must wait.
+// take records a close if closes are being delayed, and reports whether the close must wait.
 func (d *delayedClose) take(code wire.Code, reason string) (waits bool) {
 	if d.delays && d.close == nil {
 		d.close = &CloseError{Code: code, Reason: reason}
@@ -254,6 +256,7 @@ func (s *Session) closeAfterAck() {
 	if delayed == nil {
 		return
 	}
+
 	r.worker.sendAcks()
 	r.commits.Hurry()
 	r.commits.After(func(bool) {

@@ -46,6 +46,7 @@ func (s *Session) handleOpen(e *event) {
 	if !current {
 		return
 	}
+
 	// Run Join even if the session has moved to another channel, because the inbox may still have messages from the old
 	// channel.
 	if !joined {
@@ -58,11 +59,13 @@ func (s *Session) handleOpen(e *event) {
 			s.refuseUnclaimed(e.att)
 			return
 		}
+
 		r.trace.begin(wire.HandlerJoin, s.client, 0)
 		mayJoin := s.awaitTurn(e.att) // the upgrade may have waited for the tunnel
 		if !mayJoin {
 			return
 		}
+
 		r.setJoining(s)
 		defer r.setJoining(nil)
 		s.setConnected(true)
@@ -80,6 +83,7 @@ func (s *Session) handleOpen(e *event) {
 	} else {
 		s.reconnect()
 	}
+
 	r.withUplink(e.att, func(up tunnel.Uplink) {
 		if s.joined || !s.isCurrent(e.att) {
 			return
@@ -90,6 +94,7 @@ func (s *Session) handleOpen(e *event) {
 			up.Join(channel)
 		}
 	})
+
 	r.mu.Lock()
 	aborted := !joined && !s.joined && r.life.phase == phaseActive
 	r.mu.Unlock()
@@ -114,8 +119,8 @@ func (s *Session) refuseUnclaimed(att *attachment) {
 	}
 }
 
-// storeNewRoom follows a join of a room that has accepted no one. It starts the first commit if the room has accepted this client, or
-// if a client with a token has changed it, as a count of wrong passwords does.
+// storeNewRoom runs after a join of a room that had accepted no one. It starts the first commit if the room has accepted this client, or
+// if a client with a token has changed the room, for example by raising a count of wrong passwords.
 func (s *Session) storeNewRoom() {
 	r := s.room
 	before := r.worker.beforeJoin
@@ -138,13 +143,15 @@ func (s *Session) acceptUpgrade() {
 	if req == nil || s.resumed || s.room.b.cfg.ManualUpgrade {
 		return
 	}
+
 	head := wire.ResponseHead{Status: http.StatusSwitchingProtocols}
 	if first, _, _ := strings.Cut(req.Header.Get("Sec-WebSocket-Protocol"), ","); first != "" {
 		head.Headers = wire.AppendHeader(nil, "Sec-WebSocket-Protocol", strings.TrimSpace(first))
 	}
-	if head.Check() != nil { // a subprotocol of 20 KiB
+	if head.Check() != nil { // the subprotocol is too large for a response head
 		head.Headers = nil
 	}
+
 	_ = s.room.send(s, 0, false, func() { // fails only if the session has ended
 		if s.sent.Last() == 0 { // Join runs again if the tunnel has closed during the first call
 			s.sendReliable(head.Append(nil))
@@ -177,9 +184,11 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	if len(s.withheld) > 0 { // these messages share one event
 		r.worker.awaitLease()
 	}
+
 	r.mu.Lock()
 	current := s.isCurrent(e.att) && s.joined
 	r.mu.Unlock()
+
 	reliable := e.kind == evData
 	var err error
 	if current && (e.seq > s.lastHandled || !reliable) {
@@ -194,10 +203,12 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 		// Mark the message as handled even after a panic, because a resend would panic again.
 		s.lastHandled = max(s.lastHandled, e.seq)
 	}
+
 	failed := errors.Is(err, errPanic)
 	if failed {
 		r.commits.RecordFailure(s.client, e.seq)
 	}
+
 	if reliable && current {
 		if failed || skipped || r.commits.HasFailed(s.client, e.seq) {
 			s.reportLost(e.seq)
@@ -211,6 +222,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	if reliable {
 		r.returnCredit(e.att, len(payload))
 	}
+
 	if err != nil {
 		s.closeAfterAck()
 	}
@@ -220,7 +232,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 }
 
-// callMessage is like failures.call, with fewer frames. Otherwise each new worker would have to grow its stack once more.
+// callMessage is like failures.call, with fewer stack frames. Otherwise each new worker would have to grow its stack once more.
 func (s *Session) callMessage(payload []byte) error {
 	r := s.room
 	p := r.failures.catch(wire.HandlerMessage, func() {
@@ -241,7 +253,7 @@ func (s *Session) reportLost(seq uint64) {
 	s.lost.add(seq)
 }
 
-// sendLost must precede the acknowledgement of message acked. The caller holds s.room.mu.
+// sendLost sends the notices of lost messages that must precede the acknowledgement of message acked. The caller holds s.room.mu.
 func (s *Session) sendLost(acked uint64) {
 	if len(s.lost.seqs) == 0 || !s.att.tun.SupportsOutcomes() {
 		s.lost.skipAll()
@@ -292,6 +304,7 @@ func (s *Session) handleWithheld(end *event) {
 func (s *Session) handleClose(e *event) {
 	r := s.room
 	s.handleWithheld(e)
+
 	r.mu.Lock()
 	if r.att == e.att {
 		r.up.CloseSession(e.channel, s.sent.Last()+1, wire.CodeNormal, "")
@@ -306,6 +319,7 @@ func (s *Session) handleClose(e *event) {
 		s.awaitResume()
 	}
 	r.mu.Unlock()
+
 	if dropped {
 		s.disconnect()
 	}
@@ -321,6 +335,7 @@ func (s *Session) remove(resumed func() bool) {
 		r.mu.Unlock()
 		return
 	}
+
 	removed := r.sessions.remove(s)
 	if removed {
 		r.expiry.lastUsed = time.Now()
@@ -332,6 +347,7 @@ func (s *Session) remove(resumed func() bool) {
 	joined := s.joined
 	s.joined = false
 	r.mu.Unlock()
+
 	if joined {
 		s.callLeave()
 	} else {
@@ -345,7 +361,8 @@ func (s *Session) callLeave() {
 	s.call(wire.HandlerLeave, wire.HandlerLeave, s.room.handlers().Leave)
 }
 
-// call runs an optional handler, which the node knows as traced while it runs, and as failed after a panic.
+// call runs an optional handler. traced is the name under which the trace announces it to the node, and failed is the name under which
+// a panic is reported.
 func (s *Session) call(traced, failed wire.Handler, handler func(*Room, *Session)) {
 	if handler == nil {
 		return

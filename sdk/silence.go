@@ -23,8 +23,8 @@ const (
 // silenceWatch notices within 3 seconds that the node of a busy client has fallen silent. If a tick passes without input, it
 // sends a heartbeat and waits for any byte. An idle client has no running timer, and is checked only with its regular heartbeat.
 //
-// A message that the client sends after a quiet time is lone. It is watched only until the node is heard, and its reply is not
-// watched. Any further message makes the client busy.
+// A message that the client sends after a quiet time is called lone. It is watched only until any input from the node arrives, and its
+// reply is not watched. Any further message makes the client busy.
 //
 // The watch counts ticks instead of elapsed time, so that a pause of this process does not look like a silent node.
 type silenceWatch struct {
@@ -63,6 +63,7 @@ func (w *silenceWatch) use(sending bool) (lone bool) {
 	if w.used.Load() {
 		return false
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	quiet := time.Since(w.lastUse) > watchTicks*silenceTick
@@ -70,6 +71,7 @@ func (w *silenceWatch) use(sending bool) (lone bool) {
 	isReply := !sending && !quiet && w.replyDue
 	w.lastUse = time.Now()
 	w.replyDue = lone
+
 	if isReply {
 		return false
 	}
@@ -79,6 +81,7 @@ func (w *silenceWatch) use(sending bool) (lone bool) {
 			w.answerIn = 0
 		}
 	}
+
 	w.used.Store(!lone)
 	w.startLocked()
 	return lone
@@ -110,18 +113,21 @@ func (w *silenceWatch) startLocked() {
 // tick reports whether the node is silent.
 func (w *silenceWatch) tick() (silent bool) {
 	if !w.heard.Load() {
-		runtime.Gosched() // timers overtake the queue of an overloaded process, in which the writer or the reader may be waiting
+		runtime.Gosched() // in an overloaded process, a timer can run ahead of the waiting writer or reader, so let them go first
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped {
 		return false
 	}
+
 	w.ticksLeft--
 	used := w.used.Swap(false)
 	if used {
 		w.ticksLeft = watchTicks
 	}
+
 	heard := w.heard.Swap(false)
 	switch {
 	case heard || !w.reading.Load():
@@ -134,6 +140,7 @@ func (w *silenceWatch) tick() (silent bool) {
 	default:
 		w.answerIn -= silenceTick
 	}
+
 	if w.ticksLeft > 0 || w.answerIn > 0 {
 		w.timer.Reset(silenceTick)
 	} else {

@@ -105,7 +105,7 @@ func (s *stalls) remove(r *roomEnv, st *stall) {
 	}
 }
 
-// watch calls check periodically and writes the log. It runs while there is a stall or an unwritten line, and at most until the backend stops.
+// watch calls check periodically and writes the log. It runs while there is a stall or an unwritten line, unless the backend stops.
 func (s *stalls) watch() {
 	tick := time.NewTicker(stallCheckInterval)
 	defer tick.Stop()

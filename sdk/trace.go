@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// A room stops announcing its calls once that has cost it one part in traceShare of the trace's length.
+	// A room stops announcing its calls once the announcements have taken 1/traceShare of the trace's duration.
 	traceShare = 60
-	// minTraceCost is the least that an announcement counts, which limits the calls of a trace.
+	// minTraceCost is the minimum that an announcement is charged, which limits the number of announced calls in a trace.
 	minTraceCost = 500 * time.Microsecond
 	// Each client's first reliable messages are announced at any cost: one for each firstMessageTime of the trace. A message that has
 	// crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
@@ -26,8 +26,8 @@ const (
 type roomTrace struct {
 	env        *roomEnv    // nil until the frame that loads the room has arrived
 	id         wire.RoomID // never changes
-	epoch      wire.Epoch  // the same
-	on         atomic.Bool // until may lie ahead; it spares an untraced room the lock
+	epoch      wire.Epoch  // never changes
+	on         atomic.Bool // the trace may still be running; an untraced room reads only this flag, and takes no lock
 	hasSkipped atomic.Bool // skipped is not empty
 	failed     atomic.Bool // reportFailure has sent its frame
 	told       *attachment // the tunnel that knows of a call which has not ended, or nil; owned by the room's worker
@@ -37,9 +37,9 @@ type roomTrace struct {
 	allowance     time.Duration     // what further announcements may cost
 	firstMessages int               // how many reliable messages of each client are announced at any cost
 	messages      map[clientKey]int // how many reliable messages each client has sent during the trace
-	skipped       []skippedMessage  // those that have crashed backends
+	skipped       []skippedMessage  // the messages that have crashed backends
 	failedAlarm   int64             // the time of an alarm that has crashed backends, or 0
-	alarmCrashes  uint8             // how many it has crashed
+	alarmCrashes  uint8             // how many backends that alarm has crashed
 }
 
 type skippedMessage struct {
@@ -69,12 +69,13 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	}
 }
 
-// begin announces a handler that is about to start. It waits for the write, so the caller must check afterwards that the room
-// is still its own.
+// begin announces a handler that is about to start. It waits for the write, so the caller must check afterwards that the backend
+// still has the room.
 func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !t.on.Load() && handler != wire.HandlerAlarm {
 		return
 	}
+
 	t.end()
 	isEssential, isAffordable := t.weigh(handler, from, index)
 	if !isEssential && !isAffordable {
@@ -84,6 +85,7 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !att.tun.SupportsTraces() {
 		return
 	}
+
 	t.told = att
 	start := time.Now()
 	hadLease := t.env.hasLease()
@@ -91,6 +93,7 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 		Kind: wire.TraceStart, Room: t.id, Epoch: t.epoch, Code: uint16(handler), Index: index, Client: from.ID, User: from.User,
 	})
 	att.tun.FlushNow()
+
 	if !isEssential {
 		t.charge(time.Since(start))
 	}
@@ -130,7 +133,8 @@ func (t *roomTrace) end() {
 	}
 }
 
-// reportFailure tells the node which handler's failure is about to end the room. Later failures follow from the first one.
+// reportFailure tells the node which handler's failure is about to end the room. It reports only the first failure, because later ones
+// follow from it.
 func (t *roomTrace) reportFailure(handler wire.Handler) {
 	att := t.env.lastTunnel()
 	if !att.tun.SupportsTraces() {

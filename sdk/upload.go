@@ -95,6 +95,7 @@ func (u *upload) add(message []byte) error {
 	case message[0] == wire.BodyEnd:
 		return u.addEnd(message[1:])
 	}
+
 	part := message[1:]
 	switch received := u.received + int64(len(part)); {
 	case u.length >= 0 && received > u.length:
@@ -102,6 +103,7 @@ func (u *upload) add(message []byte) error {
 	case received-u.read > wire.MaxWindow+wire.RequestWindow:
 		return errWindowIgnored
 	}
+
 	u.buffer.write(part)
 	u.received += int64(len(part))
 	u.acks.add(len(message), u.received)
@@ -156,9 +158,10 @@ func (u *upload) tryRead(p []byte) (n int, deadline time.Time, err error) {
 	case hasExpired(u.deadline):
 		return 0, deadline, os.ErrDeadlineExceeded
 	}
+
 	ready := int(u.received - u.read)
 	if !u.complete && u.received == u.length {
-		ready-- // a server would take the last byte for the end
+		ready-- // hold back the last byte until the body is complete, because a server would take it for the end
 	}
 	n = min(len(p), ready)
 	u.buffer.read(p[:n])
@@ -166,8 +169,8 @@ func (u *upload) tryRead(p []byte) (n int, deadline time.Time, err error) {
 	return n, u.deadline, nil
 }
 
-// acknowledge queues an Ack if one is due, and reports whether it has. The lock keeps the Ack from following fail, after which
-// another session may have the channel's number.
+// acknowledge queues an Ack if one is due, and reports whether it has. It holds the lock so that no Ack follows a call of fail, after
+// which another session may have the channel's number.
 func (u *upload) acknowledge() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -105,7 +105,7 @@ func (b *uploadBudget) enforce() {
 	}
 }
 
-// longestIdle ignores the uploads that use no memory.
+// longestIdle returns the upload that has not been read for the longest time, or nil. It ignores the uploads that use no memory.
 func (b *uploadBudget) longestIdle() (longest *upload) {
 	var since time.Time
 	for key := range b.open.Range {

@@ -77,10 +77,12 @@ func StartWith(t testing.TB, cfg Config) *App {
 	if cfg.Timeout < 0 {
 		t.Fatalf("sdktest: Config.Timeout must not be negative, got %v", cfg.Timeout)
 	}
+
 	node, err := sharedNode()
 	if err != nil {
 		t.Fatalf("sdktest: start a node: %v", err)
 	}
+
 	a := &App{t: t, cfg: cfg, node: node, markers: newMarkers()}
 	a.journal = newJournal(t, cmp.Or(cfg.Timeout, defaultTimeout), cfg.AllowFailures)
 	client := &http.Client{
@@ -88,6 +90,7 @@ func StartWith(t testing.TB, cfg Config) *App {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	a.Access = sdk.FetchConfig{URL: "http://" + node.Client[0], Secret: sdk.Secret(rand.Text()), HTTPClient: client}
+
 	t.Cleanup(a.close)
 	a.startBackend()
 	return a
@@ -145,8 +148,11 @@ func (a *App) addressAsUser(room, user string, req *http.Request) *http.Request 
 	target, err := url.Parse(a.Access.URL + "/room/" + url.PathEscape(room) + "/" + path)
 	a.check("address a request", err)
 	target.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&token="+a.token(sdk.UserToken{User: user, Name: user}), "&")
+
 	out := req.Clone(req.Context())
-	out.URL, out.Host, out.RequestURI = target, "", ""
+	out.URL = target
+	out.Host = ""
+	out.RequestURI = ""
 	return out
 }
 
@@ -156,17 +162,20 @@ func (a *App) Do(room string, f func(r *sdk.Room)) {
 	a.t.Helper()
 	visit := a.backend().newVisit()
 	defer visit.end()
+
 	var answered bool
 	var failure error
 	go func() {
 		err := visit.request(a.t.Context(), a.Access, room)
 		a.journal.update(func() { answered, failure = true, err })
 	}()
+
 	what := fmt.Sprintf("a function to run in room %q", room)
 	a.journal.until(what, func() bool { return visit.room != nil || answered })
 	if visit.room != nil {
 		f(visit.room)
 	}
+
 	visit.end()
 	a.journal.until(what, func() bool { return answered })
 	a.check(fmt.Sprintf("run a function in room %q", room), failure)
@@ -176,6 +185,7 @@ func (a *App) Do(room string, f func(r *sdk.Room)) {
 func (a *App) FireAlarm(room string) {
 	a.t.Helper()
 	b := a.backend()
+
 	var loaded *sdk.Room
 	var earlierRuns int
 	var err error
@@ -189,6 +199,7 @@ func (a *App) FireAlarm(room string) {
 		err = r.SetAlarm(time.Now())
 	})
 	a.check("fire the alarm", err)
+
 	a.journal.until(fmt.Sprintf("the alarm of room %q", room), func() bool { return slices.Contains(b.alarmRuns[earlierRuns:], loaded) })
 	if loaded.Context().Err() == nil { // Do would bring a deleted room back
 		a.Do(room, func(*sdk.Room) {})
@@ -240,9 +251,11 @@ func (a *App) startBackend() {
 	if cfg.Store == nil && savesRooms(handlers) {
 		cfg.Store = &a.memory
 	}
+
 	b := newBackend(a.journal, a.markers, &a.written, handlers)
 	a.check("start the backend", b.start(a.node.Tunnel[0], cfg, a.cfg.ManualTicks))
 	a.backends = append(a.backends, b)
+
 	a.journal.until("the backend to attach", func() bool { return b.attached || b.stopped })
 	var failure error
 	a.journal.update(func() { failure = b.err })

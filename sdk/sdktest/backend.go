@@ -15,15 +15,15 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// grace is the shortest time after which a node gives a crashed backend's rooms away.
+// grace is the shortest possible grace period, after which a node gives a crashed backend's rooms away.
 const grace = 200 * time.Millisecond
 
-// backend is one life of a test's backend, from its start to its crash. It stands between a real backend and its node, store and
-// handlers, so only its ticks and posts need a hook in the SDK.
+// backend is one run of a test's backend, from its start to its crash. It intercepts a real backend's connection to its node, its store
+// and its handlers, so only ticks and posts need a hook in the SDK.
 type backend struct {
 	journal  *journal
 	markers  *markers
-	handlers sdk.Handlers // the user's
+	handlers sdk.Handlers // as the test has passed them
 	written  *writtenRooms
 	hurry    stepping.HurryPosts // set before the backend attaches
 	store    store.Bucket        // nil without one; it outlasts the crash
@@ -39,7 +39,7 @@ type backend struct {
 	connected map[*sdk.Session]bool // the sessions that the handlers know to be connected
 	visits    map[string]*visit
 	alarmRuns []*sdk.Room        // the rooms whose handler Alarm has ended, once for each run
-	lostRooms []*sdk.Room        // in the crash
+	lostRooms []*sdk.Room        // the rooms that the crash has ended, for which dispose calls Gone
 	goneRooms map[*sdk.Room]bool // the rooms whose handler Gone has ended
 	loops     map[*sdk.Room]gameLoops
 }
@@ -58,6 +58,7 @@ func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) er
 		return err
 	}
 	b.relay = relay
+
 	running, err := sdk.NewBackend(b.configure(cfg), b.observedHandlers())
 	if err != nil {
 		relay.cut()
@@ -65,12 +66,14 @@ func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) er
 		return err
 	}
 	b.store = cfg.Store
+
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
 	ctx = stepping.WithHurry(ctx, &b.hurry)
 	if manualTicks {
 		ctx = stepping.WithDriver(ctx, b.takeOverLoop)
 	}
+
 	go func() {
 		err := running.Run(ctx)
 		j.update(func() { b.stopped, b.err = true, err })
@@ -79,11 +82,15 @@ func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) er
 }
 
 func (b *backend) configure(cfg sdk.BackendConfig) sdk.BackendConfig {
-	cfg.Addrs, cfg.FixedAddrs, cfg.Plain, cfg.Grace = []string{b.relay.Addr().String()}, true, true, grace
+	cfg.Addrs = []string{b.relay.Addr().String()}
+	cfg.FixedAddrs = true
+	cfg.Plain = true
+	cfg.Grace = grace
 	cfg.StayAtNode = true
 	if cfg.Store != nil {
 		cfg.Store = bucketUntilCrash{cfg.Store, &b.crashed, b.written}
 	}
+
 	onAttached, onDetached := cfg.OnAttached, cfg.OnDetached
 	cfg.OnAttached = func(addr string) {
 		if onAttached != nil {
@@ -97,6 +104,7 @@ func (b *backend) configure(cfg sdk.BackendConfig) sdk.BackendConfig {
 		}
 		b.journal.update(func() { b.attached = false })
 	}
+
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.NewTextHandler(writerFunc(b.log), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
@@ -121,8 +129,8 @@ func (b *backend) connections(user string) (n int) {
 	return n
 }
 
-// flush waits until the node has all that the finished handlers have sent. It would otherwise blame them for repeated crashes, and
-// refuse their players. The first data may be older than this call.
+// flush waits until the node has all that the finished handlers have sent. The node would otherwise blame those handlers for repeated
+// crashes, and refuse their players. flush waits for two writes of the relay, because the first one may have begun before this call.
 func (b *backend) flush() {
 	b.journal.t.Helper()
 	var target int
@@ -134,12 +142,13 @@ func (b *backend) flush() {
 func (b *backend) crash() {
 	b.relay.cut()
 	b.crashed.Store(true)
-	// A backend that still believes in its tunnel would spend seconds on an orderly stop.
+	// Wait for the detach, because a backend that still considers its tunnel open would spend seconds on an orderly stop.
 	b.journal.wait(b.journal.deadline(), func() bool { return !b.attached })
 	b.stop()
 }
 
-// dispose waits for a crashed backend, and lets Gone stop the goroutines that the end of a process would have stopped.
+// dispose waits until a crashed backend has stopped. It then calls Gone for the lost rooms, so that Gone can stop the goroutines that the
+// end of a real process would have stopped.
 func (b *backend) dispose() {
 	j := b.journal
 	j.t.Helper()

@@ -10,7 +10,7 @@ import (
 
 var errCrashed = errors.New("the backend has crashed")
 
-// bucketUntilCrash is one backend's way to the store.
+// bucketUntilCrash is one backend's view of the store. Each call fails once that backend has crashed.
 type bucketUntilCrash struct {
 	bucket  store.Bucket
 	crashed *atomic.Bool

@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// observedHandlers returns the handlers for the SDK. They tell the test what has run, and call none of the user's after the crash.
-// A crashed backend has no lease, so the SDK itself starts no others.
+// observedHandlers returns the handlers for the SDK. They tell the test what has run, and call none of the user's handlers after the crash.
+// The remaining handlers need no wrapper, because a crashed backend has no lease, so the SDK does not start them.
 func (b *backend) observedHandlers() sdk.Handlers {
 	h := b.handlers
 	h.Kinds = nil
@@ -38,10 +38,14 @@ func savesRooms(h sdk.Handlers) bool {
 }
 
 func (b *backend) observe(h sdk.Handlers) sdk.Handlers {
-	h.Join, h.Request, h.Error, h.Gone = b.join, b.request, b.handleFailure, b.gone
+	h.Join = b.join
+	h.Request = b.request
+	h.Error = b.handleFailure
+	h.Gone = b.gone
 	h.Reconnect = b.track(h.Reconnect, true)
 	h.Disconnect = b.track(h.Disconnect, false)
 	h.Leave = b.track(h.Leave, false)
+
 	if h.Message != nil {
 		h.Message = b.markers.hideFrom(h.Message)
 	}
@@ -63,7 +67,8 @@ func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
 			return err
 		}
 	}
-	// The session counts from a later turn of its room. If Join has closed it, it has left by then.
+
+	// Count the session only in a later event of its room. If Join has closed the session, it has left by then.
 	go r.Do(func() {
 		b.setConnected(s, s.Connected())
 		b.markers.sendTo(s) // App.deliver may be waiting for a player whose room a tick has released
@@ -124,6 +129,7 @@ func (b *backend) handleFailure(r *sdk.Room, f sdk.Failure) (recovery sdk.Recove
 	if b.crashed.Load() {
 		return sdk.Reload
 	}
+
 	defer func() { // also if that handler panics
 		if recovery != sdk.Continue || slices.Contains([]string{"NewRoom", "Load", "Save"}, f.Handler) {
 			b.journal.handlerFailed(r, f)
@@ -133,6 +139,7 @@ func (b *backend) handleFailure(r *sdk.Room, f sdk.Failure) (recovery sdk.Recove
 			b.setConnected(f.Session, f.Handler == "Reconnect")
 		}
 	}()
+
 	if b.handlersOf(r).Error == nil {
 		return sdk.Reload
 	}

@@ -64,7 +64,7 @@ func (j *journal) noteLocked(s *section, line string) {
 
 func (j *journal) log(line string) { j.note(j.backend, line) }
 
-// handlerFailed records a failure, which ends the test unless that expects it.
+// handlerFailed records a handler's failure, which ends the test unless Config.AllowFailures is set.
 func (j *journal) handlerFailed(r *sdk.Room, f sdk.Failure) {
 	problem := fmt.Sprintf("%s of room %q has failed: %v", f.Handler, r.Name(), f.Err)
 	j.log(problem)
@@ -77,7 +77,7 @@ func (j *journal) handlerFailed(r *sdk.Room, f sdk.Failure) {
 }
 
 // until waits for a condition, which it calls with the lock held. It ends the test after the timeout, or as soon as a handler has failed.
-// what completes "waiting for".
+// what describes the condition in the timeout's message, after the words "waiting for".
 func (j *journal) until(what string, condition func() bool) {
 	j.t.Helper()
 	j.untilDeadline(j.deadline(), what, condition)

@@ -51,12 +51,16 @@ var sharedNode = sync.OnceValues(func() (ports, error) {
 	if err != nil {
 		return ports{}, err
 	}
-	level, ready, ended := new(slog.LevelVar), make(chan struct{}, 1), make(chan error, 1)
+
+	level := new(slog.LevelVar)
+	ready := make(chan struct{}, 1)
+	ended := make(chan error, 1)
 	banner := writerFunc(func(text []byte) (int, error) { // the node prints it when it is ready
 		chans.Wake(ready)
 		return len(text), nil
 	})
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+
 	go func() {
 		ended <- server.Dev(context.Background(), cfg, server.Process{Version: trunkline.Version(), Stdout: banner, Log: log, LogLevel: level})
 	}()
@@ -75,11 +79,13 @@ func nodeConfig(portsFile string) (*server.DevConfig, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, flag := range parser.Model.Flags {
 		if flag.Tag.Has("dev") {
 			flag.Default, flag.HasDefault = flag.Tag.Get("dev"), true
 		}
 	}
+
 	args := []string{"--ports-file=" + portsFile, "--bind-addr=127.0.0.1", "--tls=off", "--no-quic", "--usage=off", "--log-level=error"}
 	for _, port := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
 		args = append(args, "--"+port+"-addr=127.0.0.1:0")

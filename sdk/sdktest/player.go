@@ -44,7 +44,7 @@ type Player struct {
 	status   status
 	conn     net.Conn
 	messages []string
-	marker   uint32 // the number of the latest one that has arrived
+	marker   uint32 // the number of the latest marker that has arrived
 	end      *sdk.CloseError
 }
 
@@ -59,6 +59,7 @@ func newPlayer(a *App, room string, user sdk.UserToken) (p *Player, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a.markers.users.Store(user.User, true)
 	p.section = a.journal.addSection(fmt.Sprintf("%q in room %q", user.User, room))
 	ctx, stop := context.WithCancel(context.Background())
@@ -115,6 +116,7 @@ func (p *Player) flush() {
 	if is != connected {
 		return
 	}
+
 	if p.endsUnreliably {
 		_ = p.client.Send(p.app.markers.encode()) // it fails only when the session has ended
 		p.endsUnreliably = false
@@ -261,7 +263,7 @@ func (p *Player) onGap(gap sdk.Gap) {
 	}
 }
 
-// onLogged finds the refusals after which a client tries again. It reports those only to its log.
+// onLogged watches the client's log for refusals after which the client would retry, because the client reports those nowhere else.
 func (p *Player) onLogged(_ []string, attr slog.Attr) slog.Attr {
 	if err, ok := attr.Value.Any().(error); ok {
 		p.finishIfClosed(err)

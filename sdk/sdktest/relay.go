@@ -13,12 +13,13 @@ type relay struct {
 	cut context.CancelFunc
 }
 
-// startRelay calls onPassed whenever it has passed data of the backend to the node.
+// startRelay starts a relay to node. The relay calls onPassed whenever it has passed data from the backend to the node.
 func startRelay(node string, onPassed func()) (*relay, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cut := context.WithCancel(context.Background())
 	go func() {
 		for {
@@ -39,6 +40,7 @@ func carry(ctx context.Context, backend net.Conn, addr string, onPassed func()) 
 		return
 	}
 	defer node.Close()
+
 	passed := writerFunc(func(data []byte) (int, error) {
 		if ctx.Err() != nil { // the backend's goodbye must not overtake the closing of the sockets
 			return 0, ctx.Err()
@@ -46,6 +48,7 @@ func carry(ctx context.Context, backend net.Conn, addr string, onPassed func()) 
 		defer onPassed()
 		return node.Write(data)
 	})
+
 	ended := make(chan struct{}, 2)
 	copyAll := func(to io.Writer, from io.Reader) {
 		_, _ = io.Copy(to, from)
@@ -53,6 +56,7 @@ func carry(ctx context.Context, backend net.Conn, addr string, onPassed func()) 
 	}
 	go copyAll(passed, backend)
 	go copyAll(backend, node)
+
 	select {
 	case <-ended:
 	case <-ctx.Done():

@@ -30,13 +30,14 @@ func (b *backend) newVisit() *visit {
 	return v
 }
 
-// request returns when the visit has ended and the room is committed.
+// request sends the visit's HTTP request. It returns when the visit has ended and the room is committed.
 func (v *visit) request(ctx context.Context, access sdk.FetchConfig, room string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set(visitHeader, v.id)
+
 	resp, err := sdk.FetchRoom(access, room, req)
 	if err != nil {
 		return err
@@ -49,7 +50,7 @@ func (v *visit) request(ctx context.Context, access sdk.FetchConfig, room string
 	return nil
 }
 
-// hold runs in the room's handler.
+// hold passes the room to the test, and blocks until the visit ends. It runs in the room's handler for requests.
 func (v *visit) hold(r *sdk.Room) {
 	v.journal.update(func() { v.room = r })
 	<-v.ended

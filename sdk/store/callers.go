@@ -20,7 +20,7 @@ func hasCallers(requests []Request) bool {
 	return slices.ContainsFunc(requests, func(r Request) bool { return r.Caller != [8]byte{} })
 }
 
-// callersSize includes the length of the response's empty headers.
+// callersSize returns the size of the extra request's response: two bytes for the length of its empty headers, and the table.
 func callersSize(requests int) int { return 2 + requests*callerRowSize }
 
 func callersEntry(requests []Request) *Request {

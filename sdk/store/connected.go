@@ -38,12 +38,14 @@ func (s *State) cutConnected(epoch wire.Epoch) {
 	if i < 0 {
 		return
 	}
+
 	list, err := hex.DecodeString(s.Failed[i].User)
 	s.Failed = slices.Delete(s.Failed, i, i+1)
 	in := unpack.Reader{Rest: list}
 	if err != nil || wire.Epoch(in.U64()) != epoch || in.Failed {
 		return
 	}
+
 	s.Connected = []Player{}
 	for len(in.Rest) >= len(Player{}) {
 		s.Connected = append(s.Connected, Player(in.Fixed(uint64(len(Player{})))))

@@ -18,7 +18,7 @@ type Remains struct {
 	Requests []Request
 	Outbox   Outbox
 	Senders  Senders
-	// Kind is that of the room which has made the posts in Outbox. It is empty without any.
+	// Kind is the kind of the room that has made the posts in Outbox. It is empty if there are no posts.
 	Kind string
 }
 
@@ -52,12 +52,14 @@ func (w *Writer) DeleteLeaving(ctx context.Context, remains Remains) (err error)
 	if err := tombstone.check(); err != nil {
 		return fmt.Errorf("delete %s: %w", w.folder, err)
 	}
+
 	d := &w.deletion
 	d.started = true
 	if !d.committed {
 		d.files, err = w.createTombstone(ctx, tombstone)
 		d.committed = err == nil
 	}
+
 	for err == nil && len(d.files) > 0 {
 		err = w.bucket.Delete(ctx, w.folder, d.files[0])
 		if err == nil {
@@ -78,6 +80,7 @@ func (w *Writer) createTombstone(ctx context.Context, tombstone State) ([]string
 			return nil, err
 		}
 	}
+
 	files, err := w.bucket.List(ctx, w.folder)
 	if err != nil {
 		return nil, err
@@ -89,6 +92,7 @@ func (w *Writer) createTombstone(ctx context.Context, tombstone State) ([]string
 		return !isNameFile(file) && !strings.HasPrefix(file, tempPrefix)
 	})
 	slices.Sort(files)
+
 	w.pending = record{kind: kindSeal, epoch: w.epoch, state: tombstone}.encode()
 	return files, w.createPending(ctx)
 }

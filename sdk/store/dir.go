@@ -22,6 +22,7 @@ func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error
 	if err := refuseHiddenLocation(ctx, d, string(d), folder, name); err != nil {
 		return err
 	}
+
 	// The root is never created, so that a missing mount causes an error.
 	dir := filepath.Join(string(d), folder)
 	if err := os.Mkdir(dir, 0o770); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -32,6 +33,7 @@ func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error
 			return err
 		}
 	}
+
 	temp := filepath.Join(dir, tempPrefix+rand.Text())
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o660)
 	if err != nil {
@@ -42,6 +44,7 @@ func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
+
 	linkErr := os.Link(temp, filepath.Join(dir, name))
 	if err := syncDir(dir); err != nil { // also for an existing file, because an earlier Create may have failed here
 		return err

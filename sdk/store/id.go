@@ -44,6 +44,7 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 			return 0, err
 		}
 	}
+
 	data, err := bucket.Read(ctx, idFolder, idName)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%08x\n", 1+rand.Uint32N(math.MaxUint32)))
@@ -51,6 +52,7 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 			data, err = bucket.Read(ctx, idFolder, idName)
 		}
 	}
+
 	// Creating the file again proves the permission to write, and must fail. Equal bytes could pass for a retry of the first Create.
 	if err == nil {
 		err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%s\n", data))
@@ -64,6 +66,7 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	if _, err := bucket.List(ctx, idFolder); err != nil {
 		return 0, addAccessHint(err)
 	}
+
 	if strings.HasPrefix(string(data), closedPrefix) {
 		return 0, fmt.Errorf("it is %.200s", strings.TrimSpace(string(data)))
 	}

@@ -81,12 +81,14 @@ func listRooms(ctx context.Context, bucket Bucket) (ids []wire.RoomID, err error
 	if err != nil {
 		return nil, err
 	}
+
 	for _, folder := range folders {
 		text, isRoom := strings.CutPrefix(folder, folderPrefix)
 		if id, isID := parseID(text); isRoom && isID {
 			ids = append(ids, id)
 		}
 	}
+
 	if len(ids) > 0 {
 		slices.Sort(ids)
 		return slices.Compact(ids), nil
@@ -98,7 +100,7 @@ func listRooms(ctx context.Context, bucket Bucket) (ids []wire.RoomID, err error
 	return nil, err
 }
 
-// parseID accepts only the canonical form, because any other text is a name.
+// parseID parses a room's ID. It accepts only the canonical form, because any other text is a name.
 func parseID(text string) (id wire.RoomID, ok bool) {
 	id, err := wire.ParseRoomID(text)
 	return id, err == nil && id.String() == text
@@ -132,6 +134,7 @@ func findByName(ctx context.Context, bucket Bucket, name string) (wire.RoomID, e
 	if err != nil {
 		return 0, err
 	}
+
 	var found []wire.RoomID
 	for _, id := range ids {
 		_, file, err := listFolder(ctx, bucket, folderName(id))
@@ -140,6 +143,7 @@ func findByName(ctx context.Context, bucket Bucket, name string) (wire.RoomID, e
 		} else if file == "" {
 			continue
 		}
+
 		data, err := bucket.Read(ctx, folderName(id), file)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return 0, err
@@ -147,6 +151,7 @@ func findByName(ctx context.Context, bucket Bucket, name string) (wire.RoomID, e
 			found = append(found, id)
 		}
 	}
+
 	switch len(found) {
 	case 0:
 		return 0, ErrNoRoom
@@ -174,7 +179,8 @@ type storedRoom struct {
 	file   []byte
 }
 
-// readNewest reads a folder while its writers create and delete records. docs/internals/design/store.md explains the rules.
+// readNewest returns the last commit in a folder, even while its writers create and delete records. docs/internals/design/store.md
+// explains the rules.
 func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedRoom, nameFile string, err error) {
 	var listed uint64 // the newest record of the previous listing
 	var read uint64   // the record that room comes from, or 0
@@ -189,18 +195,20 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedR
 		if newest == read {
 			return room, nameFile, nil
 		}
+
 		// A fast writer deletes a record before a distant reader gets it, so aim at the one that will be the newest by then.
 		target := newest
 		if listed > 0 && newest > listed {
 			target += (newest - listed) / 2
 		}
 		listed = newest
+
 		later, err := readRoomAt(ctx, bucket, folder, target)
 		switch {
 		case errors.Is(err, errRaced):
 		case err != nil:
 			return storedRoom{}, "", err
-		case read > 0 && later.Epoch == room.Epoch: // the writer has gone on, so the earlier record was not that of a fenced one
+		case read > 0 && later.Epoch == room.Epoch: // the same writer has continued, so the earlier record did not come from a fenced writer
 			return room, nameFile, nil
 		default:
 			room, read = later, target
@@ -218,10 +226,12 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 	room := storedRoom{Room{Epoch: r.epoch}, number, r, file}
 	if r.kind == kindSeal && r.base == 0 {
 		room.Deleted = string(r.state.Content) == tombstoneContent
-		room.Name, room.Kind = r.state.Outbox.Name, r.state.Kind // a deleted room has them only with unsent posts
+		room.Name = r.state.Outbox.Name // a deleted room has a name and a kind only with unsent posts
+		room.Kind = r.state.Kind
 		room.UnsentPosts = len(r.state.Outbox.Posts)
 		return room, nil
 	}
+
 	if r.kind == kindSeal {
 		room.number = r.base
 		r, room.file, err = readRecordFile(ctx, bucket, folder, r.base)
@@ -231,8 +241,10 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 			return storedRoom{}, errRaced
 		}
 	}
+
 	room.record = r
-	room.Content, room.Alarm = r.state.Content, r.state.Alarm
+	room.Content = r.state.Content
+	room.Alarm = r.state.Alarm
 	room.Kind = r.state.Kind
 	room.UnsentPosts = len(r.state.Outbox.Posts)
 	return room, nil

@@ -25,7 +25,7 @@ func isRoomName(name string) bool {
 	return name != "" && len(name) <= wire.MaxRoomName && utf8.ValidString(name)
 }
 
-// readName returns "" if the room has no name file.
+// readName returns the name in a room's name file, or "" if the room has none.
 func readName(ctx context.Context, bucket Bucket, folder, file string) (string, error) {
 	if file == "" {
 		return "", nil
@@ -39,7 +39,8 @@ func readName(ctx context.Context, bucket Bucket, folder, file string) (string, 
 	return string(data), err
 }
 
-// createName keeps a room's first name. A name that is only the room's ID gives way to another, whose file sorts later.
+// createName writes the room's name, unless the room has one already. A stored name that is only the room's ID is replaced by another
+// name, whose file sorts later.
 func (w *Writer) createName(ctx context.Context, name string) error {
 	isNamed := w.name != "" && folderPrefix+w.name != w.folder
 	if isNamed || name == w.name || name == "" {

@@ -76,6 +76,7 @@ func (p Postgres) Prepare(ctx context.Context) error {
 	if err := p.validate(); err != nil {
 		return err
 	}
+
 	state, err := p.inspect(ctx)
 	var createErr error
 	if state == "missing" {
@@ -83,6 +84,7 @@ func (p Postgres) Prepare(ctx context.Context) error {
 		_, createErr = p.query(ctx, createTableSQL)
 		state, err = p.inspect(ctx)
 	}
+
 	switch state {
 	case "asynchronous":
 		return errors.New("synchronous_commit is off, so a crash would lose commits; run ALTER ROLE ... SET synchronous_commit = on for this backend's role")
@@ -126,6 +128,7 @@ func (p Postgres) createAndPeek(ctx context.Context, folder, name string, data [
 	if err := refuseHiddenLocation(ctx, p, p.Prefix, folder, name); err != nil {
 		return nil, err
 	}
+
 	created, err := p.run(ctx, call{op: opCreate, folder: folder, name: name, data: data, other: other})
 	switch {
 	case err != nil:
@@ -215,10 +218,12 @@ func (p Postgres) query(ctx context.Context, statement string, args ...any) (row
 
 // inTurn calls use when the pool has a connection for it.
 func (p Postgres) inTurn(ctx context.Context, use func() error) (err error) {
-	// In a queue that is longer than their deadlines, all statements would get their turn too late. The pool's random order serves some.
+	// With a deadline and a limited pool, skip the ordered queue. If that grew longer than the deadlines, all statements would get their
+	// turn too late, while the pool's random order still serves some.
 	if _, hasDeadline := ctx.Deadline(); hasDeadline && p.DB.Stats().MaxOpenConnections > 0 {
 		return use()
 	}
+
 	queue := queueOf(p.DB)
 	if err := queue.enter(ctx); err != nil {
 		return fmt.Errorf("wait for a connection: %w", err)
@@ -233,6 +238,7 @@ func (p Postgres) queryNow(ctx context.Context, statement string, args ...any) (
 	defer cancel()
 	start := time.Now()
 	maxDiscarded := p.DB.Stats().Idle + 1 // after a switchover, all of the pool's connections may be useless
+
 	for failures, discarded := 0, 0; ; {
 		rows, err := queryOnce(ctx, p.DB, p.expand(statement), args)
 		switch code := sqlState(err); {
@@ -265,7 +271,8 @@ func discardIdle(db *sql.DB) {
 // discard closes a connection instead of returning it to its pool.
 func discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
 
-// queryOnce discards its connection if the server is read-only. The pool would keep it, although a new one may reach the new primary.
+// queryOnce runs a statement on one connection. It discards the connection if the server is read-only, because the pool would keep it,
+// although a new connection may reach the new primary.
 func queryOnce(ctx context.Context, db *sql.DB, statement string, args []any) ([][]byte, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {

@@ -126,7 +126,8 @@ func (p Postgres) write(ctx context.Context, calls []call) ([][]byte, error) {
 	return rows, err
 }
 
-// encodeCalls returns the calls as JSON, and the contents of their new files joined. It uses no SQL arrays, whose types differ between drivers.
+// encodeCalls returns the calls as JSON, and the joined contents of their new files. It uses no SQL arrays, because each driver has its
+// own types for them.
 func encodeCalls(calls []call) (list string, data []byte) {
 	type encoded struct {
 		Number int    `json:"number"`

@@ -81,6 +81,7 @@ func (s State) check() error {
 	if !s.Outbox.valid() || !s.Senders.valid() {
 		return errors.New("a post has an invalid number, time, room or outcome")
 	}
+
 	size := headerSize + 2*4 + s.sectionsSize() + len(s.Content) + sha256.Size
 	for _, m := range slices.Concat(s.Handled, s.failedWithConnected(0)) {
 		size += messageSize + len(m.User)
@@ -99,10 +100,12 @@ func (r record) encode() []byte {
 	if sections > 0 {
 		version = magicSections
 	}
+
 	b := make([]byte, 0, headerSize+2*4+sections+len(r.state.Content)+sha256.Size)
 	b = append(append(b, version...), r.kind)
 	b = binary.BigEndian.AppendUint64(b, uint64(r.epoch))
 	b = binary.BigEndian.AppendUint64(b, r.base)
+
 	for _, list := range [][]Message{r.state.Handled, r.state.failedWithConnected(r.epoch)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(list)))
 		for _, m := range list {
@@ -110,9 +113,11 @@ func (r record) encode() []byte {
 			b = append(binary.BigEndian.AppendUint16(b, uint16(len(m.User))), m.User...)
 		}
 	}
+
 	if sections > 0 {
 		b = r.state.appendSections(b)
 	}
+
 	b = append(b, r.state.Content...)
 	sum := sha256.Sum256(b)
 	return append(b, sum[:]...)
@@ -127,6 +132,7 @@ func decodeRecord(data []byte) (r record, err error) {
 	if version != magic && version != magicSections {
 		return record{}, errNewer
 	}
+
 	in := unpack.Reader{Rest: data[len(magic):end:end]}
 	r = record{kind: in.U8(), epoch: wire.Epoch(in.U64()), base: in.U64()}
 	for _, list := range []*[]Message{&r.state.Handled, &r.state.Failed} {
@@ -135,6 +141,7 @@ func decodeRecord(data []byte) (r record, err error) {
 		}
 	}
 	r.state.cutConnected(r.epoch)
+
 	if version == magicSections {
 		err = r.state.readSections(&in)
 	}

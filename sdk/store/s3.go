@@ -44,6 +44,7 @@ func (s S3) Create(ctx context.Context, folder, name string, data []byte) error 
 	if err := refuseHiddenLocation(ctx, s, s.Prefix, folder, name); err != nil {
 		return err
 	}
+
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
 	put := s3Request{bucket: s, method: http.MethodPut, key: s.key(folder, name), body: data}
@@ -98,11 +99,13 @@ func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folde
 			return nil, nil, fmt.Errorf("list %s: the server truncates the listing without a new continuation token; use a server that supports ListObjectsV2", prefix)
 		}
 		seen[query.Encode()] = true
+
 		get := s3Request{bucket: s, method: http.MethodGet, query: query}
 		body, err := get.run(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
+
 		var page struct {
 			XMLName               xml.Name `xml:"ListBucketResult"`
 			Keys                  []string `xml:"Contents>Key"`
@@ -113,12 +116,14 @@ func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folde
 		if err := xml.Unmarshal(body, &page); err != nil {
 			return nil, nil, fmt.Errorf("list %s: %w; check the bucket's URL", prefix, err)
 		}
+
 		for _, key := range page.Keys {
 			files = append(files, path.Base(key))
 		}
 		for _, folder := range page.Folders {
 			folders = append(folders, path.Base(folder))
 		}
+
 		switch {
 		case !page.IsTruncated:
 			return files, folders, nil

@@ -49,16 +49,19 @@ func (c *CredentialsCache) get(ctx context.Context) (Credentials, error) {
 	if c.refresh == nil {
 		return Credentials{}, errors.New("the cache has no function; create it with NewCredentialsCache")
 	}
+
 	select {
 	case c.refreshing <- struct{}{}:
 		defer func() { <-c.refreshing }()
 	case <-ctx.Done():
 		return Credentials{}, ctx.Err()
 	}
+
 	old := c.current.Load()
 	if old.lastFor(refreshMargin) {
 		return *old, nil
 	}
+
 	fresh, err := c.refresh(ctx)
 	fresh = fresh.trimmed()
 	if err == nil && (fresh.AccessKey == "" || fresh.SecretKey == "") {
@@ -101,7 +104,8 @@ func (s S3) credentials(ctx context.Context) (Credentials, error) {
 	c := Credentials{AccessKey: s.AccessKey, SecretKey: s.SecretKey, SessionToken: s.SessionToken}
 	if c == (Credentials{}) {
 		c.AccessKey = os.Getenv("AWS_ACCESS_KEY_ID")
-		c.SecretKey, c.SessionToken = wire.Secret(os.Getenv("AWS_SECRET_ACCESS_KEY")), wire.Secret(os.Getenv("AWS_SESSION_TOKEN"))
+		c.SecretKey = wire.Secret(os.Getenv("AWS_SECRET_ACCESS_KEY"))
+		c.SessionToken = wire.Secret(os.Getenv("AWS_SESSION_TOKEN"))
 	}
 	return c.trimmed(), nil
 }
@@ -122,12 +126,14 @@ func (s S3) region(host string) string {
 
 // sign adds AWS Signature Version 4 to a request. The signature covers all headers.
 func (c Credentials) sign(req *http.Request, region string, body []byte, now time.Time) {
-	stamp, bodyHash := now.UTC().Format("20060102T150405Z"), fmt.Sprintf("%x", sha256.Sum256(body))
+	stamp := now.UTC().Format("20060102T150405Z")
+	bodyHash := fmt.Sprintf("%x", sha256.Sum256(body))
 	req.Header.Set("X-Amz-Date", stamp)
 	req.Header.Set("X-Amz-Content-Sha256", bodyHash)
 	if c.SessionToken != "" {
 		req.Header.Set("X-Amz-Security-Token", string(c.SessionToken))
 	}
+
 	headers := map[string]string{"host": req.URL.Host}
 	for name := range req.Header {
 		headers[strings.ToLower(name)] = req.Header.Get(name)
@@ -139,6 +145,7 @@ func (c Credentials) sign(req *http.Request, region string, body []byte, now tim
 	}
 	signed := strings.Join(names, ";")
 	canonical := strings.Join(append(lines, "", signed, bodyHash), "\n")
+
 	scope := stamp[:8] + "/" + region + "/s3/aws4_request"
 	text := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", stamp, scope, sha256.Sum256([]byte(canonical)))
 	signature := []byte("AWS4" + string(c.SecretKey))
@@ -147,5 +154,6 @@ func (c Credentials) sign(req *http.Request, region string, body []byte, now tim
 		mac.Write([]byte(part))
 		signature = mac.Sum(nil)
 	}
+
 	req.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=%s/%s,SignedHeaders=%s,Signature=%x", c.AccessKey, scope, signed, signature))
 }

@@ -29,7 +29,7 @@ const (
 	// by uploadPerByte, because the kernel may still be sending the body.
 	responseTimeout = 4 * time.Second
 	uploadPerByte   = 10 * time.Microsecond
-	// The pauses add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key.
+	// The pauses between attempts add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key.
 	maxAttempts            = 9
 	firstPause, maxPause   = 50 * time.Millisecond, 2 * time.Second
 	maxIdleConnsPerAddress = 256
@@ -74,6 +74,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	refreshed := false
 	for attempt := 1; ; attempt++ {
 		credentials, err := r.bucket.credentials(ctx)
@@ -84,6 +85,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		if err == nil {
 			return data, nil
 		}
+
 		pause := backoff.Doubled(firstPause, attempt-1, maxPause)
 		pause -= rand.N(pause / 2)
 		status, responded := errors.AsType[*statusError](err)
@@ -101,6 +103,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		default:
 			return nil, err
 		}
+
 		if deadline, _ := ctx.Deadline(); attempt == maxAttempts || time.Until(deadline) < pause {
 			return nil, fmt.Errorf("give up after attempt %d: %w", attempt, err)
 		}
@@ -124,6 +127,7 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	if credentials.AccessKey != "" {
 		credentials.sign(req, r.bucket.region(address.Hostname()), r.body, time.Now())
 	}
+
 	// A redirect would reveal the session token, and can turn a PUT into a GET that succeeds.
 	client := *cmp.Or(r.bucket.HTTPClient, defaultClient())
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -134,6 +138,7 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	// Cloudflare R2 can send the header, but keeps no versions.
 	r.hasVersion = resp.Header.Get("X-Amz-Version-Id") != "" && !strings.HasSuffix(strings.ToLower(address.Hostname()), ".r2.cloudflarestorage.com")
 	data, err := readLimited(resp.Body)
@@ -147,8 +152,9 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	case status == http.StatusNotFound && r.method != http.MethodPut && r.key != "":
 		return nil, fs.ErrNotExist
 	}
+
 	var failure struct{ Code string }
-	_ = xml.Unmarshal(data, &failure) // the rest of the body may quote the request's credentials
+	_ = xml.Unmarshal(data, &failure) // keep only the code, because the rest of the body may quote the request's credentials
 	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16)
 	return nil, &statusError{
 		request: r.method + " " + address.Path, status: resp.StatusCode, code: failure.Code,

@@ -144,11 +144,13 @@ func (s *State) readSections(in *unpack.Reader) error {
 	if count == 0 {
 		return errDamaged
 	}
+
 	for range count {
 		tag, section := in.U8(), unpack.Reader{Rest: in.Take(uint64(in.U32()))}
 		if !section.More() || tag <= previous {
 			return errDamaged
 		}
+
 		var valid bool
 		previous = tag
 		switch tag {

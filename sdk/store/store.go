@@ -100,6 +100,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
+
 	var last uint64
 	var loaded record
 	if len(numbers) > 0 {
@@ -111,15 +112,19 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		if newest.epoch > w.epoch {
 			return State{}, &EpochError{newest.epoch}
 		}
-		w.current, loaded = last, newest
+		w.current = last
+		loaded = newest
 		if newest.kind == kindSeal {
-			w.current, w.inherited = newest.base, newest.state.remains()
+			w.current = newest.base
+			w.inherited = newest.state.remains()
 		}
 	}
+
 	older, name, err := w.createSeal(ctx, last+1, nameFile)
 	if err != nil {
 		return State{}, err
 	}
+
 	if w.current == 0 {
 		loaded = record{state: w.inherited.with(nil)}
 	} else if w.current != last { // the newest record cannot have been replaced, because no other has followed it
@@ -130,6 +135,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 			return State{}, errRaced
 		}
 	}
+
 	// The order matters: a writer's own seal must be gone before the seal that has taken its next number.
 	for _, number := range older {
 		if number == w.current {
@@ -139,6 +145,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 			return State{}, err
 		}
 	}
+
 	if w.nameFile == nameFile && isRoomName(string(name)) {
 		loaded.state.Name = string(name)
 	} else {
@@ -154,13 +161,16 @@ func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (o
 	// The random content distinguishes the seal from that of a paused opener with the same number and epoch.
 	sealed := w.inherited.with([]byte(rand.Text()))
 	w.seal = record{kind: kindSeal, epoch: w.epoch, base: w.current, state: sealed}.encode()
-	w.sealName, w.next = recordName(number), number+1
+	w.sealName = recordName(number)
+	w.next = number + 1
+
 	peeked, err = CreateAndPeek(ctx, w.bucket, w.folder, w.sealName, w.seal, other)
 	if errors.Is(err, fs.ErrExist) {
 		return nil, nil, errRaced
 	} else if err != nil {
 		return nil, nil, err
 	}
+
 	again := fs.ErrExist
 	if _, checked := w.bucket.(Checked); !checked { // equal bytes could pass for a retry of the first Create
 		again = w.bucket.Create(ctx, w.folder, w.sealName, record{kind: kindSeal, epoch: w.epoch, base: w.current}.encode())
@@ -168,6 +178,7 @@ func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (o
 	if again != nil && !errors.Is(again, fs.ErrExist) {
 		return nil, nil, again
 	}
+
 	numbers, nameFile, err := listFolder(ctx, w.bucket, w.folder)
 	if w.current > 0 { // otherwise the file may belong to a deleted room, and may disappear
 		w.nameFile = nameFile
@@ -197,6 +208,7 @@ func (w *Writer) Commit(ctx context.Context, state State) error {
 	if err == nil { // the name comes first, so that a crash never leaves the content without it
 		err = w.createName(ctx, state.Name)
 	}
+
 	// A number gets only one content. Otherwise a retry would mistake its first try for the record of another writer.
 	if err == nil && w.pending != nil {
 		err = w.createPending(ctx)
@@ -205,6 +217,7 @@ func (w *Writer) Commit(ctx context.Context, state State) error {
 		w.pending = record{kind: kindState, epoch: w.epoch, base: w.current, state: state}.encode()
 		err = w.createPending(ctx)
 	}
+
 	if err != nil {
 		return fmt.Errorf("commit %s: %w", w.folder, err)
 	}
@@ -217,6 +230,7 @@ func (w *Writer) createPending(ctx context.Context) error {
 			return err
 		}
 	}
+
 	seal, err := CreateAndPeek(ctx, w.bucket, w.folder, recordName(w.next), w.pending, w.sealName)
 	if errors.Is(err, fs.ErrExist) {
 		err = w.expectFile(ctx, recordName(w.next), w.pending)
@@ -224,6 +238,7 @@ func (w *Writer) createPending(ctx context.Context) error {
 	if err == nil && !bytes.Equal(seal, w.seal) { // the number may have been free only because a later writer has deleted the seal there
 		err = w.expectFile(ctx, w.sealName, w.seal)
 	}
+
 	if err == nil {
 		w.previous, w.current, w.next, w.pending = w.current, w.next, w.next+1, nil
 	}
@@ -258,7 +273,7 @@ func readRecord(ctx context.Context, bucket Bucket, folder string, number uint64
 	return r, err
 }
 
-// readRecordFile also returns the record's bytes.
+// readRecordFile is like readRecord, but also returns the record's bytes.
 func readRecordFile(ctx context.Context, bucket Bucket, folder string, number uint64) (record, []byte, error) {
 	data, err := bucket.Read(ctx, folder, recordName(number))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,8 +11,8 @@ import (
 // maxObsoleteFiles is how many of a room's files may wait for their deletion before its commits wait too.
 const maxObsoleteFiles = 256
 
-// cleaner is a room's store.Bucket that deletes files in the background, so that no acknowledgement waits for a deletion. Fencing depends on
-// the order of a room's deletions but not on their time, so a failed deletion delays the later ones until it is repeated.
+// cleaner is a room's store.Bucket that deletes files in the background, so that no acknowledgement waits for a deletion. Fencing depends
+// on the order of a room's deletions but not on their time, so a failed deletion delays the later ones until it is repeated.
 type cleaner struct {
 	store.Bucket
 	wg *sync.WaitGroup

@@ -22,7 +22,7 @@ import (
 
 // This file lists its functions in the order in which a commit passes through them. After registers a waiter, and Advance decides that a
 // commit is due. Start takes a checkpoint, and launch passes it to a goroutine, on which write awaits the reminder and calls the store. The
-// goroutine finishes the waiters and wakes the worker. There, AwaitFlight passes a success to succeed, or returns an error for handleFailure.
+// goroutine finishes the waiters and wakes the worker, where AwaitFlight passes a success to succeed, or returns the error.
 // The calls that block the room until a commit has ended come last. sdk/js/backend/commit/commits.js is this file's twin.
 
 const (

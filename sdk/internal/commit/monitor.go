@@ -41,8 +41,8 @@ type bucketError struct {
 
 func (e bucketError) Unwrap() error { return e.error }
 
-// StoreMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from the store's. Only the monitor's own checks can
-// mark the store as failed, because a room's call may fail for a reason specific to that room. A room's successful call can end a failure.
+// StoreMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from it. Only the monitor's own checks can mark
+// the store as failed, because a room's call may fail for a reason specific to that room. A room's successful call can end a failure.
 //
 // A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
 // works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.

@@ -49,8 +49,9 @@ func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	return state, err
 }
 
-// openWithRetries is like open, for a room whose clients wait. It retries if the store was healthy until now, because the store may be failing
-// for all backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this one has failed.
+// openWithRetries is like open, for a room whose clients wait. It retries if the store was healthy until now, because the store may be
+// failing for all backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this
+// backend has failed.
 func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
 	wasHealthy := w.bucket.Health() == Healthy
 	for attempt := 1; ; attempt++ {

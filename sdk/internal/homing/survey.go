@@ -41,7 +41,7 @@ func (c *candidate) pause() time.Duration {
 	return min(c.probedAt.Sub(c.since)/failureShare, maxFailurePause)
 }
 
-// Due returns the addresses in addrs that this round probes, and forgets all nodes outside addrs. own is the round trip to the current node.
+// Due returns the addresses that this round probes, and forgets all nodes outside addrs. own is the round trip to the current node.
 func (s *Survey[A]) Due(now time.Time, addrs []A, own time.Duration) (due []A) {
 	known := s.nodes
 	s.own = own

@@ -1,4 +1,4 @@
-// Package resend keeps the messages that a backend has sent to one session, until the client has acknowledged them. It starts no goroutines.
+// Package resend keeps the messages that a backend has sent to one session until the client acknowledges them. It starts no goroutines.
 package resend
 
 import (

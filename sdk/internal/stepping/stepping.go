@@ -1,5 +1,5 @@
-// Package stepping lets package sdktest run a backend's game loops tick by tick, and commit its posts without delay. Both hooks pass through
-// the context of Backend.Run, so that the SDK's API does not show them. The package has no goroutines.
+// Package stepping lets package sdktest run a backend's game loops tick by tick, and commit its posts without delay. Both hooks pass
+// through the context of Backend.Run, so that the SDK's API does not show them. The package has no goroutines.
 package stepping
 
 import (

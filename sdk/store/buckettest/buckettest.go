@@ -50,6 +50,7 @@ func TestBucket(ctx context.Context, first, second store.Bucket) error {
 	if first == nil || second == nil {
 		return errors.New("test a bucket: it is nil; pass two instances on the same storage")
 	}
+
 	for _, bucket := range []store.Bucket{first, second} {
 		if b, ok := bucket.(interface{ Prepare(context.Context) error }); ok {
 			if err := b.Prepare(ctx); err != nil {
@@ -57,6 +58,7 @@ func TestBucket(ctx context.Context, first, second store.Bucket) error {
 			}
 		}
 	}
+
 	var broken []error
 	for _, rule := range rules {
 		f := folder{ctx, first, second, "test-" + strings.ToLower(rand.Text())}
@@ -105,6 +107,7 @@ func hasOneWinner(f folder) error {
 		if err != nil {
 			return err
 		}
+
 		if len(winners) != 1 {
 			return fmt.Errorf("%d of %d calls of Create succeeded", len(winners), writers)
 		}
@@ -167,7 +170,7 @@ func deletesMissing(f folder) error {
 	return errors.Join(f.delete("a"), f.create("b", nil), f.delete("a"))
 }
 
-// isCurrent reads and lists before each change, which fills any cache.
+// isCurrent checks that each call sees all earlier ones. It reads and lists before each change, which fills any cache.
 func isCurrent(f folder) error {
 	for round := range byte(10) {
 		err := errors.Join(f.expectMissing("a"), f.expectNames(), f.createAndRead("a", []byte{round}), f.expectNames("a"), f.delete("a"))
@@ -215,7 +218,7 @@ func (f folder) expectMissing(name string) error {
 	return nil
 }
 
-// expectNames takes the names in ascending order.
+// expectNames checks that the folder lists exactly the given names, which must be in ascending order.
 func (f folder) expectNames(want ...string) error {
 	got, err := f.second.List(f.ctx, f.name)
 	got = slices.Sorted(slices.Values(got))
