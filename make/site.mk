@@ -6,6 +6,6 @@ site-build: $(SITE_TOOLS) ## build the site in .build/site; fails for a dead lin
 site-api: $(SITE_TOOLS) $(JS_TOOLS) ## generate the reference of the JavaScript packages from their JSDoc
 	node site/api/generate.js
 
-site-check: site-build $(JS_TOOLS) ## build the site, and check llms.txt and that the reference of the JavaScript packages is current
+site-check: site-build $(JS_TOOLS) ## build the site, and check llms.txt, the search, and that the reference of the JavaScript packages is current
 	node site/api/generate.js --check
-	node --test site/test/llms.test.js
+	node --test site/test/llms.test.js site/test/search.test.js
