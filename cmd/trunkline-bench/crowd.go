@@ -91,10 +91,12 @@ func (c *crowdCommand) Run(ctx context.Context, out io.Writer) error {
 	if len(r.Figures) == 0 {
 		return err
 	}
-	r.failures = append(r.failures, err) // the figures so far help to explain it
+
+	r.failures = append(r.failures, err) // still print the figures so far, which help to explain an error
 	if c.JSON {
 		return errors.Join(append(r.failures, writeJSON(out, r))...)
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	fmt.Fprintf(w, "\n%s/%s, %d CPUs; nodes with --limit-conns-per-app=0\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 	fmt.Fprintf(w, "| clients\t| %d\t|\n| ---\t| ---\t|\n", c.Conns)
@@ -108,17 +110,20 @@ func (c *crowdCommand) Run(ctx context.Context, out io.Writer) error {
 func (c *crowdCommand) measure(ctx context.Context, r *crowdResult) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	e, err := newEnvironment("crowd")
 	if err != nil {
 		return err
 	}
 	defer e.close()
 	defer e.group.Kill() // nodes that stop together would each wait for the others
+
 	m := &crowdMeasurement{crowdCommand: c, crowdCluster: crowdCluster{env: e}, result: r}
 	defer m.printWarnings()
 	if err := m.setUp(ctx); err != nil {
 		return fmt.Errorf("set up: %w", errors.Join(err, checkRunning(m.nodes)))
 	}
+
 	before, err := m.health(ctx)
 	if err != nil {
 		return err
@@ -155,10 +160,12 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 	if files == 0 {
 		return errors.New("cannot read the limit of open files; this benchmark needs Linux")
 	}
+
 	needed := int(math.Ceil(float64(m.Conns) / (crowdFill * files)))
 	if m.Nodes == 0 {
 		m.Nodes = max(needed+1, 3)
 	}
+
 	if err := m.startWithApp(ctx, binaryPath(m.Binary), m.Nodes); err != nil {
 		return err
 	}
@@ -167,12 +174,14 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 	}
 	m.result.add("nodes", float64(m.Nodes))
 	m.empty = m.nodeUsage()
+
 	start := time.Now()
 	rooms, err := m.createRooms(ctx, (int(m.Conns)+crowdPerRoom-1)/crowdPerRoom)
 	if err != nil {
 		return err
 	}
 	m.result.add("set-up: create the rooms, s", time.Since(start).Seconds())
+
 	start = time.Now()
 	report, err := m.connectClients(ctx, needed, int(m.Conns), rooms)
 	if err != nil {
@@ -192,6 +201,7 @@ func (m *crowdMeasurement) play(ctx context.Context) error {
 	load := trackLoad(busySeconds)
 	var ownBefore, ownAfter usage
 	ownBefore.addProcess("self")
+
 	if _, err := m.order(crowdOrder{Pace: m.Interval}); err != nil {
 		return err
 	}
@@ -200,14 +210,16 @@ func (m *crowdMeasurement) play(ctx context.Context) error {
 			return err
 		}
 	}
-	report, err := m.playUntil(ctx, start.Add(m.Interval*11/10)) // then each client has heard from its backend
+	report, err := m.playUntil(ctx, start.Add(m.Interval*11/10)) // by then each client has had a reply from its backend
 	if err != nil {
 		return err
 	}
+
 	after := m.nodeUsage()
 	seconds := time.Since(start).Seconds()
 	ownAfter.addProcess("self")
 	m.result.OtherLoad = otherLoad()
+
 	m.result.add("play: share of all processors in use, %", 100*load())
 	m.result.addTimes("play: round trip", report.RoundTrips)
 	m.result.add("play: CPU of all nodes, ms/s", (after.cpuSeconds-before.cpuSeconds)*1e3/seconds)
@@ -226,7 +238,7 @@ func (m *crowdMeasurement) playUntil(ctx context.Context, end time.Time) (crowdR
 	return m.order(crowdOrder{})
 }
 
-// recoverFrom waits until the clients have overcome a fault, and then until each has sent another message.
+// recoverFrom waits until the clients have recovered from a fault, and then until each has sent another message.
 func (m *crowdMeasurement) recoverFrom(ctx context.Context, fault crowdFault) (crowdReport, error) {
 	report, err := m.order(crowdOrder{Fault: &fault})
 	if err != nil {
@@ -256,18 +268,21 @@ func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	if err := m.findLeader(ctx); err != nil {
 		return err
 	}
+
 	victim := m.leader
 	if !m.Leader {
 		others := slices.DeleteFunc([]*subprocess.Dev{m.nodes[2], m.nodes[0]}, func(n *subprocess.Dev) bool { return n == m.leader })
 		victim = others[0]
 	}
 	m.killed = victim
+
 	backends := m.backendsOf(victim)
 	report, err := m.recoverFrom(ctx, crowdFault{At: kill(victim.Process), Node: "ws://" + victim.Client, Backends: backends})
 	if err != nil {
 		m.result.addDisconnects("node killed: other clients disconnected", report)
 		return fmt.Errorf("kill a node: %w", err)
 	}
+
 	m.result.add("node killed: its clients", float64(len(report.Returns)))
 	m.result.addTimes("node killed: until they have a reply", report.Returns)
 	m.result.add("node killed: its tunnels", float64(len(backends)))

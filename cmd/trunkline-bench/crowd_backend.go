@@ -16,8 +16,8 @@ const (
 	tallySize        = 20
 )
 
-// crowdMessage is what a client sends with the first two fields, and the backend returns with all of them. It is encoded by hand,
-// because reflection would cost more than the backend's other work.
+// crowdMessage is both a client's message and the backend's reply. The client sets the first two fields, and the backend adds the
+// others. The message is encoded by hand, because reflection would cost more than the backend's other work.
 type crowdMessage struct {
 	Number  uint32 // counts the client's messages from 1
 	SentAt  int64  // in Unix nanoseconds
@@ -75,7 +75,8 @@ func (t *tally) add(number, backend uint32) {
 }
 
 // crowdBackendCommand runs a backend that answers each message with the tally of its sender. All backends map one file with the
-// tallies of all users. It outlives a killed backend like a game's database, whose work would not compete with the nodes.
+// tallies of all users. The file outlives a killed backend, and stands in for a game's database, which would not compete with the nodes
+// for CPU time.
 type crowdBackendCommand struct {
 	Index   uint32   `arg:""`
 	Tallies string   `arg:""`
@@ -89,6 +90,7 @@ func (c *crowdBackendCommand) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: c.Tunnels, InOrder: true, Plain: true, Secret: sdk.Secret(c.Secret),
 		OnAttached: func(string) { fmt.Fprintln(out, "ready") },

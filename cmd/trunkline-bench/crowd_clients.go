@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// paceTick is the step in which a process sends the messages that are due.
+	// paceTick is the interval at which a process sends the messages that are due.
 	paceTick = 50 * time.Millisecond
 	// recoveryTimeout limits the wait for a reply.
 	recoveryTimeout = 2 * time.Minute
@@ -45,7 +45,7 @@ type crowdShare struct {
 type crowdFault struct {
 	At       time.Time
 	Node     string   // its URL, if it was a node
-	Backends []uint32 // the backend itself, or those whose tunnel ended at the node
+	Backends []uint32 // the killed backend, or the backends whose tunnel ended at the killed node
 }
 
 // crowdReport has what the clients have seen since their last report.
@@ -53,7 +53,8 @@ type crowdReport struct {
 	Err         string
 	RoundTrips  []time.Duration
 	Disconnects map[string]int // by reason; without the connections to a killed node
-	// These run from a fault to the reply to the next message, for the clients of the killed node and for the SDK clients of its backends.
+	// Returns and Pauses are the times from a fault to the reply to the next message. Returns covers the clients of the killed node, and
+	// Pauses the SDK clients of the affected backends.
 	Returns, Pauses []time.Duration
 	// These are set after crowdOrder.Stop, and cover the whole run.
 	Sent, Lost, Repeated, Retried int
@@ -69,10 +70,12 @@ func (*crowdClientsCommand) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(out, ln.Addr())
+
 	parent, err := ln.Accept()
 	if ln.Close(); err != nil {
 		return err
 	}
+
 	c := &crowd{disconnects: map[[2]string]int{}}
 	for orders := json.NewDecoder(parent); ; {
 		var order crowdOrder
@@ -136,9 +139,12 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	if err != nil {
 		r.Err = err.Error()
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r.RoundTrips, c.roundTrips, r.Disconnects = c.roundTrips, nil, map[string]int{}
+	r.RoundTrips = c.roundTrips
+	c.roundTrips = nil
+	r.Disconnects = map[string]int{}
 	for key, n := range c.disconnects {
 		if node, reason := key[0], key[1]; node != c.deadNode {
 			r.Disconnects[reason] += n
@@ -148,19 +154,21 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	return r
 }
 
-// join starts a client, and waits until it is in its room. All clients have the same addresses, as those of a game do. They learn
-// no others, like clients behind a load balancer: a process that thousands share is slow to see that a dial has succeeded, and would
-// dial every learned node as well.
+// join starts a client, and waits until it is in its room. All clients have the same addresses, as the clients of a game do. Like
+// clients behind a load balancer, they learn no further addresses: a process with thousands of clients is slow to notice that a dial
+// has succeeded, so each client would dial every learned node as well.
 func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player, error) {
 	token, err := sdk.IssueToken(sdk.Secret(share.Secret), sdk.UserToken{User: strconv.Itoa(user)})
 	if err != nil {
 		return nil, err
 	}
+
 	p, joined, node := new(player), make(chan error, 1), ""
 	newClient := func(cfg sdk.ClientConfig) (crowdClient, error) { return newLightClient(cfg), nil }
 	if share.UsesSDK {
 		newClient = func(cfg sdk.ClientConfig) (crowdClient, error) { return sdk.NewClient(cfg) }
 	}
+
 	p.client, err = newClient(sdk.ClientConfig{
 		Addrs: share.Addrs, FixedAddrs: true, App: share.App, Room: share.Rooms[user/crowdPerRoom], Token: token,
 		Log:       slog.New(slog.DiscardHandler),
@@ -181,6 +189,7 @@ func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player,
 	if err != nil {
 		return nil, err
 	}
+
 	go func() { chans.TrySend(joined, p.client.Run(ctx)) }() // ends with the process
 	select {
 	case err = <-joined:
@@ -210,7 +219,7 @@ func (c *crowd) pace(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// send ignores errors, because a message that was not sent counts as lost. The caller holds crowd.mu.
+// send sends the player's next message. It ignores errors, because an unsent message counts as lost. The caller holds crowd.mu.
 func (p *player) send(at time.Time) {
 	p.sent++
 	_ = p.client.Send(crowdMessage{Number: p.sent, SentAt: at.UnixNano()}.encode())
@@ -227,8 +236,8 @@ func (c *crowd) receive(p *player, data []byte) {
 	}
 }
 
-// awaitRecovery makes the clients of a killed node send a message at once, and the SDK clients whose room has lost its backend
-// or tunnel. It waits for the replies. With the regular messages alone, most clients would sleep through the pause.
+// awaitRecovery makes the affected clients send a message at once, and times the replies. Affected are the clients of a killed node,
+// and the SDK clients whose room has lost its backend or tunnel. With the regular messages alone, most would sleep through the pause.
 func (c *crowd) awaitRecovery(ctx context.Context, f *crowdFault, r *crowdReport) error {
 	c.deadNode = f.Node
 	var hit []*player
@@ -236,10 +245,13 @@ func (c *crowd) awaitRecovery(ctx context.Context, f *crowdFault, r *crowdReport
 	for _, p := range c.players {
 		if _, isSDK := p.client.(*sdk.Client); p.node == f.Node || isSDK && slices.Contains(f.Backends, p.reply.Backend) {
 			p.send(time.Now())
-			p.awaited, p.answeredAt, hit = p.sent, time.Time{}, append(hit, p)
+			p.awaited = p.sent
+			p.answeredAt = time.Time{}
+			hit = append(hit, p)
 		}
 	}
 	c.mu.Unlock()
+
 	if err := c.await(ctx, hit, func(p *player) bool { return !p.answeredAt.IsZero() }); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ const crowdBackends = 10
 // oneThread keeps the many backends and client processes from spinning on the CPUs that the nodes need.
 const oneThread = "GOMAXPROCS=1"
 
-// crowdCluster has the processes of the benchmark.
+// crowdCluster holds the processes of the benchmark `crowd`.
 type crowdCluster struct {
 	servedCluster
 	env      *environment
@@ -47,6 +47,7 @@ func (c *crowdCluster) startWithApp(ctx context.Context, binary string, size int
 	if err := c.start(ctx, c.env, binary, size, func(int) []string { return flags }); err != nil {
 		return err
 	}
+
 	operator, err := admin.NewClient(c.nodes[0].Admin, "", nil)
 	if err == nil {
 		_, err = operator.CreateApp(ctx, admin.CreateAppRequest{Secret: c.secret})
@@ -60,11 +61,13 @@ func (c *crowdCluster) startBackends(ctx context.Context, users int) error {
 	if err := os.WriteFile(tallies, make([]byte, users*tallySize), 0o600); err != nil {
 		return err
 	}
+
 	if err := c.findLeader(ctx); err != nil {
 		return err
 	}
 	leader := slices.Index(c.nodes, c.leader)
 	c.nodes[0], c.nodes[leader] = c.nodes[leader], c.nodes[0]
+
 	for i := range crowdBackends {
 		args := []string{"crowd-backend", fmt.Sprint(i), tallies}
 		for j := range c.nodes {
@@ -79,7 +82,7 @@ func (c *crowdCluster) startBackends(ctx context.Context, users int) error {
 	return nil
 }
 
-// backendsOf returns the backends that have attached to a node at their start.
+// backendsOf returns the indexes of the running backends that first attached to node n.
 func (c *crowdCluster) backendsOf(n *subprocess.Dev) (backends []uint32) {
 	for i := slices.Index(c.nodes, n); i < len(c.backends); i += len(c.nodes) {
 		if c.backends[i].Running() {
@@ -95,6 +98,7 @@ func (c *crowdCluster) createRooms(ctx context.Context, n int) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
+
 	rooms := make([]string, n)
 	defer mathrand.Shuffle(n, func(i, j int) { rooms[i], rooms[j] = rooms[j], rooms[i] }) // so that any part is a fair sample
 	return rooms, runParallel(ctx, len(c.nodes), func(ctx context.Context, node int) error {
@@ -113,6 +117,7 @@ func (c *crowdCluster) connectClients(ctx context.Context, lightProcesses, users
 	for _, n := range c.nodes {
 		share.Addrs = append(share.Addrs, "ws://"+n.Client)
 	}
+
 	for range 1 + lightProcesses {
 		p, err := c.env.startChild(ctx, []string{"crowd-clients"}, oneThread)
 		if err != nil {
@@ -125,6 +130,7 @@ func (c *crowdCluster) connectClients(ctx context.Context, lightProcesses, users
 		context.AfterFunc(ctx, func() { orders.Close() })
 		c.clients = append(c.clients, clientProcess{p, orders})
 	}
+
 	shares := slices.Repeat([]crowdShare{share}, len(c.clients))
 	shares[0].UsesSDK = true
 	for user := range users {
@@ -156,6 +162,7 @@ func (c *crowdCluster) orderEach(order func(i int) crowdOrder) (crowdReport, err
 		})
 	}
 	err := group.Wait()
+
 	var sum crowdReport
 	for _, r := range reports {
 		sum.add(r)

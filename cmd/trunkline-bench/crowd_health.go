@@ -30,6 +30,7 @@ func readHealth(ctx context.Context, n *subprocess.Dev) (nodeHealth, error) {
 	if err != nil {
 		return nodeHealth{}, err
 	}
+
 	metrics, err := subprocess.Get(ctx, "http://"+n.Admin+"/metrics")
 	value := func(name string) float64 { return numberAfter(metrics, "\ntrunkline_"+name+" ") }
 	return nodeHealth{
@@ -41,7 +42,7 @@ func readHealth(ctx context.Context, n *subprocess.Dev) (nodeHealth, error) {
 	}, err
 }
 
-// health asks all nodes except the killed one.
+// health reads the nodeHealth of all nodes except the killed one.
 func (m *crowdMeasurement) health(ctx context.Context) (map[*subprocess.Dev]nodeHealth, error) {
 	all := map[*subprocess.Dev]nodeHealth{}
 	for _, n := range m.nodes {
@@ -70,10 +71,12 @@ func (r *crowdResult) addHealth(before, after map[*subprocess.Dev]nodeHealth, le
 			lost++
 		}
 	}
+
 	unexpected := elections
 	if leaderKilled {
 		unexpected = max(won-1, 0) // split votes can make one succession take several terms
 	}
+
 	r.add("after set-up: elections", float64(elections))
 	r.expectNone("after set-up: unexpected elections", unexpected)
 	r.add("after set-up: failed lease renewals", float64(failedRenewals))

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// joinTimeout is that of the Go SDK.
+// joinTimeout is the same as the Go SDK's timeout for a join.
 const joinTimeout = 10 * time.Second
 
 // lightClient stands in for an sdk.Client with less CPU time. It resumes its session after a disconnect, and resends what
@@ -38,18 +38,19 @@ func newLightClient(cfg sdk.ClientConfig) *lightClient {
 	return c
 }
 
-// Send never fails, because the next connection resends the message.
+// Send queues a message, and writes it if there is a connection. It never fails, because the next connection resends the message.
 func (c *lightClient) Send(data []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.pending = append(c.pending, data); c.conn != nil {
+	c.pending = append(c.pending, data)
+	if c.conn != nil {
 		_ = c.conn.send(data)
 	}
 	return nil
 }
 
-// Run keeps the client connected until ctx ends, on the schedule of the Go SDK. Unlike the SDK, it never gives up, and takes
-// GoAway for a broken connection.
+// Run keeps the client connected until ctx ends, with the Go SDK's delays between attempts. Unlike the SDK, it never gives up, and
+// treats GoAway as a broken connection.
 func (c *lightClient) Run(ctx context.Context) error { return c.run(ctx, false) }
 
 // run is like Run. resumed tells whether the client has a session already.
@@ -60,11 +61,13 @@ func (c *lightClient) run(ctx context.Context, resumed bool) error {
 		if !chans.Sleep(ctx, wait) {
 			return nil
 		}
+
 		conn, err := c.connect(ctx, addr, resumed)
 		if err == nil {
 			start := time.Now()
 			c.cfg.OnConnected(sdk.Connected{Addr: addr, Resumed: resumed})
-			err, resumed = c.serve(conn), true
+			err = c.serve(conn)
+			resumed = true
 			c.cfg.OnDisconnected(err)
 			if time.Since(start) > redial.MaxDelay {
 				retry.Reset()
@@ -92,6 +95,7 @@ func (c *lightClient) connect(ctx context.Context, addr string, resumed bool) (*
 	if err != nil {
 		return nil, err
 	}
+
 	nc.SetDeadline(time.Now().Add(joinTimeout))
 	conn := newConn(nc, false)
 	body := wire.ConnectBody{Client: c.id, Next: c.acked + 1, Seen: c.seen, Room: []byte(c.cfg.Room), Token: []byte(c.cfg.Token)}
@@ -101,6 +105,7 @@ func (c *lightClient) connect(ctx context.Context, addr string, resumed bool) (*
 		return nil, err
 	}
 	nc.SetDeadline(time.Time{})
+
 	c.seen = max(reply.Down, 1) - 1
 	c.handleAck(reply.Next - 1)
 	if err := c.resend(conn, reply.Next); err != nil {
@@ -137,6 +142,7 @@ func (c *lightClient) serve(conn *conn) (err error) {
 			err = errors.New("node is going away")
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.conn = nil

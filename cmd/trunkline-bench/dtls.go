@@ -34,7 +34,7 @@ func (t *target) dialDTLS(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	protocols := dtls.WithSupportedProtocols(nativeALPN+"+shared", nativeALPN) // as the C example offers
+	protocols := dtls.WithSupportedProtocols(nativeALPN+"+shared", nativeALPN) // the same protocols that the C example offers
 	nc, err := dtls.Dial("udp", addr, dtls.WithRootCAs(t.tls.RootCAs), dtls.WithServerName(t.tls.ServerName), protocols)
 	if err != nil {
 		return nil, err
@@ -64,6 +64,7 @@ func (d *dtlsConn) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
+
 		switch b := d.in[:n]; {
 		case n > 1 && b[0] == kindUnreliable:
 			d.unread = b[1:]
@@ -80,6 +81,7 @@ func (d *dtlsConn) Read(p []byte) (int, error) {
 			}
 		}
 	}
+
 	n := copy(p, d.unread)
 	d.unread = d.unread[n:]
 	return n, nil

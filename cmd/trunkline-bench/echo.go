@@ -23,6 +23,7 @@ func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
 	if err := c.remoteFlags.checkConflicts(c.commonFlags); err != nil {
 		return err
 	}
+
 	backend := backendCommand{Native: c.Native}
 	var rows []*row
 	for _, tr := range c.transports() {
@@ -32,6 +33,7 @@ func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
 		if tr.unreliable && !c.Native {
 			return fmt.Errorf("transport %s requires a native backend; add --native", tr.name)
 		}
+
 		if c.Target != "" {
 			rows = append(rows, c.remoteRow(tr, backend, c.measure))
 			continue
@@ -41,6 +43,7 @@ func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
 		}
 		rows = append(rows, c.appRows(tr, backend, c.measure)...)
 	}
+
 	if c.Peers {
 		rows = append(rows, proxyRows(legacyTransport, c.measure)...)
 	}
@@ -97,6 +100,7 @@ func (l *workload) closedLoop(index int, window uint64) error {
 				return err
 			}
 		}
+
 		timedOut, err := r.receive()
 		if err != nil {
 			return err
@@ -145,6 +149,7 @@ func (l *workload) sendOnSchedule(interval time.Duration, waitForTick func() err
 			}
 			continue
 		}
+
 		l.expected.Add(1)
 		seq := uint64(sent/len(l.conns) + 1)
 		if err := l.conns[sent%len(l.conns)].send(setHeader(message, seq, due)); err != nil {

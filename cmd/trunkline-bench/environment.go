@@ -55,11 +55,13 @@ type server struct {
 func (e *environment) startCluster(ctx context.Context, binary string, size int, disk bool, flags ...string) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
+
 	flags = append(flags, "--drain=1ms")
 	nodes, err := e.launch(ctx, clusterPlan{binary: binary, size: size, disk: disk, flags: func(int) []string { return flags }})
 	if err != nil {
 		return nil, err
 	}
+
 	last := nodes[len(nodes)-1]
 	s := &server{name: e.name, clientAddr: last.Client, tcpAddr: last.TCP, udpAddr: last.UDP, tunnelAddr: nodes[0].Tunnel}
 	for _, n := range nodes {
@@ -109,6 +111,7 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 	if err := json.Unmarshal([]byte(p.ReadyLine()), &info); err != nil {
 		return nil, fmt.Errorf("decode baseline server address: %w", err)
 	}
+
 	s := &server{
 		name:       e.name,
 		clientAddr: info.Addr,

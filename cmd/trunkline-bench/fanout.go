@@ -40,6 +40,7 @@ func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) 
 	if err != nil {
 		return sample{}, err
 	}
+
 	f := &fanout{
 		workload: newWorkload(ctx, c.loadFlags, conns),
 		pending:  make([]atomic.Int64, c.Window),
@@ -49,6 +50,7 @@ func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) 
 	for i := range conns {
 		f.spawn(func() error { return f.receive(i) })
 	}
+
 	if err := retry(f.ctx, setupTimeout, f.probe); err != nil {
 		return sample{}, err
 	}
@@ -86,6 +88,7 @@ func (f *fanout) send() error {
 		if f.draining.Load() {
 			return nil
 		}
+
 		f.pendingFor(seq).Store(int64(len(f.conns)))
 		f.expected.Add(int64(len(f.conns)))
 		if err := f.conns[0].send(setHeader(message, seq, f.elapsed())); err != nil {
@@ -101,6 +104,7 @@ func (f *fanout) receive(index int) error {
 		if _, err := r.receive(); err != nil {
 			return err
 		}
+
 		if r.probed && !before.probed {
 			f.joined.Add(1)
 		}

@@ -52,7 +52,7 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 	return c.measureIdle(ctx, t, before, c.memoryAfterGC)
 }
 
-// measureResident measures what a login and a join add to the resident memory. It forces no collection, so garbage counts.
+// measureResident measures what a login and a join add to the resident memory. It forces no garbage collection, so garbage counts too.
 func (c *idleCommand) measureResident(ctx context.Context, t *target) (sample, error) {
 	chans.Sleep(ctx, startupTime)
 	before, err := t.readUsage(ctx)
@@ -71,11 +71,13 @@ func (c *idleCommand) measureIdle(ctx context.Context, t *target, before float64
 	if err != nil {
 		return sample{}, err
 	}
+
 	l := newWorkload(ctx, loadFlags{}, conns)
 	defer l.close()
 	for _, conn := range conns {
 		l.spawn(conn.discardMessages)
 	}
+
 	after, err := memory(l.ctx, t.server)
 	if err == nil && c.Profile != "" {
 		err = t.saveProfiles(ctx, c.Profile, "heap?gc=1")

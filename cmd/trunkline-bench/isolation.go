@@ -57,6 +57,7 @@ func (c *isolationCommand) measure(ctx context.Context, e *environment, s *serve
 		}
 		l.conns = append(l.conns, conns...)
 	}
+
 	var noisy *target
 	var err error
 	switch scenario {
@@ -72,6 +73,7 @@ func (c *isolationCommand) measure(ctx context.Context, e *environment, s *serve
 	if err != nil {
 		return sample{}, err
 	}
+
 	l.startOpenLoop(quietRate)
 	result, err := l.measure(s)
 	if err != nil {
@@ -93,6 +95,7 @@ func (c *isolationCommand) startBroadcasts(l *workload, e *environment, t *targe
 		return nil, err
 	}
 	context.AfterFunc(l.ctx, func() { closeAll(conns) })
+
 	sender := conns[0]
 	var pending atomic.Int64
 	l.spawn(func() (err error) {
@@ -104,6 +107,7 @@ func (c *isolationCommand) startBroadcasts(l *workload, e *environment, t *targe
 		}
 		return fmt.Errorf("receive broadcast: %w", err)
 	})
+
 	l.spawn(func() (err error) {
 		tick := time.Tick(broadcastInterval)
 		for err == nil && !l.draining.Load() {
@@ -117,6 +121,7 @@ func (c *isolationCommand) startBroadcasts(l *workload, e *environment, t *targe
 		}
 		return err
 	})
+
 	return func() error {
 		if n := pending.Load(); n > 0 {
 			return fmt.Errorf("verify broadcasts: sender did not receive %d of its own broadcasts", n)
@@ -142,6 +147,7 @@ func (c *receiversCommand) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	failed := make(chan error, len(conns))
 	for _, conn := range conns {
 		go func() { failed <- conn.discardMessages() }()

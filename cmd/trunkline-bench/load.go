@@ -110,6 +110,7 @@ func (r *receiver) receive() (timedOut bool, err error) {
 		l.latencies.record(r.index, l.elapsed(), r.batch[:n]...)
 	}
 	l.received.Add(int64(len(r.batch)))
+
 	if c.unreliable && errors.Is(err, os.ErrDeadlineExceeded) {
 		return true, l.ctx.Err()
 	}
@@ -140,6 +141,7 @@ func (l *workload) measure(s *server) (sample, error) {
 	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)
 	}
+
 	l.recording.Store(true)
 	result, err := s.measureRate(l.ctx, func() (int64, error) {
 		before := l.received.Load()
@@ -158,6 +160,7 @@ func (l *workload) measure(s *server) (sample, error) {
 	if err != nil {
 		return sample{}, err
 	}
+
 	lost, err := l.drain()
 	result.Lost = float64(lost)
 	result.P50Micros, result.P99Micros = l.latencies.percentiles()
@@ -200,12 +203,14 @@ func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (s
 	if err != nil {
 		return sample{}, err
 	}
+
 	start := time.Now()
 	n, err := work()
 	if err != nil {
 		return sample{}, err
 	}
 	elapsed := time.Since(start)
+
 	after, err := s.readUsage(ctx)
 	return sample{
 		PerSecond: float64(n) / elapsed.Seconds(),

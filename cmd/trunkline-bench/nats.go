@@ -23,7 +23,7 @@ func natsRow(measure measureFunc) *row {
 
 const crlf = "\r\n"
 
-// subscribeNATS does not wait for the server, because the probes of the broadcast workload do.
+// subscribeNATS subscribes to the subject. It does not wait for the server, because the probes of the broadcast workload do that.
 func (c *conn) subscribeNATS() error {
 	return c.write([]byte(`CONNECT {"verbose":false}` + crlf + "SUB r 1" + crlf))
 }
@@ -39,6 +39,7 @@ func (c *conn) parseNATS(handle func(message []byte) error) error {
 		if !complete {
 			return nil
 		}
+
 		var err error
 		if size, ok := bytes.CutPrefix(line, []byte("MSG r 1 ")); ok {
 			var n int

@@ -14,18 +14,21 @@ import (
 // isolatedVariable is set in the process that enterNetworkNamespace starts.
 const isolatedVariable = "BENCH_ISOLATED"
 
-// enterNetworkNamespace replaces this process with a copy in a new network namespace, and returns in that copy. The counters of
-// its loopback interface then have only the benchmark's traffic. With mapRoot, the copy is root in a user namespace, which has no other user.
+// enterNetworkNamespace replaces this process with a copy in a new network namespace, and returns in that copy. The counters of the
+// namespace's loopback interface then show only the benchmark's traffic. With mapRoot, the copy runs as root in a user namespace,
+// which has no other user.
 func enterNetworkNamespace(ctx context.Context, mapRoot bool) error {
 	if runtime.GOOS != "linux" {
 		return errors.New("this benchmark needs the network namespaces of Linux")
 	}
+
 	if os.Getenv(isolatedVariable) != "" {
 		if out, err := exec.CommandContext(ctx, "ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
 			return fmt.Errorf("enable the loopback interface with ip of iproute2: %w: %s", err, out)
 		}
 		return nil
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -34,6 +37,7 @@ func enterNetworkNamespace(ctx context.Context, mapRoot bool) error {
 	if err != nil {
 		return fmt.Errorf("create a network namespace: %w; install util-linux", err)
 	}
+
 	args := []string{unshare, "--net"}
 	if mapRoot {
 		args = append(args, "--map-root-user")
@@ -51,13 +55,14 @@ func loopbackBytes() (float64, error) {
 // tcpHeaderBytes is the size of the IPv4 and TCP headers, with timestamps.
 const tcpHeaderBytes = 52
 
-// tcpBytes returns the bytes, with headers, that the open connections have sent: those of clients and backends in both
-// directions, and those from the process pid to other nodes.
+// tcpBytes returns the bytes, with headers, that the open TCP connections have sent. external covers the connections of clients and
+// backends in both directions, and toNodes covers what the process pid has sent to other nodes.
 func tcpBytes(ctx context.Context, pid int) (external, toNodes float64, err error) {
 	out, err := exec.CommandContext(ctx, "ss", "--tcp", "--numeric", "--info", "--processes", "--no-header", "--oneline").Output()
 	if err != nil {
 		return 0, 0, fmt.Errorf("list sockets with ss of iproute2: %w", err)
 	}
+
 	for line := range strings.Lines(string(out)) {
 		fields, text := strings.Fields(line), []byte(strings.ReplaceAll(line, ",", " "))
 		uses := func(port string) bool {

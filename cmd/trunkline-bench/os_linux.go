@@ -17,10 +17,12 @@ func withTicker(every time.Duration, f func(waitForTick func() error) error) err
 	}
 	file := os.NewFile(uintptr(fd), "pacer")
 	defer file.Close()
+
 	t := unix.NsecToTimespec(every.Nanoseconds())
 	if err := unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Interval: t, Value: t}, nil); err != nil {
 		return os.NewSyscallError("timerfd_settime", err)
 	}
+
 	var ticks [8]byte
 	return f(func() error {
 		_, err := file.Read(ticks[:])

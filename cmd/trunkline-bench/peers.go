@@ -24,7 +24,7 @@ type peersCommand struct {
 	Script  string   `type:"path" default:"sdk/js/bench/echo.js" placeholder:"FILE" help:"Script of the row js. Default: ${default}."`
 }
 
-// maxMemoryRounds limits the rows of memory, which take the longest and vary the least.
+// maxMemoryRounds limits the rounds of the rows that measure memory, which take the longest and vary the least.
 const maxMemoryRounds = 3
 
 // metric is the figure that decides a contest.
@@ -75,12 +75,14 @@ func (c *peersCommand) Run(ctx context.Context, out io.Writer) error {
 	if err := c.check(selected); err != nil {
 		return err
 	}
+
 	var report peersReport
 	for _, k := range selected {
 		if err := c.measure(ctx, &k, &report); err != nil {
 			return err
 		}
 	}
+
 	var err error
 	if c.JSON {
 		err = writeJSON(out, report)
@@ -93,7 +95,7 @@ func (c *peersCommand) Run(ctx context.Context, out io.Writer) error {
 	return os.WriteFile(c.Chart, drawChart(report.Verdicts), 0o644)
 }
 
-// check finds what is missing before minutes of measuring are spent.
+// check fails early if a selected contest lacks a program or script, before minutes of measuring are spent.
 func (c *peersCommand) check(selected []contest) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("this benchmark needs Linux, not %s", runtime.GOOS)
@@ -101,6 +103,7 @@ func (c *peersCommand) check(selected []contest) error {
 	if len(selected) == 0 || len(c.Clients) == 0 {
 		return errors.New("--only and --clients must not be empty")
 	}
+
 	for _, k := range selected {
 		for _, name := range k.lineup.programs {
 			if _, err := findProgram(name); err != nil {
@@ -130,6 +133,7 @@ func (c *peersCommand) measure(ctx context.Context, k *contest, report *peersRep
 	for _, r := range rows {
 		r.Name = k.name + ": " + r.Name
 	}
+
 	rounds := int(c.Rounds)
 	if k.metric == memoryMetric {
 		rounds = min(rounds, maxMemoryRounds)
@@ -137,6 +141,7 @@ func (c *peersCommand) measure(ctx context.Context, k *contest, report *peersRep
 	if err := measureRounds(ctx, rounds, rows); err != nil {
 		return err
 	}
+
 	report.Measurements = append(report.Measurements, rows...)
 	for _, e := range entries {
 		report.Verdicts = append(report.Verdicts, k.judge(e))
@@ -155,6 +160,7 @@ func (k *contest) judge(e entry) verdict {
 			v.Against = m.ratios(e.ours.against, cmp.Or(best.against, best))
 		}
 	}
+
 	result := v.Ratio
 	if k.absolute {
 		result = v.Value
@@ -207,6 +213,7 @@ func writeVerdicts(out io.Writer, verdicts []verdict, against bool) error {
 	if against {
 		fields = append(fields, field{"ratio of --against", func(v verdict) string { return v.Against.format(formatNumber) }})
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	fmt.Fprint(w, "\nDivided by the result of the best peer in the same round:\n\n")
 	writeLine(w, "row", fields, func(f field) string { return f.title })

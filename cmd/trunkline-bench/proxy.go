@@ -127,7 +127,8 @@ http {
 }
 `
 
-// proxyRows returns a row for each installed program of proxies and more. They serve WebSocket or HTTP in front of the baseline server.
+// proxyRows returns a row for each installed program in the lists proxies and more. Each program serves WebSocket or HTTP in front of
+// the baseline server.
 func proxyRows(tr transport, measure measureFunc, more ...program) []*row {
 	var rows []*row
 	for _, p := range slices.Concat(proxies, more) {
@@ -169,6 +170,7 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 	if err != nil {
 		return nil, err
 	}
+
 	// HAProxy and nginx cannot report a kernel-assigned port, so find a free port before starting them.
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -176,6 +178,7 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 	}
 	s := &server{clientAddr: ln.Addr().String()}
 	ln.Close()
+
 	upstream, upstreamTLS := strings.CutPrefix(upstream, "https://")
 	if s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls, upstreamTLS}); err != nil {
 		return nil, err
@@ -185,6 +188,7 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 		return nil, err
 	}
 	s.pids = []int{proc.PID()}
+
 	var dialErr error
 	err = retry(ctx, setupTimeout, func() error {
 		var nc net.Conn

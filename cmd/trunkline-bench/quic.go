@@ -62,6 +62,7 @@ func (t *target) dialQUIC(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open QUIC stream: %w", err)
 	}
+
 	stream := &quicStream{s, conn, conn}
 	if t.api.App != "" {
 		return stream, nil // the join waits for the node
@@ -95,6 +96,7 @@ func (t *target) dialWebTransport(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create WebTransport client: %w", err)
 	}
+
 	_, session, err := client.Dial(ctx, "https://"+t.clientAddr+"/connect/"+t.api.App, nil)
 	if err != nil {
 		return nil, fmt.Errorf("open WebTransport session: %w", err)

@@ -33,8 +33,8 @@ var realtimeLabels = map[string]string{
 
 // realtimeCommand plays the same action game with each backend SDK and each store.
 //
-// Every measurement has a new node and new backends. So only in the row recovery does a kill follow another one, which starts the
-// search for a room that crashes its backend.
+// Every measurement has a new node and new backends. So only the row "recovery" has consecutive kills, which make the cluster search
+// for a room that crashes its backend.
 type realtimeCommand struct {
 	Binary      string          `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Script      string          `type:"path" default:"sdk/js/bench/realtime.js" placeholder:"FILE" help:"JavaScript backend. Default: ${default}."`
@@ -64,6 +64,7 @@ func (c *realtimeCommand) Run(ctx context.Context, out io.Writer) error {
 	if _, err := os.Stat(c.Script); err != nil && slices.Contains(c.SDK, "js") {
 		return fmt.Errorf("find the JavaScript backend: %w; run this in the repository, or pass --script or --sdk=go", err)
 	}
+
 	r := &realtimeRun{realtimeCommand: c}
 	if slices.Contains(c.Store, postgresStore) {
 		server, err := pgtest.Start(ctx)
@@ -73,6 +74,7 @@ func (c *realtimeCommand) Run(ctx context.Context, out io.Writer) error {
 		defer server.Close()
 		r.postgresURL = server.URL
 	}
+
 	rows := r.rows()
 	if len(rows) == 0 {
 		return fmt.Errorf("the rows %v use none of the stores %v; change --only or --store", c.Only, c.Store)
@@ -80,6 +82,7 @@ func (c *realtimeCommand) Run(ctx context.Context, out io.Writer) error {
 	if err := measureRounds(ctx, int(c.Rounds), rows); err != nil {
 		return err
 	}
+
 	if c.JSON {
 		return writeJSON(out, r.tables)
 	}
@@ -95,7 +98,7 @@ type trial struct {
 	report func(result matchResult, line, store string)
 }
 
-// rows keeps the stores of a trial next to each other, so that they meet similar conditions.
+// rows returns all rows to measure. The stores of one trial are adjacent, so that they are measured under similar conditions.
 func (r *realtimeRun) rows() (rows []*row) {
 	for _, language := range r.SDK {
 		for _, name := range r.Only {
@@ -136,6 +139,7 @@ func (r *realtimeRun) trials(row string) []trial {
 			{"grace of " + shortGrace.String(), 1, short, (*match).killBackend, r.reportKill},
 		}, int(r.Kills))
 	}
+
 	var trials []trial
 	for _, every := range r.SaveEvery {
 		label, duration := "no saveEvery", r.Duration
@@ -154,12 +158,13 @@ func (r *realtimeRun) row(t trial, language, store string) *row {
 		line += ", " + t.label
 	}
 	return &row{Name: line + ", " + realtimeLabels[store], measure: func(ctx context.Context, e *environment) (sample, error) {
-		defer e.group.Kill() // a backend that stops in order would wait for another one
+		defer e.group.Kill() // a backend that shuts down gracefully would wait for another one
 		m := &match{env: e, game: t.game}
 		m.game.Store, m.game.Directory, m.game.PostgresURL, m.game.Secret = store, e.dir, r.postgresURL, rand.Text()
 		if language != goSDK {
 			m.script = r.Script
 		}
+
 		result, err := m.measure(ctx, binaryPath(r.Binary), r.Warmup, t)
 		if err != nil {
 			return sample{}, err
@@ -189,6 +194,6 @@ func (r *realtimeRun) reportCalls(result matchResult, line, _ string) {
 	const title = "calls per room and hour"
 	for _, kind := range []string{"create", "read", "list", "delete"} {
 		perHour := float64(result.calls[kind]) / result.duration.Hours()
-		r.tables.add(title, line, kind, 10*math.Round(perHour/10)) // seconds of play justify no more digits
+		r.tables.add(title, line, kind, 10*math.Round(perHour/10)) // a few seconds of play justify no more precision
 	}
 }

@@ -73,7 +73,7 @@ func newWorld() *gameWorld {
 	return w
 }
 
-// count handles a message, which has a seat in one byte and a number in four.
+// count handles a player's message, which consists of the seat (1 byte) and the message's number (4 bytes).
 func (w *gameWorld) count(message []byte) {
 	seat := message[0]
 	w.Counts[seat]++
@@ -121,6 +121,7 @@ func (c *gameBackendCommand) Run(ctx context.Context, out io.Writer) error {
 	if err := json.Unmarshal([]byte(c.Config), &game); err != nil {
 		return fmt.Errorf("decode BENCH_GAME: %w", err)
 	}
+
 	bucket, err := newMeteredBucket(game)
 	if err != nil {
 		return err
@@ -130,6 +131,7 @@ func (c *gameBackendCommand) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	go http.Serve(controls, bucket.controls()) // ends with the process
+
 	cfg := sdk.BackendConfig{
 		Addrs: []string{game.Tunnel}, Plain: true, Secret: sdk.Secret(game.Secret), Grace: millis(game.GraceMs), SaveEvery: millis(game.SaveEveryMs),
 		OnAttached: func(string) { fmt.Fprintf(out, "http://%s\n", controls.Addr()) },
@@ -137,6 +139,7 @@ func (c *gameBackendCommand) Run(ctx context.Context, out io.Writer) error {
 	if game.Store != noStore {
 		cfg.Store = bucket
 	}
+
 	backend, err := sdk.NewBackend(cfg, gameHandlers(game.Hz))
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// poolSize is what docs/build/buckets.md recommends.
+// poolSize is the number of database connections that docs/build/buckets.md recommends.
 const poolSize = 10
 
 // meteredBucket counts and delays the calls of another bucket.

@@ -60,6 +60,7 @@ func (g *gamer) send(ctx, stop context.Context, start time.Time, hasSaveEvery bo
 		if wait := time.Until(due); wait > 0 && !chans.Sleep(stop, wait) && time.Now().Before(due) {
 			return waiting.Wait()
 		}
+
 		sentAt := time.Now()
 		if err := g.client.Send(binary.BigEndian.AppendUint32([]byte{byte(g.seat)}, sent+1)); err != nil {
 			return errors.Join(fmt.Errorf("send a message: %w", err), waiting.Wait())

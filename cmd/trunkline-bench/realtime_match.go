@@ -38,7 +38,7 @@ type matchResult struct {
 	cpu            time.Duration  // of the backend
 }
 
-// progress has the rate of the ticks, the backend's CPU time for each, and their gaps.
+// progress returns the sample for the progress output: the tick rate, the backend's CPU time per tick, and the gaps between ticks.
 func (r matchResult) progress() sample {
 	return sample{
 		PerSecond: r.ticksPerSecond, CPUMicros: r.cpu.Seconds() * 1e6 * seats / float64(len(r.gaps)),
@@ -51,12 +51,14 @@ func (m *match) measure(ctx context.Context, binary string, warmup time.Duration
 	defer running.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
 	if err := m.setUp(ctx, binary, t.rooms); err != nil {
 		return matchResult{}, err
 	}
 	for _, g := range m.gamers {
 		running.Go(func() { fail(fmt.Errorf("a client has ended: %w", g.client.Run(ctx))) })
 	}
+
 	result, err := m.play(ctx, warmup, t)
 	if err != nil {
 		return result, fmt.Errorf("%w; output of the backend: %s", err, m.backend.Tail())
@@ -73,6 +75,7 @@ func (m *match) setUp(ctx context.Context, binary string, rooms int) error {
 	if m.backend, err = m.startBackend(ctx); err != nil {
 		return err
 	}
+
 	for i := range rooms * seats {
 		token, err := sdk.IssueToken(sdk.Secret(m.game.Secret), sdk.UserToken{User: fmt.Sprint("player-", i)})
 		if err != nil {
@@ -89,7 +92,7 @@ func (m *match) setUp(ctx context.Context, binary string, rooms int) error {
 	return nil
 }
 
-// startBackend returns when the backend has attached. Its first line is the URL of its controls.
+// startBackend starts a backend, and returns when it has attached. The backend's first line of output is the URL of its controls.
 func (m *match) startBackend(ctx context.Context) (*subprocess.Process, error) {
 	config, err := json.Marshal(m.game)
 	if err != nil {
@@ -112,28 +115,33 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	if err := m.ageRoom(ctx); err != nil {
 		return matchResult{}, err
 	}
+
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	playing, stop := context.WithCancel(ctx)
 	defer stop()
+
 	start := time.Now()
 	errs := make([]error, len(m.gamers))
 	for i, g := range m.gamers {
 		sending.Go(func() { errs[i] = g.send(ctx, playing, start, m.game.SaveEveryMs > 0) })
 	}
+
 	chans.Sleep(ctx, warmup)
 	result, err := m.observe(ctx, t)
 	if err != nil {
 		return result, err
 	}
+
 	stop()
 	defer time.AfterFunc(setupTimeout+millis(m.game.SaveEveryMs), cancel).Stop()
 	sending.Wait()
 	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
 		return result, errors.Join(errs[i], context.Cause(ctx))
 	}
+
 	if err := m.checkCounts(ctx); err != nil {
 		return result, err
 	}
@@ -141,11 +149,12 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	return result, err
 }
 
-// ageRoom forces the first two commits of a room with saveEvery, because they have no older file to delete.
+// ageRoom forces the first two commits of a room with saveEvery. These commits are atypical, because they have no older file to delete.
 func (m *match) ageRoom(ctx context.Context) error {
 	if m.game.SaveEveryMs == 0 {
 		return nil
 	}
+
 	for range 2 {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", nil)
 		if err != nil {
@@ -168,12 +177,14 @@ func (m *match) observe(ctx context.Context, t trial) (r matchResult, err error)
 	if _, err := m.takeCalls(ctx); err != nil {
 		return r, err
 	}
+
 	m.from = time.Now()
 	cpuBefore := cpuTime(m.backend.PID())
 	if err := t.play(m, ctx); err != nil {
 		return r, err
 	}
 	r.duration = time.Since(m.from)
+
 	if m.spare != nil {
 		return r, nil
 	}
@@ -199,7 +210,7 @@ func playFor(d time.Duration) func(*match, context.Context) error {
 	}
 }
 
-// stallStore covers the stall, and the commits that catch up after it.
+// stallStore stalls the store, and plays through the stall and the commits that catch up after it.
 func (m *match) stallStore(ctx context.Context) error {
 	if _, err := subprocess.Get(ctx, m.backend.ReadyLine()+"/stall"); err != nil {
 		return err
@@ -211,7 +222,8 @@ func (m *match) killBackend(ctx context.Context) error {
 	return m.killInARow(ctx, 1, sendInterval) // so that every player has sent since the kill
 }
 
-// replaceBackend kills the backend, and waits for the ticks of a spare. It starts that only now, so that all rooms are on the one that dies.
+// replaceBackend kills the backend, and waits for the ticks of a spare. It starts the spare only just before the kill, so that all rooms
+// are on the backend that dies.
 func (m *match) replaceBackend(ctx context.Context) (err error) {
 	if m.spare, err = m.startBackend(ctx); err != nil {
 		return err
@@ -257,7 +269,7 @@ func (m *match) await(ctx context.Context, check func(*gamer) error) error {
 	return nil
 }
 
-// addTimes adds what the players have seen.
+// addTimes adds the tick and acknowledgement times that the players have recorded to r.
 func (m *match) addTimes(r *matchResult) error {
 	for _, g := range m.gamers {
 		gaps, acks := g.timesBetween(m.from, m.from.Add(r.duration))
@@ -267,6 +279,7 @@ func (m *match) addTimes(r *matchResult) error {
 	if len(r.acks) == 0 {
 		return errors.New("no message was sent in the time that was measured; raise --duration")
 	}
+
 	var covered time.Duration
 	for _, gap := range r.gaps {
 		covered += gap

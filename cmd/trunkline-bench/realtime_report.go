@@ -26,6 +26,7 @@ func (ts *figureTables) add(title, line, column string, value float64) {
 		i = len(*ts)
 		*ts = append(*ts, &figureTable{Title: title, Values: map[string]map[string][]float64{}})
 	}
+
 	t := (*ts)[i]
 	if t.Values[line] == nil {
 		t.lines = append(t.lines, line)
@@ -49,6 +50,7 @@ func (ts figureTables) writeMarkdown(out io.Writer, rows []*row) error {
 			writeLine(w, line, t.columns, func(column string) string { return spreadOf(t.Values[line][column]).format(formatFigure) })
 		}
 	}
+
 	var samples []sample
 	for _, r := range rows {
 		samples = append(samples, r.Samples...)
@@ -57,7 +59,7 @@ func (ts figureTables) writeMarkdown(out io.Writer, rows []*row) error {
 	return w.Flush()
 }
 
-// quantileMillis returns the shortest of the times that is at least as long as the given share of them. It sorts them in place.
+// quantileMillis returns a nearest-rank quantile of times in milliseconds. share is above 0 and at most 1. It sorts times in place.
 func quantileMillis(times []time.Duration, share float64) float64 {
 	slices.Sort(times)
 	return times[int(math.Ceil(share*float64(len(times))))-1].Seconds() * 1e3

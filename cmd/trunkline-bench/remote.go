@@ -58,6 +58,7 @@ func (f *remoteFlags) targetServer(tr transport) (*server, error) {
 	if u.Scheme != tr.scheme() {
 		return nil, fmt.Errorf("transport %s requires an %s:// target; change --transport or --target", tr.name, tr.scheme())
 	}
+
 	port := "80"
 	if tr.tls {
 		port = "443"
@@ -68,6 +69,7 @@ func (f *remoteFlags) targetServer(tr transport) (*server, error) {
 		tcpAddr:    net.JoinHostPort(u.Hostname(), "7148"),
 		udpAddr:    net.JoinHostPort(u.Hostname(), "7149"),
 	}
+
 	if f.Admin != "" {
 		s.adminURLs = []string{strings.TrimSuffix(f.Admin, "/")}
 	}

@@ -22,7 +22,7 @@ type sample struct {
 	KiBPerConn  float64 `json:"kib_per_connection,omitempty"`
 	Lost        float64 `json:"lost_datagrams,omitempty"`
 	MBPerSecond float64 `json:"mb_per_second,omitempty"`
-	// AddedMiB is the peak resident memory of each proxy above that before the uploads. The first proxy has the clients.
+	// AddedMiB is how far each proxy's peak resident memory exceeds its memory before the uploads. The clients connect to the first proxy.
 	AddedMiB [uploadHops]float64 `json:"added_mib,omitzero"`
 	// OtherLoad is the fraction of the machine's CPU time that unrelated programs used, or that the hypervisor withheld.
 	OtherLoad float64 `json:"other_load"`
@@ -162,12 +162,14 @@ func writeMarkdown(out io.Writer, rows []*row) error {
 			compared = append(compared, r)
 		}
 	}
+
 	var measured []column
 	for _, c := range columns {
 		if slices.ContainsFunc(samples, func(s sample) bool { return c.value(s) != 0 }) {
 			measured = append(measured, c)
 		}
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	fmt.Fprintf(w, "\n%s/%s, %d CPUs, rounds: %d\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), len(rows[0].Samples))
 	writeTable(w, rows, measured, column.formatValues)

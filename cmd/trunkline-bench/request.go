@@ -39,8 +39,8 @@ func echoRequest(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body) // the client detects a lost response
 }
 
-// requestStart returns a request up to the value of its Content-Length. Without a token, it has a header of a token's size, so that
-// all servers read the same number of bytes.
+// requestStart returns the start of a request, up to the value of its Content-Length. If token is empty, it uses a filler of a token's
+// size, so that all servers read the same number of bytes.
 func requestStart(room, token string) []byte {
 	const tokenSize = 380
 	return fmt.Appendf(nil, "POST /room/%s/echo HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nContent-Length: ",
@@ -59,6 +59,7 @@ func (c *conn) parseResponses(handle func(body []byte) error) error {
 		if !complete {
 			return nil
 		}
+
 		_, length, _ := bytes.Cut(head, []byte("ength: ")) // HAProxy writes the names of headers in lower case
 		length, _, _ = bytes.Cut(length, []byte("\r"))
 		n, err := strconv.Atoi(string(length))
@@ -67,6 +68,7 @@ func (c *conn) parseResponses(handle func(body []byte) error) error {
 		} else if len(rest) < n {
 			return nil
 		}
+
 		c.unread = rest[n:]
 		if err := handle(rest[:n]); err != nil {
 			return err

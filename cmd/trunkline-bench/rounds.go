@@ -48,7 +48,7 @@ func onApp(tr transport, backend backendCommand, measure measureFunc) clusterFun
 	}
 }
 
-// binaryRow returns the row of --binary, with that of --against attached.
+// binaryRow returns the row that measures --binary, with the row for --against attached.
 func (f *runFlags) binaryRow(label string, measure func(ctx context.Context, e *environment, binary string) (sample, error)) *row {
 	newRow := func(name, binary string) *row {
 		return &row{Name: name + ", " + label, measure: func(ctx context.Context, e *environment) (sample, error) {

@@ -77,6 +77,7 @@ func (c *stormCommand) measure(ctx context.Context, e *environment, binary strin
 	if err != nil {
 		return sample{}, err
 	}
+
 	t, err := e.startApp(ctx, s, transportNamed("ws"), backendCommand{Native: true})
 	if err != nil {
 		return sample{}, err
@@ -85,6 +86,7 @@ func (c *stormCommand) measure(ctx context.Context, e *environment, binary strin
 	if err != nil {
 		return sample{}, err
 	}
+
 	l := newWorkload(ctx, loadFlags{stormMessageSize, c.timingFlags}, conns)
 	defer l.close()
 	l.startReceivers()
@@ -102,6 +104,7 @@ func (l *workload) measureStorm(s *server, clients *subprocess.Process) (sample,
 	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)
 	}
+
 	l.recordBefore = l.elapsed() + l.Duration
 	l.recording.Store(true)
 	if _, err := fmt.Fprintln(clients.Stdin); err != nil {
@@ -110,6 +113,7 @@ func (l *workload) measureStorm(s *server, clients *subprocess.Process) (sample,
 	if err := l.waitAndProfile(s); err != nil {
 		return sample{}, err
 	}
+
 	var result sample
 	for result.BackMicros == 0 {
 		if !clients.Running() {
@@ -120,12 +124,13 @@ func (l *workload) measureStorm(s *server, clients *subprocess.Process) (sample,
 		}
 		result.BackMicros = numberAfter([]byte(clients.Tail()), allBackLabel)
 	}
+
 	_, err := l.drain()
 	result.P50Micros, result.P99Micros = l.latencies.percentiles()
 	return result, err
 }
 
-// writeRSACertificate uses the common kind of key whose handshakes cost a server the most.
+// writeRSACertificate writes a certificate with an RSA key. Of the common kinds of key, RSA makes handshakes most costly for a server.
 func writeRSACertificate(path string) error {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

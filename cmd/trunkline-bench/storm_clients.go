@@ -28,6 +28,7 @@ func (c *stormClientsCommand) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	// The handshakes of this process must not delay the players, who share its CPU.
 	if err := lowerPriority(); err != nil {
 		return err
@@ -37,6 +38,7 @@ func (c *stormClientsCommand) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	go exitWithParent(ctx)
+
 	start := time.Now()
 	back := make(chan struct{}, len(clients))
 	for _, client := range clients {
@@ -44,6 +46,7 @@ func (c *stormClientsCommand) Run(ctx context.Context, out io.Writer) error {
 		client.cfg.OnConnected = func(sdk.Connected) { notify() }
 		go client.run(ctx, true) // ends with the process
 	}
+
 	timeout := time.After(recoveryTimeout)
 	for n := range clients {
 		select {
@@ -52,6 +55,7 @@ func (c *stormClientsCommand) Run(ctx context.Context, out io.Writer) error {
 			return fmt.Errorf("only %d of %d clients are back after %v", n, len(clients), recoveryTimeout)
 		}
 	}
+
 	fmt.Fprintln(out, allBackLabel, time.Since(start).Microseconds())
 	<-ctx.Done() // closing the connections would add to the node's load
 	return nil
@@ -67,6 +71,7 @@ func (c *stormClientsCommand) joinAndBreak(ctx context.Context) ([]*lightClient,
 	if err := t.ensureUsersAndRooms(ctx, stormPerRoom, (c.Conns+stormPerRoom-1)/stormPerRoom); err != nil {
 		return nil, err
 	}
+
 	clients := make([]*lightClient, c.Conns)
 	var serving sync.WaitGroup
 	defer serving.Wait()

@@ -80,6 +80,7 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 	if err != nil {
 		return nil, err
 	}
+
 	c := newConn(nc, t.transport.legacy)
 	c.nats = t.transport.nats
 	if t.transport.requests {
@@ -92,6 +93,7 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 		}
 		nc.SetDeadline(time.Time{})
 	}
+
 	if t.transport.unreliable {
 		c.nc, c.unreliable = nc.(datagramConn).datagrams(), true
 	}

@@ -10,7 +10,7 @@ import (
 
 var errInput = errors.New("the server received an input that is corrupted or out of order")
 
-// tickEntries rounds the number of clients up, because only a full room ticks.
+// tickEntries returns the entries of a tick contest. It rounds the number of clients up, because only a full room ticks.
 func (c *peersCommand) tickEntries(l contestLoad) []entry {
 	measure := func(ctx context.Context, t *target) (sample, error) {
 		rooms := (int(l.conns) + tickPerRoom - 1) / tickPerRoom
@@ -23,6 +23,7 @@ func (c *peersCommand) tickEntries(l contestLoad) []entry {
 		load.startSender(tickRate)
 		return load.measure(t.server)
 	}
+
 	proxied := l.webSocket(hathoraClients)
 	proxied.baseline = "tick"
 	return c.webSocketEntries(l, backendCommand{Tick: true}, measure, proxyRows(proxied, measure)...)
@@ -73,6 +74,7 @@ func (l *tickLoad) receive(index int) error {
 		confirmed = inputs
 		return nil
 	}
+
 	for {
 		if err := l.conns[index].receive(handle); err != nil {
 			return fmt.Errorf("receive on connection %d: %w", index+1, err)

@@ -65,7 +65,8 @@ func (r *tickRoom) tick() []byte {
 	return r.broadcast
 }
 
-// atRandomPhase calls start within one interval. Rooms that ticked together would share writes, as real rooms do not.
+// atRandomPhase calls start after a random part of one tick interval. Rooms that ticked in step would share their writes, which real
+// rooms do not.
 func atRandomPhase(start func()) { time.AfterFunc(rand.N(tickInterval), start) }
 
 // startLoop stands in for Room.Every where there is no SDK. The loop ends with the process.
@@ -100,6 +101,7 @@ func (b *legacyBackend) tick(f hathora.StoreFrame) {
 	if !b.games[room].input(string(f.User), f.Data) {
 		return
 	}
+
 	users := maps.Clone(b.users[room])
 	var out []byte
 	b.games[room].startLoop(func(broadcast []byte) {
@@ -125,7 +127,7 @@ func (r *bareRoom) send(broadcast []byte) {
 	}
 }
 
-// enterRoom fills the rooms in the order in which clients connect.
+// enterRoom assigns a client to a room. Rooms fill in the order in which clients connect.
 func (b *baselineCommand) enterRoom(nc net.Conn) *bareRoom {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,6 +143,7 @@ func (b *baselineCommand) tickWebSocket(nc net.Conn) {
 	if _, err := ws.Upgrade(nc); err != nil {
 		return
 	}
+
 	room := b.enterRoom(nc)
 	c := newConn(nc, true)
 	c.server = true

@@ -111,6 +111,7 @@ func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) 
 	}
 	// Make Close send a TCP reset. Otherwise sockets in TIME_WAIT would use up the ports that the next round needs.
 	nc.(*net.TCPConn).SetLinger(0)
+
 	if !t.transport.tls {
 		return nc, nil
 	}

@@ -55,6 +55,7 @@ func (c *uploadsCommand) measureNodes(ctx context.Context, e *environment, binar
 	if err != nil {
 		return sample{}, err
 	}
+
 	agent, secret, err := e.startAgent(ctx, nodes, "http://"+origin.clientAddr)
 	if err != nil {
 		return sample{}, err
@@ -66,7 +67,7 @@ func (c *uploadsCommand) measureNodes(ctx context.Context, e *environment, binar
 	return c.measure(ctx, e, proxyChain{nodes.clientAddr, token, [uploadHops]int{nodes.pids[1], nodes.pids[0], agent.PID()}})
 }
 
-// caddyRow can encrypt the hop that stands for the link between two nodes, which always has TLS.
+// caddyRow returns the row for a chain of Caddys. With encrypts, TLS covers the hop that stands for the always encrypted link of nodes.
 func (c *uploadsCommand) caddyRow(name string, encrypts bool) *row {
 	return &row{Name: name, measure: func(ctx context.Context, e *environment) (sample, error) { return c.measureCaddys(ctx, e, encrypts) }}
 }
@@ -76,6 +77,7 @@ func (c *uploadsCommand) measureCaddys(ctx context.Context, e *environment, encr
 	if err != nil {
 		return sample{}, err
 	}
+
 	chain := proxyChain{addr: origin.clientAddr}
 	for hop := uploadHops - 1; hop >= 0; hop-- {
 		tr := uploadTransport
@@ -110,6 +112,7 @@ func (c *uploadsCommand) measure(ctx context.Context, e *environment, chain prox
 	if err != nil {
 		return sample{}, cmp.Or(context.Cause(chat.ctx), err)
 	}
+
 	var result sample
 	if _, err := fmt.Sscan(uploader.ReadyLine(), &result.MBPerSecond); err != nil {
 		return sample{}, fmt.Errorf("read the uploader's result: %w", err)
@@ -117,12 +120,14 @@ func (c *uploadsCommand) measure(ctx context.Context, e *environment, chain prox
 	for hop, peak := range chain.memoryMiB("VmHWM") {
 		result.AddedMiB[hop] = peak - before[hop]
 	}
+
 	_, err = chat.drain()
 	result.P50Micros, result.P99Micros = chat.latencies.percentiles()
 	return result, err
 }
 
-// uploaderCommand prints the MB per second of its uploads. In the process that times the round trips, they would delay the timing.
+// uploaderCommand runs the uploads, and prints their rate in MB per second. It is a separate process, because uploads would distort the
+// timing in the process that measures the round trips.
 type uploaderCommand struct {
 	Addr      string `arg:""`
 	Conns     int64  `arg:""`
@@ -144,10 +149,10 @@ func (c *uploaderCommand) Run(ctx context.Context, out io.Writer) error {
 	return err
 }
 
-// proxyChain is the way from the clients to the server.
+// proxyChain describes the proxies between the clients and the server.
 type proxyChain struct {
 	addr, token string
-	pids        [uploadHops]int // the first one has the clients
+	pids        [uploadHops]int // the clients connect to the first one
 }
 
 func (p proxyChain) url(scheme, room string) string {
@@ -183,11 +188,13 @@ func (p proxyChain) upload(ctx context.Context, size int64) error {
 		return err
 	}
 	request.ContentLength = size
+
 	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
 		return fmt.Errorf("upload %d bytes: %w", size, err)
 	}
 	defer response.Body.Close()
+
 	got, err := io.ReadAll(response.Body)
 	if err != nil {
 		return fmt.Errorf("read the response to an upload: %w", err)

@@ -22,6 +22,7 @@ func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var dialer ws.Dialer
 	if !t.transport.legacy && !t.transport.nats {
 		dialer.Protocols = []string{nativeSubprotocol}
@@ -36,6 +37,7 @@ func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	if t.transport.legacy {
 		return nc, nil
 	}
+
 	var input io.Reader = nc
 	if early != nil { // only NATS sends frames before the client does
 		input = io.MultiReader(io.LimitReader(early, int64(early.Buffered())), nc)
@@ -68,6 +70,7 @@ func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 			return err
 		}
 		c.unread = c.unread[n:]
+
 		switch {
 		case f.Header.OpCode == ws.OpClose:
 			code, reason := ws.ParseCloseFrameData(f.Payload)
@@ -98,11 +101,13 @@ func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 	if len(b) < 2 {
 		return f, 0, nil
 	}
+
 	f.Header.Fin = b[0]&0x80 != 0
 	f.Header.OpCode = ws.OpCode(b[0] & 0x0f)
 	masked := b[1]&0x80 != 0
 	size := uint64(b[1] & 0x7f)
 	at := 2
+
 	switch size {
 	case 126:
 		if len(b) < 4 {
@@ -120,6 +125,7 @@ func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 	if size > maxMessage {
 		return f, 0, fmt.Errorf("WebSocket frame of %d bytes exceeds the 1 MiB limit", size)
 	}
+
 	if masked {
 		at += 4
 	}
@@ -127,6 +133,7 @@ func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 	if len(b) < end {
 		return f, 0, nil
 	}
+
 	f.Payload = b[at:end:end]
 	if masked {
 		ws.Cipher(f.Payload, [4]byte(b[at-4:]), 0)
