@@ -54,10 +54,12 @@ func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) er
 	if err := c.configureProcesses(&cfg, parsed); err != nil {
 		return err
 	}
+
 	backend, err := c.backendConfig()
 	if err != nil {
 		return err
 	}
+
 	backend.Log = slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if err, ok := a.Value.Any().(error); ok {
 			return slog.String(a.Key, sdkFieldsToFlags.Replace(err.Error()))
@@ -67,22 +69,26 @@ func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) er
 		}
 		return a
 	}}))
+
 	cfg.Backend = backend
 	a, err := agent.New(cfg)
 	if err != nil {
 		return usageError{err}
 	}
-	reaping, stopReaping := context.WithCancel(ctx) // it outlasts the first signal
+
+	reaping, stopReaping := context.WithCancel(ctx) // orphans must still be reaped after the first signal
 	defer stopReaping()
 	go agent.ReapOrphans(reaping)
 	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
+
 	backend.Log.Info("starting the agent; clients connect to /room/ROOM?token=TOKEN on a node's client port")
 	ended := make(chan error, 1)
 	go func() {
 		ended <- a.Run(ctx)
 		cancel()
 	}()
+
 	<-ctx.Done()
 	if err := awaitStop(ended, w.signals); err != nil {
 		return errors.New(sdkFieldsToFlags.Replace(err.Error()))
@@ -90,7 +96,8 @@ func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) er
 	return nil
 }
 
-// duplicateSignalWindow is as long as a node's. One Ctrl-C arrives twice if a launcher also passes it on.
+// duplicateSignalWindow is the time within which a second signal is ignored, as in a node. One Ctrl-C arrives twice if a launcher also
+// passes it on.
 const duplicateSignalWindow = 200 * time.Millisecond
 
 // awaitStop returns the result of an agent that has begun to stop, or an error after a second signal.
@@ -116,13 +123,15 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	if len(c.BackendVersion) > wire.MaxVersionText {
 		return cfg, usageErrorf("invalid --backend-version %.64q: must be at most %d bytes", c.BackendVersion, wire.MaxVersionText)
 	}
+
 	cfg.FinishWithin = c.FinishWithin.Duration()
-	if len(c.Command) > 0 { // rooms may get any time, unlike requests
+	if len(c.Command) > 0 { // rooms may be given any duration, unlike requests, so clamp it instead of refusing it
 		cfg.FinishWithin = min(max(cfg.FinishWithin, time.Millisecond), tunnel.MaxFinishTime)
 	}
 	if cfg.FinishWithin < time.Millisecond || cfg.FinishWithin > tunnel.MaxFinishTime {
 		return cfg, usageErrorf("invalid --finish-within %s: must be between 1ms and 1h", c.FinishWithin)
 	}
+
 	allLoopback := true
 	for _, addr := range c.Node {
 		node, err := tunnel.ParseAddress(addr)
@@ -135,6 +144,7 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 		allLoopback = allLoopback && (strings.EqualFold(node.Host, "localhost") || net.ParseIP(node.Host).IsLoopback())
 	}
 	cfg.Plain = c.TLS == "off" || c.TLS == "auto" && allLoopback
+
 	if c.AppSecretFile == "" && !allLoopback {
 		return cfg, usageErrorf("--app-secret-file is required for a remote --node; get a secret with 'trunkline apps create'")
 	}
@@ -144,13 +154,14 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	}
 	cfg.Secret, cfg.ExactSecret = sdk.Secret(cmp.Or(file.Text, server.DevSecret)), c.RawSecret
 	if file.Raw != file.Text {
-		// The SDK first tries the secret as given, which a node of 0.2.0 with open apps accepts. So it must be the one that an
-		// existing app has from this file, unless trimming has cut a character of UTF-16 in half.
+		// The SDK first tries the secret as given, and a node of 0.2.0 with open apps accepts any secret. So pass the form that an existing
+		// app has got from this file: the raw text, or the exact bytes if trimming has cut a UTF-16 character in half.
 		cfg.Secret = sdk.Secret(file.Raw)
 		if text, _ := usertext.Clean([]byte(file.Raw)); usertext.Trim(text) != file.Text {
 			cfg.Secret = sdk.Secret(file.Bytes)
 		}
 	}
+
 	if c.CA != "" {
 		cfg.RootCAs, err = loadCertPool("--ca", c.CA)
 	}

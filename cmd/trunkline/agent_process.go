@@ -41,6 +41,7 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 		}
 		given = append(given, step.Flag.Name)
 	}
+
 	switch {
 	case len(c.Command) == 0 && strings.Contains(c.URL, ":{port}"):
 		return usageErrorf("{port} in the URL needs a command; add it after the URL, as in -- ./server --port {port}")
@@ -51,6 +52,7 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 	case min(c.MaxRooms, c.MaxRoomsPerUser, c.MaxRoomsPerAddress, c.StartsPerMinute) < 0:
 		return usageErrorf("--max-rooms, --max-rooms-per-user, --max-rooms-per-address and --starts-per-minute must be more than 0")
 	}
+
 	cfg.Process = &agent.ProcessConfig{
 		Command: c.Command, MaxRooms: c.MaxRooms, MaxRoomsPerUser: c.MaxRoomsPerUser, MaxRoomsPerAddress: c.MaxRoomsPerAddress,
 		StartTimeout: c.StartTimeout.Duration(), Idle: c.Idle.Duration(), StopTimeout: c.StopTimeout.Duration(),

@@ -70,6 +70,7 @@ func (s *appSettings) toChange() (admin.SettingsChange, error) {
 		out.PinnedLogin = json.RawMessage("null")
 		return out, nil
 	}
+
 	file, err := usertext.ReadFile(s.Login)
 	if err != nil {
 		return out, fmt.Errorf("read --login: %w", err)
@@ -78,6 +79,7 @@ func (s *appSettings) toChange() (admin.SettingsChange, error) {
 	if err != nil {
 		return out, fmt.Errorf("read --login %s: %w", s.Login, err)
 	}
+
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); err != nil {
 		return out, fmt.Errorf("parse --login %s: %w; the file must contain a JSON object such as {\"anonymous\":{}}", s.Login, err)
@@ -100,6 +102,7 @@ func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err != nil {
 		return err
 	}
+
 	if c.AppName != "" {
 		if c.Name != nil && *c.Name != c.AppName {
 			return usageErrorf("argument %.64q conflicts with --name %.64q; use only one", c.AppName, *c.Name)
@@ -110,10 +113,12 @@ func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err != nil {
 		return err
 	}
+
 	secret, err := file.ofExistingApp(ctx, w, client)
 	if err := cmp.Or(err, file.checkNewSecret(secret)); err != nil {
 		return err
 	}
+
 	req := admin.CreateAppRequest{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
 	app, err := client.CreateApp(ctx, req)
 	return c.printResult(w, app, err, func(t io.Writer) {
@@ -173,6 +178,7 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --max-body, --compression, --greeting, " +
 			"--follow-players, --rooms-end-with-backend, --without-quorum or --login")
 	}
+
 	app, err := client.SetApp(ctx, id, change)
 	return c.printResult(w, app, err, func(t io.Writer) {
 		writeRow(t, "appId", app.ID)
@@ -224,7 +230,7 @@ func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 }
 
 type appKeyCommand struct {
-	Nodes adminFlags `embed:""` // the name keeps bindAdmin from reading the admin token, which most secrets do not need
+	Nodes adminFlags `embed:""` // not embedded, so that bindAdmin does not read the admin token, which most secrets do not need
 	outputFlags
 	SecretFile string `required:"" help:"File (mode 0600) with one of the app's secrets." placeholder:"FILE"`
 	rawSecretFlag
@@ -255,10 +261,12 @@ func (c *appKeyCommand) Run(ctx context.Context, w *cli) error {
 	if err != nil {
 		return err
 	}
+
 	secret, err := c.findSecret(ctx, w, file)
 	if err != nil && file.Raw != file.Text {
 		file.warnOfCleanUse(w)
 	}
+
 	key := wire.TokenKeyOf(secret)
 	if c.JSON {
 		text := base64.RawURLEncoding.EncodeToString
@@ -267,6 +275,7 @@ func (c *appKeyCommand) Run(ctx context.Context, w *cli) error {
 			"x": text(key.Public().(ed25519.PublicKey)), "d": text(key.Seed()),
 		})
 	}
+
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return fmt.Errorf("encode private key: %w", err)
@@ -302,6 +311,7 @@ func (c *appScalingCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if app == "" {
 		return usageErrorf("missing app; name one from 'trunkline apps list', or use --app-secret-file")
 	}
+
 	s, err := client.Scaling(ctx, app)
 	if err != nil {
 		return err

@@ -18,19 +18,20 @@ type nodeState int
 const (
 	nodeSilent nodeState = iota
 	nodeResponds
-	nodeJoined // it has a table, although it drains or has lost the quorum
+	nodeJoined // the node has the cluster's table, but is draining or has lost the quorum
 	nodeReady
 )
 
-// firstReachable returns the client of the first node that is ready. If none is, it returns the best of those that respond,
-// or else the last one. clients must not be empty.
+// firstReachable returns the client of the first node that is ready. If none is ready, it returns the client of the responding node
+// with the best nodeState, or else the last client. clients must not be empty.
 func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client {
 	var best *admin.Client
 	bestState, last := nodeSilent, clients[len(clients)-1]
 	for _, c := range clients {
-		if c == last && best == nil { // the command's own request reports what is wrong with it
+		if c == last && best == nil { // no probe is needed: the command's own request reports what is wrong with the last node
 			break
 		}
+
 		state := probe(ctx, c)
 		if state == nodeReady {
 			return c
@@ -45,18 +46,21 @@ func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client 
 func probe(ctx context.Context, c *admin.Client) nodeState {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	readiness, err := c.Readiness(ctx)
 	failure, _ := errors.AsType[*admin.Failure](err)
-	if failure != nil && failure.Status < http.StatusInternalServerError { // only the short form is open to everybody
+	if failure != nil && failure.Status < http.StatusInternalServerError { // the detailed readiness needs authorization, but the health check does not
 		err = c.CheckHealth(ctx)
 		readiness.Ready = err == nil
 	}
+
 	switch {
 	case readiness.Ready:
 		return nodeReady
 	case err != nil && failure == nil:
 		return nodeSilent
 	}
+
 	if _, err := c.Viewer(ctx); err == nil {
 		return nodeJoined
 	}

@@ -42,6 +42,7 @@ type appID = string
 func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	command := k.Selected().Target.Addr().Interface()
 	setDefaultAdmin(k, w.adminSocket)
+
 	remote, ok := command.(interface {
 		clients(context.Context, *cli) ([]*admin.Client, error)
 	})
@@ -52,6 +53,7 @@ func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	if err != nil {
 		return err
 	}
+
 	selector, selectsApp := command.(interface{ selectedApp() string })
 	if c, ok := command.(interface{ appSecretFile() string }); ok && c.appSecretFile() != "" {
 		if selectsApp && selector.selectedApp() != "" {
@@ -61,6 +63,7 @@ func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 		k.Bind(clients, client, app, newAppNames(ctx, client))
 		return err
 	}
+
 	client := firstReachable(ctx, clients)
 	if c, ok := command.(interface{ targetNode() string }); ok {
 		client = client.ForNode(strings.ToLower(usertext.Trim(c.targetNode())))
@@ -78,6 +81,7 @@ func (n *adminFlags) clients(ctx context.Context, w *cli) ([]*admin.Client, erro
 	if err != nil {
 		return nil, err
 	}
+
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.Proxy = nil // admin traffic must bypass HTTP_PROXY
 	if n.AdminCA != "" {
@@ -87,6 +91,7 @@ func (n *adminFlags) clients(ctx context.Context, w *cli) ([]*admin.Client, erro
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
+
 	out := make([]*admin.Client, 0, len(n.Admin))
 	for _, address := range n.Admin {
 		c, err := admin.NewClient(address, "", transport)
@@ -98,6 +103,7 @@ func (n *adminFlags) clients(ctx context.Context, w *cli) ([]*admin.Client, erro
 	if len(out) == 0 {
 		return nil, usageErrorf("--admin requires an address, such as http://127.0.0.1:7180")
 	}
+
 	authenticate(out, token.adminBearer(ctx, w, out))
 	return out, nil
 }
@@ -164,10 +170,12 @@ func findApp(ctx context.Context, client *admin.Client, text string) (string, er
 	if id, err := wire.ParseAppID(usertext.Trim(text)); err == nil {
 		return id.String(), nil
 	}
+
 	apps, err := client.Apps(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	var found, similar []string
 	loose := strings.ToLower(usertext.Trim(text))
 	for _, app := range apps {
@@ -181,6 +189,7 @@ func findApp(ctx context.Context, client *admin.Client, text string) (string, er
 	if len(found) == 0 {
 		found = similar
 	}
+
 	switch len(found) {
 	case 1:
 		return found[0], nil
@@ -208,6 +217,7 @@ func useAppSecret(ctx context.Context, w *cli, clients []*admin.Client, path str
 		secret = token
 	}
 	authenticate(clients, secret)
+
 	client := firstReachable(ctx, clients)
 	viewer, err := client.Viewer(ctx)
 	failure, _ := errors.AsType[*admin.Failure](err)
@@ -220,7 +230,7 @@ func useAppSecret(ctx context.Context, w *cli, clients []*admin.Client, path str
 	return client, viewer.Apps[0].ID, nil
 }
 
-// nameUnknownFlag adds the flag to a node's complaint about a field that it does not know.
+// nameUnknownFlag adds the name of the responsible flag to a node's error about an unknown request field.
 func nameUnknownFlag(err error, k *kong.Context) error {
 	failure, ok := errors.AsType[*admin.Failure](err)
 	if !ok {

@@ -33,6 +33,7 @@ func (c *membersCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 	if len(list) == 0 {
 		return errors.New("the node has not joined its cluster yet; see 'trunkline status'")
 	}
+
 	return c.print(w, admin.MemberList{Members: list}, func(t io.Writer) {
 		writeRow(t, "NODE", "STATUS", "ROLE", "REGION", "NODE PORT", "GOSSIP", "LEASE ID", "BOOT", "LEASE", "BEHIND", "VERSION")
 		for _, m := range list {
@@ -110,6 +111,7 @@ func (c *leaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) er
 	if err != nil {
 		return err
 	}
+
 	warning := fmt.Sprintf("This removes %s from the cluster and stops it. Its clients and backends move to other nodes.", st.NodeID)
 	if err := c.confirm(w, warning, "its name", st.NodeID); err != nil {
 		return err
@@ -138,6 +140,7 @@ func (c *forceRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	if err != nil {
 		return err
 	}
+
 	live := slices.ContainsFunc(members, func(m admin.Member) bool { return m.NodeID == c.Node && m.Status == "live" })
 	if live {
 		warning += " The node is live now: run `trunkline leave` on it instead."
@@ -147,6 +150,7 @@ func (c *forceRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	if slices.ContainsFunc(members, func(m admin.Member) bool { return m.NodeID == c.Node && m.Status == "revoked" }) {
 		warning += " Removing the node also lifts its revocation."
 	}
+
 	if err := c.confirm(w, warning, "its name", c.Node); err != nil {
 		return err
 	}

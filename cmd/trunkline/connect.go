@@ -38,6 +38,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	if err != nil {
 		return err
 	}
+
 	connected := make(chan struct{}, 1)
 	reported := "" // last gap warning printed, used to suppress duplicates
 	cfg.OnMessage = func(data []byte) {
@@ -56,12 +57,14 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	}
 	cfg.OnWaiting = func(reason wire.WaitReason) { _, _ = fmt.Fprintln(w.stderr, describeWait(reason)) }
 	cfg.Log = slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{ReplaceAttr: dropTimeAndLevel}))
+
 	client, err := sdk.NewClient(cfg)
 	if err != nil {
 		return usageError{err}
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- client.Run(ctx) }()
+
 	select {
 	case <-connected:
 	case err := <-ended:
@@ -90,6 +93,7 @@ func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFu
 			return err
 		}
 	}
+
 	select {
 	case <-time.After(c.Wait.Duration()):
 		cancel()
@@ -134,6 +138,7 @@ func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in i
 	} else if err != nil {
 		return fmt.Errorf("read standard input: %w", err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout.Duration())
 	defer cancel()
 	if err := client.Flush(ctx); err != nil {

@@ -29,6 +29,7 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 			return cfg, err
 		}
 	}
+
 	if cfg.Token, err = readOptionalSecret("--token-file", c.TokenFile); err != nil {
 		return cfg, err
 	}
@@ -37,6 +38,7 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 			return cfg, err
 		}
 	}
+
 	ca := c.CA
 	if len(c.URL) == 0 {
 		cfg.Room = c.roomInCluster(ctx, nodes, app)
@@ -46,6 +48,7 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 		}
 		ca, cfg.TLS.ServerName = cmp.Or(ca, statuses[0].CAFile), sharedCertificateName(statuses)
 	}
+
 	if cfg.Token == "" {
 		cfg.TokenSource = (&tokenSource{nodes: nodes, app: app, user: c.User, room: cfg.Room}).token
 	}
@@ -55,7 +58,7 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 	return cfg, err
 }
 
-// roomInCluster returns the ID of an existing room if the argument is that ID in upper case, and otherwise the argument.
+// roomInCluster returns the room argument. If that is an existing room's ID in upper case, it returns the canonical ID instead.
 func (c *connectCommand) roomInCluster(ctx context.Context, nodes []*admin.Client, app appID) string {
 	if id, err := wire.ParseRoomID(c.Room); err == nil && id.String() != c.Room {
 		if found, _ := firstReachable(ctx, nodes).FindRoom(ctx, app, c.Room); len(found) == 1 && found[0].Room.Room == id.String() {
@@ -77,6 +80,7 @@ func checkClientURL(text string) error {
 	case strings.Trim(u.Path, "/") != "" && !strings.HasPrefix(u.Scheme, "ws"):
 		return usageErrorf("invalid --url %.64q: only ws and wss can have a path prefix", text)
 	}
+
 	port, err := strconv.ParseUint(u.Port(), 10, 16)
 	if bare := u.Port() == "" && !strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Scheme, "ws"); !bare && (err != nil || port == 0) {
 		return usageErrorf("invalid --url %.64q: port must be between 1 and 65535", text)
@@ -97,6 +101,7 @@ func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Clien
 			return cmp.Or(err, errors.New("this node has no dev app; set --app to an app from 'trunkline apps list'"))
 		}
 	}
+
 	if backends, err := node.Backends(ctx, app); err == nil && len(backends) == 0 {
 		example := ""
 		if c.App == "dev" {
@@ -120,6 +125,7 @@ func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, s
 		}
 		urls, statuses = append(urls, u), append(statuses, status)
 	}
+
 	if len(urls) == 0 {
 		return nil, nil, err
 	}
@@ -130,7 +136,7 @@ func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, s
 type tokenSource struct {
 	nodes     []*admin.Client
 	app, user string
-	room      string // restricts the tokens, if the app needs that
+	room      string // the room to which the tokens are restricted, if the app requires that
 	cached    string
 }
 
@@ -139,9 +145,10 @@ func (m *tokenSource) token(ctx context.Context, renew bool) (string, error) {
 	if m.cached != "" && !renew {
 		return m.cached, nil
 	}
+
 	node := firstReachable(ctx, m.nodes)
 	t, err := node.MintToken(ctx, m.app, admin.TokenRequest{User: m.user})
-	if err == nil && t.NeedsRoom { // only then, because nodes of 0.4.0 refuse a request with a room
+	if err == nil && t.NeedsRoom { // name the room only if required, because nodes of 0.4.0 refuse that field
 		t, err = node.MintToken(ctx, m.app, admin.TokenRequest{User: m.user, Room: m.room})
 	}
 	if err != nil {
@@ -178,6 +185,7 @@ func clientURL(st admin.Status, adminHost string) (string, error) {
 	if net.ParseIP(host).IsUnspecified() {
 		host = adminHost
 	}
+
 	scheme := "ws"
 	if st.TLS == "on" {
 		scheme = "wss"

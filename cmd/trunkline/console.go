@@ -40,18 +40,20 @@ func (c *consoleCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 	return c.showLink(w, consoleLink{client.LoginURL(code), code.Expires})
 }
 
-// serveSocket gives browsers a port that leads to the node's socket, until the command is interrupted.
+// serveSocket serves a local port for browsers, and proxies it to the node's admin socket until the command is interrupted.
 func (c *consoleCommand) serveSocket(ctx context.Context, w *cli, client *admin.Client, code admin.LoginCode) error {
 	ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", c.Port))
 	if err != nil {
 		return fmt.Errorf("serve the console: %w; choose another --port", err)
 	}
 	defer func() { _ = ln.Close() }()
+
 	proxy, links := client.BrowserProxy(ln.Addr().String())
 	if err := c.showLink(w, consoleLink{links.LoginURL(code), code.Expires}); err != nil {
 		return err
 	}
 	_, _ = fmt.Fprintln(w.stderr, "The console is available until you press Ctrl-C.")
+
 	server := &http.Server{Handler: proxy, ReadHeaderTimeout: 5 * time.Second}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	if err := server.Serve(ln); ctx.Err() == nil {
@@ -79,6 +81,7 @@ func (c *consoleCommand) createCode(ctx context.Context, w *cli, client *admin.C
 	if secret != "" {
 		client = client.WithToken(wire.Secret(secret))
 	}
+
 	code, err := client.CreateLoginCode(ctx)
 	failure, _ := errors.AsType[*admin.Failure](err)
 	rejected := failure != nil && failure.Status == http.StatusUnauthorized
@@ -100,7 +103,7 @@ func isCharDevice(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// openBrowser ignores failures, because the command also prints the link.
+// openBrowser opens a URL in the desktop's browser. It ignores failures, because the command also prints the link.
 func openBrowser(url string) {
 	switch {
 	case runtime.GOOS == "darwin":

@@ -102,7 +102,7 @@ func withDeprecatedFields(v any) any {
 // describesSnapshot marks snapshotOutput and the types that embed it.
 func (snapshotOutput) describesSnapshot() {}
 
-// instancesCommand and statesCommand keep their columns and their words, on which scripts depend.
+// instancesCommand, like statesCommand, keeps its old columns and wording, because scripts depend on them.
 type instancesCommand struct{ backendsCommand }
 
 func (c *instancesCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
@@ -166,6 +166,7 @@ func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	if err != nil {
 		return err
 	}
+
 	if len(c.Args) == 0 || slices.Contains([]string{"help", "-h", "--help"}, c.Args[0]) {
 		_, err := io.WriteString(w.stdout, benchHelp)
 		return err
@@ -173,6 +174,7 @@ func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	if command, ok := sourceBenchmarks[c.Args[0]]; ok {
 		return fmt.Errorf("the benchmark %s needs the source; run '%s' in a clone of Trunkline", c.Args[0], command)
 	}
+
 	path, err := exec.LookPath(filepath.Join(filepath.Dir(self), benchProgram))
 	if err != nil {
 		path, err = exec.LookPath(benchProgram)
@@ -180,6 +182,7 @@ func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	if err != nil {
 		return fmt.Errorf("%s is not installed\n%s", benchProgram, strings.TrimSpace(benchHelp))
 	}
+
 	warnDeprecated(w, "'trunkline bench'", benchProgram)
 	cmd := exec.CommandContext(ctx, path, benchArgs(self, c.Args)...)
 	cmd.Stdout, cmd.Stderr = w.stdout, w.stderr

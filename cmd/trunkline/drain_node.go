@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// clientPatience is how long a drain keeps asking clients while none of them leaves.
+	// clientPatience is how long a drain keeps asking clients to leave after the last one has left.
 	clientPatience = 5 * time.Second
 	// clientPoll gives the clients of one step time to leave before the next step.
 	clientPoll = 100 * time.Millisecond
@@ -27,6 +27,7 @@ func (c *drainCommand) namesNode(ctx context.Context, client *admin.Client, app 
 	case c.Kind != "auto" || app != "":
 		return c.Kind == "node", nil
 	}
+
 	members, err := client.Members(ctx)
 	if err != nil {
 		return false, err
@@ -36,6 +37,7 @@ func (c *drainCommand) namesNode(ctx context.Context, client *admin.Client, app 
 	isBackend := slices.ContainsFunc(backends, func(b admin.Backend) bool {
 		return b.BackendName == c.Name || strconv.FormatUint(b.ID, 10) == c.Name
 	})
+
 	switch {
 	case err != nil:
 	case isNode && isBackend:
@@ -65,8 +67,10 @@ func (c *drainCommand) drainNode(ctx context.Context, w *cli, client *admin.Clie
 	if c.ClientRate < 1 {
 		return usageErrorf("invalid --client-rate %d: must be at least 1", c.ClientRate)
 	}
+
 	d := &nodeDrain{client: client, progress: w.stderr, node: c.Name}
-	switch d.step(ctx, admin.NodeDrainRequest{Cancel: c.Cancel, DryRun: c.DryRun}); {
+	d.step(ctx, admin.NodeDrainRequest{Cancel: c.Cancel, DryRun: c.DryRun})
+	switch {
 	case d.err != nil:
 		return d.err
 	case c.Cancel:
@@ -74,6 +78,7 @@ func (c *drainCommand) drainNode(ctx context.Context, w *cli, client *admin.Clie
 	case c.DryRun:
 		return c.print(w, d.left, func(t io.Writer) { writeNodePlan(t, d.left, c.Force) })
 	}
+
 	writeRow(w.stderr, fmt.Sprintf("node %s is draining until it restarts, or until 'trunkline drain %[1]s --cancel'", c.Name))
 	d.redirectClients(ctx, c.ClientRate, false)
 	d.redirectTunnels(ctx, c.Rate, false)
@@ -84,6 +89,7 @@ func (c *drainCommand) drainNode(ctx context.Context, w *cli, client *admin.Clie
 	if d.err != nil {
 		return d.err
 	}
+
 	err := c.print(w, d.left, func(t io.Writer) { writeNodeReport(t, d.left) })
 	if d.left.SDKClients+d.left.OtherClients+len(d.left.Tunnels) > 0 {
 		if c.Force {
@@ -101,13 +107,16 @@ func (d *nodeDrain) redirectClients(ctx context.Context, rate int, force bool) {
 		}
 		return d.left.SDKClients
 	}
+
 	total, patience := count(), clientPatience
 	if force {
 		patience += time.Duration(d.left.StopMillis) * time.Millisecond
 	}
+
 	for lastLeft := time.Now(); d.err == nil && count() > 0 && time.Since(lastLeft) < patience; time.Sleep(clientPoll) {
 		before := count()
-		if d.step(ctx, admin.NodeDrainRequest{Clients: rate, Force: force}); d.err == nil && count() < before {
+		d.step(ctx, admin.NodeDrainRequest{Clients: rate, Force: force})
+		if d.err == nil && count() < before {
 			lastLeft = time.Now()
 			writeRow(d.progress, fmt.Sprintf("[%d/%d] clients have left", total-count(), total))
 		}
@@ -120,9 +129,11 @@ func (d *nodeDrain) redirectTunnels(ctx context.Context, rate int, force bool) {
 		if i > 0 {
 			time.Sleep(time.Second / time.Duration(rate))
 		}
-		if d.step(ctx, admin.NodeDrainRequest{Backend: tunnel.Backend, Force: force}); d.err != nil {
+		d.step(ctx, admin.NodeDrainRequest{Backend: tunnel.Backend, Force: force})
+		if d.err != nil {
 			return
 		}
+
 		result := "has left"
 		if slices.Contains(d.left.Tunnels, tunnel) {
 			result = "has not left"
@@ -136,6 +147,7 @@ func writeNodePlan(t io.Writer, d admin.NodeDrain, force bool) {
 	if force {
 		action[false] = "close"
 	}
+
 	writeRow(t, "ON "+d.NodeID, "ACTION")
 	if d.Leader {
 		writeRow(t, "leadership", "transfer")

@@ -39,6 +39,7 @@ func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client
 	if c.Follow && !q.To.IsZero() {
 		return usageErrorf("--follow and --to are mutually exclusive; remove one of them")
 	}
+
 	list, err := client.Events(ctx, q)
 	if err != nil {
 		return err
@@ -47,10 +48,12 @@ func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client
 	if err := out.write(list); err != nil {
 		return err
 	}
+
 	if c.Follow {
 		q.After, q.Limit = list.Cursor, admin.DefaultPage
 		return followEvents(ctx, &eventFollower{w: w, clients: clients, client: client}, q, out)
 	}
+
 	if len(list.Events) == 0 && !c.JSON && !c.CSV {
 		writeRow(w.stderr, "No event matches. Check the filters, or look further back with --since 30d.")
 	}
@@ -70,17 +73,19 @@ func followEvents(ctx context.Context, f *eventFollower, q admin.EventQuery, out
 			}
 			continue
 		}
+
 		if err := out.write(list); err != nil {
 			return err
 		}
-		if q.After = list.Cursor; list.More {
+		q.After = list.Cursor
+		if list.More {
 			wait = 0
 		}
 	}
 	return nil
 }
 
-// eventFollower changes to another node when its node fails. Every node accepts the cursor.
+// eventFollower fetches new events, and switches to another node when its node fails. Every node accepts the cursor.
 type eventFollower struct {
 	w        *cli
 	clients  []*admin.Client
@@ -108,12 +113,16 @@ func (f *eventFollower) canRetry(ctx context.Context, err error) bool {
 	if rejected && f.rejected {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if f.rejected = rejected && f.client.CheckHealth(ctx) == nil; !f.rejected {
+	f.rejected = rejected && f.client.CheckHealth(ctx) == nil
+	if !f.rejected {
 		f.client = f.clients[f.failures%len(f.clients)]
 	}
-	if f.failures++; f.failures == 1 && !f.rejected {
+
+	f.failures++
+	if f.failures == 1 && !f.rejected {
 		writeRow(f.w.stderr, "warning: retrying after an error: "+err.Error())
 	}
 	return true
@@ -140,7 +149,8 @@ func (p *eventPrinter) write(list admin.EventList) (err error) {
 	default:
 		err = p.print(p.w, list, func(t io.Writer) { p.writeRows(t, list.Events) })
 	}
-	p.started, p.warned = true, warnOfMissingEvents(p.w, list, p.names, p.warned)
+	p.started = true
+	p.warned = warnOfMissingEvents(p.w, list, p.names, p.warned)
 	return err
 }
 
@@ -152,12 +162,14 @@ func (p *eventPrinter) writeRows(t io.Writer, events []admin.Event) {
 			if strings.ContainsRune(text, '\t') {
 				text = strconv.Quote(text)
 			}
-			if padded = append(padded, fmt.Sprintf("%-*s", width, text)); i == 0 && p.withApp {
+			padded = append(padded, fmt.Sprintf("%-*s", width, text))
+			if i == 0 && p.withApp {
 				padded = append(padded, fmt.Sprintf("%-12s", app))
 			}
 		}
 		writeRow(t, padded...)
 	}
+
 	if !p.started {
 		row("APP", "TIME", "KIND", "USER", "NAME", "ROOM", "NODE", "EVENT")
 	}
@@ -175,6 +187,7 @@ func warnOfMissingEvents(w *cli, list admin.EventList, names appNames, known map
 		}
 		subjects[subject] = true
 	}
+
 	for _, m := range list.Missing {
 		day := m.Day.UTC().Format(time.DateOnly)
 		text := fmt.Sprintf("on %s, the log of app %s kept 1 of %d users; about %d users are missing", day, names(m.App), m.KeptOneOf, m.MissingUsers)
@@ -189,6 +202,7 @@ func warnOfMissingEvents(w *cli, list admin.EventList, names appNames, known map
 			warn(text, text)
 		}
 	}
+
 	for _, s := range list.Silent {
 		warn(fmt.Sprint(s.NodeID, s.From), describeSilence(s))
 	}

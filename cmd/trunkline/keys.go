@@ -27,6 +27,7 @@ func (c *keygenCommand) Run(w *cli) error {
 	if c.Output == "" && strings.HasSuffix(c.Name, ".key") {
 		return usageErrorf("cluster name %q looks like a file name; to write that file, use 'trunkline keygen -o %s'", c.Name, c.Name)
 	}
+
 	text, err := trust.Generate(c.Name)
 	if err != nil {
 		return err
@@ -35,6 +36,7 @@ func (c *keygenCommand) Run(w *cli) error {
 		_, err := w.stdout.Write(text)
 		return err
 	}
+
 	f, err := os.OpenFile(c.Output, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("key file %s already exists; move it or choose another file", c.Output)
@@ -47,6 +49,7 @@ func (c *keygenCommand) Run(w *cli) error {
 		_ = os.Remove(c.Output)
 		return fmt.Errorf("write key file: %w", err)
 	}
+
 	_, _ = fmt.Fprintf(w.stderr, "Wrote %s, the key file of cluster %s. Nodes without an invite need a copy (--key-file). Keep it secret, because any machine with a copy can join.\n", c.Output, c.Name)
 	return nil
 }
@@ -69,6 +72,7 @@ func (c *keyStatusCommand) Run(ctx context.Context, w *cli, client *admin.Client
 		for _, k := range list.Keys {
 			writeRow(t, k.ID, yesNo(k.Primary), cmp.Or(strings.Join(k.Missing, " "), "-"))
 		}
+
 		writeRow(t, "")
 		writeRow(t, "NODE", "PRIMARY", "KEYS")
 		for _, m := range list.Members {
@@ -100,6 +104,7 @@ func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		}
 		req.Secret = secret.Reveal()
 	}
+
 	added, err := client.AddKey(ctx, req)
 	return c.printResult(w, added, err, func(t io.Writer) {
 		writeRow(t, "added", added.ID)

@@ -96,11 +96,13 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 			panic(r)
 		}
 	}()
+
 	parser, sources := newParser(new(commands), w)
 	command := acceptSingleDashes(expandAliases(args))
 	if command[0] == "why" { // the parser would suggest "key"
 		return reportError(w, usageErrorf("unknown command 'why'; did you mean 'trunkline rooms why'?"))
 	}
+
 	kctx, err := parser.Parse(command)
 	sources.warnUnknownVariables(w.stderr)
 	for _, warning := range sources.warnings {
@@ -110,12 +112,14 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	if err != nil {
 		return reportError(w, usageError{sources.formatParseError(err)})
 	}
+
 	w.args = args
 	kctx.BindTo(ctx, (*context.Context)(nil))
 	kctx.Bind(w, sources)
 	if err := bindAdmin(ctx, w, kctx); err != nil {
 		return reportError(w, err)
 	}
+
 	if w.installSignalHandlers != nil { // install handlers only now, so that Ctrl-C can still interrupt bindAdmin
 		w.installSignalHandlers(kctx.Selected().Name)
 	}
@@ -164,11 +168,13 @@ func newParser(g *commands, w *cli) (*kong.Kong, *flagResolver) {
 		kong.ValueFormatter(src.fullFlagHelp),
 		kong.Resolvers(src),
 	)
+
 	for _, flag := range commandFlags(parser.Model.Node, "dev") {
 		if flag.Tag.Has("dev") {
 			flag.Default, flag.HasDefault = flag.Tag.Get("dev"), true
 		}
 	}
+
 	src.assignVariables(parser)
 	src.cleanValues(parser)
 	src.acceptDeprecatedNames(parser)

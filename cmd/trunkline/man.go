@@ -54,6 +54,7 @@ func (c *manCommand) Run(w *cli, k *kong.Kong) error {
 	for _, leaf := range k.Model.Leaves(true) {
 		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", escapeRoff(strings.TrimPrefix(leaf.FullPath(), "trunkline ")), escapeRoff(leaf.Help))
 	}
+
 	b.WriteString(".SH SETTINGS\nThese are the flags of\n.BR \"trunkline serve\" .\n")
 	group := ""
 	for _, f := range commandFlags(k.Model.Node, "serve") {
@@ -66,6 +67,7 @@ func (c *manCommand) Run(w *cli, k *kong.Kong) error {
 			fmt.Fprintf(&b, "Default:\n.BR %s .\n", escapeRoff(f.Default))
 		}
 	}
+
 	b.WriteString(manFoot)
 	_, err := io.WriteString(w.stdout, b.String())
 	return err

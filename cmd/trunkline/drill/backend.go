@@ -17,7 +17,7 @@ import (
 const (
 	// backendCommand is the hidden command that calls RunBackend.
 	backendCommand = "drill-backend"
-	// backendVariable holds a backendConfig. Other users could read the secret in an argument.
+	// backendVariable is the environment variable that holds a backendConfig. In an argument, other users could read the secret.
 	backendVariable = "DRILL_BACKEND"
 )
 
@@ -54,6 +54,7 @@ func RunBackend(ctx context.Context, ready io.Writer) error {
 	if err := json.Unmarshal([]byte(os.Getenv(backendVariable)), &cfg); err != nil {
 		return fmt.Errorf("read %s: %w; run 'trunkline drill' instead", backendVariable, err)
 	}
+
 	var once sync.Once
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: cfg.Tunnels, InOrder: true, Plain: true, Secret: sdk.Secret(cfg.Secret), BackendName: cfg.Name, Store: store.Dir(cfg.StoreDir),
@@ -62,6 +63,7 @@ func RunBackend(ctx context.Context, ready io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -79,7 +81,8 @@ func handlers(name string) sdk.Handlers {
 		},
 		Load: func(r *sdk.Room) error {
 			content := handledSpans{}
-			if r.Data = content; r.Saved() == nil {
+			r.Data = content
+			if r.Saved() == nil {
 				return nil
 			}
 			return json.Unmarshal(r.Saved(), &content)

@@ -42,13 +42,16 @@ func (c *client) countReply(r reply, now time.Time) {
 		c.strayReplies += count(r.Number > c.Sent)
 		return
 	}
+
 	if c.latest.Epoch != 0 && r.Epoch != c.latest.Epoch {
 		if !c.backendKilled {
 			c.UnexpectedMoves++
 		}
-		c.backendKilled, c.moves = false, c.moves+1
+		c.backendKilled = false
+		c.moves++
 	}
 	c.latest = r
+
 	if r.Number <= c.answered {
 		c.RepliesRepeated++
 		return
@@ -69,13 +72,15 @@ func (c *client) countDisconnect() {
 // finalCounts compares the client's messages with the room's content in the newest reply.
 func (c *client) finalCounts() Counts {
 	out := c.Counts
-	out.Acknowledged, out.Unanswered = c.completed-c.dropped, c.Sent-c.answered
+	out.Acknowledged = c.completed - c.dropped
+	out.Unanswered = c.Sent - c.answered
 	if c.moves == 0 {
 		out.UnexpectedGaps = c.Gaps
 	}
 	if c.Gaps == 0 {
 		out.RepliesLostWithoutGap = c.RepliesLost
 	}
+
 	handled, highest := map[int]bool{}, 0
 	for _, s := range c.latest.Handled {
 		for number := s.First; number <= s.Last; number++ {
@@ -99,6 +104,7 @@ func (cl *cluster) startClients(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		if id < cl.Rooms {
 			room, err := api.Create(ctx, token, nil)
 			if err != nil {
@@ -110,6 +116,7 @@ func (cl *cluster) startClients(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if err := cl.waitForClients(ctx, func(c *client) bool { return c.answered > 0 }); err != nil {
 		return fmt.Errorf("wait for the first replies: %w", err)
 	}
@@ -123,9 +130,13 @@ func (cl *cluster) startClient(ctx context.Context, id int, cfg sdk.ClientConfig
 	cl.withLock(func() { cl.clients = append(cl.clients, c) })
 	for i := range nodeCount {
 		n := cl.nodes[(id+i)%nodeCount]
-		cfg.Addrs, nodeByAddr["ws://"+n.Client] = append(cfg.Addrs, "ws://"+n.Client), n
+		cfg.Addrs = append(cfg.Addrs, "ws://"+n.Client)
+		nodeByAddr["ws://"+n.Client] = n
 	}
-	cfg.InOrder, cfg.Keep, cfg.Log = true, sendBuffer, slog.New(slog.DiscardHandler)
+
+	cfg.InOrder = true
+	cfg.Keep = sendBuffer
+	cfg.Log = slog.New(slog.DiscardHandler)
 	cfg.OnConnected = func(to sdk.Connected) { cl.withLock(func() { c.node, c.connects = nodeByAddr[to.Addr], c.connects+1 }) }
 	cfg.OnDisconnected = func(error) { cl.withLock(c.countDisconnect) }
 	cfg.OnGap = func(g sdk.Gap) { cl.withLock(func() { c.Gaps, c.dropped = c.Gaps+1, c.dropped+g.Lost }) }
@@ -138,6 +149,7 @@ func (cl *cluster) startClient(ctx context.Context, id int, cfg sdk.ClientConfig
 		now := time.Now()
 		cl.withLock(func() { c.countReply(r, now) })
 	}
+
 	conn, err := sdk.NewClient(cfg)
 	if err != nil {
 		return err
@@ -153,7 +165,8 @@ func (cl *cluster) sendMessages(ctx context.Context, c *client, conn *sdk.Client
 		cl.mu.Lock()
 		defer cl.mu.Unlock()
 		if !cl.stopped {
-			c.Sent, c.sendTimes = c.Sent+1, append(c.sendTimes, time.Now())
+			c.Sent++
+			c.sendTimes = append(c.sendTimes, time.Now())
 			_ = conn.Send(strconv.AppendInt(nil, int64(c.Sent), 10)) // a message that is not sent counts as lost or unanswered
 		}
 	})

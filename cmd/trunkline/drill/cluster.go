@@ -47,7 +47,7 @@ type cluster struct {
 	clients []*client
 	stopped bool // whether the clients must stop sending
 
-	killedAt time.Time // of the latest victim
+	killedAt time.Time // when the latest victim was killed
 }
 
 // withCluster starts a cluster under load and calls f. It ends all processes and deletes all files before it returns.
@@ -57,6 +57,7 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 		return fmt.Errorf("create a temporary directory: %w; check TMPDIR", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	cl := &cluster{Load: load, progress: progress, start: time.Now(), secret: rand.Text(), backends: map[string]*subprocess.Process{}}
 	group := new(subprocess.Group)
 	defer group.Kill()
@@ -72,12 +73,14 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 		cl.nodes = append(cl.nodes, &node{n, fmt.Sprint("node-", i+1)})
 		cl.printf("%s is running at http://%s (admin %s, pid %d)", cl.nodes[i].name, n.Client, n.Admin, n.PID())
 	}
+
 	if err := cl.startBackends(ctx, group, dir); err != nil {
 		return err
 	}
 	if err := cl.startClients(ctx); err != nil {
 		return err
 	}
+
 	if err := cl.sleep(ctx, cl.Before); err != nil {
 		return err
 	}
@@ -95,6 +98,7 @@ func (cl *cluster) startBackends(ctx context.Context, group *subprocess.Group, d
 	if err != nil {
 		return err
 	}
+
 	tunnels := []string{cl.nodes[1].Tunnel, cl.nodes[2].Tunnel, cl.nodes[0].Tunnel}
 	for _, name := range []string{"alpha", "beta"} {
 		cfg, _ := json.Marshal(backendConfig{name, cl.secret, storeDir, tunnels}) // encoding strings cannot fail
@@ -145,7 +149,8 @@ func (cl *cluster) waitForClients(ctx context.Context, done func(*client) bool) 
 	defer cancel()
 	for {
 		all := true
-		if cl.eachClient(func(c *client) { all = all && done(c) }); all {
+		cl.eachClient(func(c *client) { all = all && done(c) })
+		if all {
 			return nil
 		}
 		if err := cl.sleep(ctx, 10*time.Millisecond); err != nil {

@@ -62,10 +62,12 @@ func DemoJSON(ctx context.Context, o DemoOptions, progress io.Writer, print func
 			return err
 		}
 		s.addBackendDeath(v, clients)
+
 		if v, clients, err = cl.killAndWatch(ctx, killOwnerNode); err != nil {
 			return err
 		}
 		s.Node = describeNodeDeath(v, clients)
+
 		r := Result{Victim: "backend and owner node"}
 		if err := cl.run(ctx, &r); err != nil {
 			return err
@@ -78,7 +80,7 @@ func DemoJSON(ctx context.Context, o DemoOptions, progress io.Writer, print func
 	}))
 }
 
-// watchedClient holds a client's state at a kill, and the seconds until it has recovered, or 0.
+// watchedClient holds a client's state before and after a kill, and the seconds until it has reconnected and got a reply (0 if never).
 type watchedClient struct {
 	before, after         client
 	reconnected, answered float64
@@ -89,6 +91,7 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 	if err != nil {
 		return v, nil, err
 	}
+
 	watched := map[*client]*watchedClient{}
 	cl.eachClient(func(c *client) { watched[c] = &watchedClient{before: *c} })
 	watching, stop := context.WithCancel(ctx)
@@ -100,9 +103,11 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 		case <-watching.Done():
 		}
 		cl.eachClient(func(c *client) { watched[c].before.Sent = c.Sent })
+
 		look := func(c *client) {
 			w, seconds := watched[c], time.Since(cl.killedAt).Seconds()
-			if w.after = *c; c.node != w.before.node {
+			w.after = *c
+			if c.node != w.before.node {
 				w.reconnected = cmp.Or(w.reconnected, seconds)
 			}
 			if c.answered > w.before.Sent {
@@ -112,6 +117,7 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 		repeat(watching, 5*time.Millisecond, func() { cl.eachClient(look) })
 		cl.eachClient(look)
 	}()
+
 	err = cl.kill(ctx, role)
 	stop()
 	<-done
@@ -134,7 +140,8 @@ func (s *demoReport) addBackendDeath(v victim, clients []*watchedClient) {
 	rooms := roomsOf(v, clients)
 	for _, room := range slices.Sorted(maps.Keys(rooms)) {
 		c := rooms[room]
-		s.Moved, s.Recovery = append(s.Moved, movedRoom{room, c.after.latest.Backend, c.answered}), max(s.Recovery, c.answered)
+		s.Moved = append(s.Moved, movedRoom{room, c.after.latest.Backend, c.answered})
+		s.Recovery = max(s.Recovery, c.answered)
 		s.Unrecovered += count(c.answered == 0)
 	}
 }
@@ -149,6 +156,7 @@ func describeNodeDeath(v victim, clients []*watchedClient) nodeDeath {
 			d.Reconnected, d.Answered = max(d.Reconnected, c.reconnected), max(d.Answered, c.answered)
 		}
 	}
+
 	for _, c := range roomsOf(v, clients) {
 		d.Rooms++
 		d.Silent += count(c.answered == 0)
@@ -163,10 +171,16 @@ func (s *demoReport) addTotals(cl *cluster, r Result) {
 		s.Connected += count(c.connects > c.Disconnects)
 		s.Misrouted += c.strayReplies
 	})
-	s.Sent, s.Lost = r.Sent, r.Unanswered+r.RepliesLost
-	s.Answered, s.Duplicated, s.OutOfOrder = s.Sent-s.Lost, r.RepliesRepeated, r.RepliesOutOfOrder-s.Misrouted
-	s.Gaps, s.Disconnects = r.Gaps, r.UnexpectedDisconnects
-	s.LongestGap, s.Seconds = max(r.PauseMaxMillis, r.OtherWaitMillis)/1000, time.Since(cl.start).Seconds()
+
+	s.Sent = r.Sent
+	s.Lost = r.Unanswered + r.RepliesLost
+	s.Answered = s.Sent - s.Lost
+	s.Duplicated = r.RepliesRepeated
+	s.OutOfOrder = r.RepliesOutOfOrder - s.Misrouted
+	s.Gaps = r.Gaps
+	s.Disconnects = r.UnexpectedDisconnects
+	s.LongestGap = max(r.PauseMaxMillis, r.OtherWaitMillis) / 1000
+	s.Seconds = time.Since(cl.start).Seconds()
 }
 
 func count(b bool) int {

@@ -68,7 +68,8 @@ type Result struct {
 	Victim string `json:"victim"`
 	Runs   int    `json:"runs"`
 	Counts
-	// A pause is the longest wait for a reply of one client that the victim has served. OtherWaitMillis covers all other clients.
+	// The pause of a client that the victim has served is that client's longest wait for a reply. OtherWaitMillis is the longest wait of
+	// all other clients.
 	PauseP50Millis  float64  `json:"pauseP50Millis"`
 	PauseP99Millis  float64  `json:"pauseP99Millis"`
 	PauseMaxMillis  float64  `json:"pauseMaxMillis"`
@@ -83,10 +84,15 @@ type Result struct {
 func (r *Result) add(run Result) {
 	r.Runs += run.Runs
 	r.Counts.add(run.Counts)
-	r.pauses, r.otherWait = append(r.pauses, run.pauses...), max(r.otherWait, run.otherWait)
+	r.pauses = append(r.pauses, run.pauses...)
+	r.otherWait = max(r.otherWait, run.otherWait)
+
 	slices.Sort(r.pauses)
-	r.PauseP50Millis, r.PauseP99Millis, r.PauseMaxMillis = percentile(r.pauses, 50), percentile(r.pauses, 99), percentile(r.pauses, 100)
+	r.PauseP50Millis = percentile(r.pauses, 50)
+	r.PauseP99Millis = percentile(r.pauses, 99)
+	r.PauseMaxMillis = percentile(r.pauses, 100)
 	r.OtherWaitMillis = millis(r.otherWait)
+
 	r.Broken = []string{}
 	for _, c := range r.counters() {
 		if c.broken != "" && *c.n != 0 {
@@ -139,6 +145,7 @@ func (r Report) WriteTable(t io.Writer) {
 		}
 		fmt.Fprintln(t)
 	}
+
 	row("killed", "%s", func(r Result) any { return r.Victim })
 	row("runs", "%d", func(r Result) any { return r.Runs })
 	for i, c := range new(Counts).counters() {

@@ -27,13 +27,14 @@ type victim struct {
 	backends    []string // the killed backend, or the backends with a tunnel on the killed node
 }
 
-// findVictim asks the cluster which process has the given role. The backend is that of the first client's room.
+// findVictim asks the cluster which process has the given role. The roles backend and owner-node refer to the first client's room.
 func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) {
 	var backend string
 	cl.withLock(func() { backend = cl.clients[0].latest.Backend })
 	if role == killBackend {
 		return victim{Process: cl.backends[backend], description: "backend " + backend, backends: []string{backend}}, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	api, err := admin.NewClient(cl.nodes[0].Admin, "", nil)
@@ -45,6 +46,7 @@ func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) 
 	if err := errors.Join(backendsErr, raftErr); err != nil {
 		return victim{}, err
 	}
+
 	for _, n := range cl.nodes {
 		v := victim{Process: n.Process, description: fmt.Sprintf("%s, the %s", n.name, roleNames[role]), node: n}
 		for _, b := range backends {
@@ -69,20 +71,25 @@ func (cl *cluster) kill(ctx context.Context, role string) error {
 	if err != nil {
 		return fmt.Errorf("find the %s: %w", role, err)
 	}
+
 	affected := map[*client]bool{}
 	cl.eachClient(func(c *client) {
 		if onVictim := slices.Contains(v.backends, c.latest.Backend); onVictim || c.node == v.node {
-			affected[c], c.nodeKilled, c.backendKilled = true, c.node == v.node, onVictim && v.node == nil
+			affected[c] = true
+			c.nodeKilled = c.node == v.node
+			c.backendKilled = onVictim && v.node == nil
 		}
 		c.longestWait = 0
 	})
 	if len(affected) == 0 { // the run would prove nothing
 		return fmt.Errorf("kill the %s: it serves no client; repeat the drill with more --clients", role)
 	}
+
 	cl.printf("KILL -9: %s (pid %d), which serves %d clients", v.description, v.PID(), len(affected))
 	if err := cl.killAndAwaitReplies(ctx, v.Process); err != nil {
 		return err
 	}
+
 	err = cl.sleep(ctx, cl.After)
 	cl.eachClient(func(c *client) {
 		if len(c.sendTimes) > 0 {
@@ -104,9 +111,11 @@ func (cl *cluster) killAndAwaitReplies(ctx context.Context, p *subprocess.Proces
 	cl.withLock(func() { cl.killedAt = start })
 	p.Kill()
 	<-p.Done()
+
 	cl.eachClient(func(c *client) { sent[c] = c.Sent })
 	err := cl.waitForClients(ctx, func(c *client) bool { return c.answered > sent[c] })
 	cl.eachClient(func(c *client) { disconnects += c.Disconnects })
+
 	switch {
 	case errors.Is(err, errTimeout): // the totals will show the broken promises
 		cl.printf("NOT RECOVERED: some clients have had no reply for %v", stepTimeout)
