@@ -154,7 +154,7 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	}
 	cfg.Secret, cfg.ExactSecret = sdk.Secret(cmp.Or(file.Text, server.DevSecret)), c.RawSecret
 	if file.Raw != file.Text {
-		// The SDK first tries the secret as given, and a node of 0.2.0 with open apps accepts any secret. So pass the form that an existing
+		// The SDK first tries the secret as given, which a node of 0.2.0 with open apps accepts. So pass the form that an existing
 		// app has got from this file: the raw text, or the exact bytes if trimming has cut a UTF-16 character in half.
 		cfg.Secret = sdk.Secret(file.Raw)
 		if text, _ := usertext.Clean([]byte(file.Raw)); usertext.Trim(text) != file.Text {

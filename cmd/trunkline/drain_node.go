@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// clientPatience is how long a drain keeps asking clients to leave after the last one has left.
+	// clientPatience is how long a drain keeps asking clients to leave while their number does not fall.
 	clientPatience = 5 * time.Second
 	// clientPoll gives the clients of one step time to leave before the next step.
 	clientPoll = 100 * time.Millisecond

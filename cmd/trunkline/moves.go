@@ -128,6 +128,7 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, c
 	var mu sync.Mutex
 	var moves errgroup.Group
 	moves.SetLimit(maxConcurrentMoves)
+
 	for i, p := range plan {
 		if i > 0 {
 			time.Sleep(time.Second / time.Duration(f.Rate))
@@ -135,11 +136,13 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, c
 		moves.Go(func() error {
 			request := admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, ""), Cause: cause, DiscardState: f.DiscardState}
 			move, err := client.MoveRoom(ctx, p.App, p.Room, request)
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
 				failure, answered := errors.AsType[*admin.Failure](err)
-				p.Error, p.attempted = p.describeError(err), !answered || failure.Status == http.StatusServiceUnavailable
+				p.Error = p.describeError(err)
+				p.attempted = !answered || failure.Status == http.StatusServiceUnavailable
 				report.Left = append(report.Left, p)
 			} else {
 				move.RoomName = cmp.Or(move.RoomName, p.RoomName)
@@ -153,7 +156,7 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, c
 	return report
 }
 
-// printReport returns an error if any room is left.
+// printReport prints the result of a drain or rebalance, and returns an error if any room has not moved.
 func (f *planFlags) printReport(w *cli, operation string, r moveReport) error {
 	err := f.print(w, r, func(t io.Writer) { writeRow(t, fmt.Sprintf("rooms moved: %d, left: %d", len(r.Moved), len(r.Left))) })
 	if len(r.Left) > 0 {
@@ -192,6 +195,7 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if c.Cancel && c.DryRun {
 		return usageErrorf("--cancel and --dry-run exclude each other; use only one")
 	}
+
 	switch isNode, err := c.namesNode(ctx, client, app); {
 	case err != nil:
 		return err
@@ -214,6 +218,7 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 	if c.Cancel {
 		return c.print(w, backend, func(t io.Writer) { writeRow(t, "backend "+backend.BackendName+" gets new rooms again") })
 	}
+
 	rooms, err := roomsByBackend(ctx, client, backend.App)
 	if err != nil {
 		return err
@@ -225,6 +230,7 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 	if c.DryRun {
 		return c.printPlan(w, plan, newAppNames(ctx, client))
 	}
+
 	report := c.runPlan(ctx, w, client, "drain", plan)
 	if rooms, err = roomsByBackend(ctx, client, backend.App); err != nil {
 		return err
@@ -240,6 +246,7 @@ func leftByDrain(drained uint64, rooms map[uint64][]admin.Room, failed []planned
 	for _, p := range failed {
 		failures[p.Room] = p
 	}
+
 	left := []plannedMove{}
 	for _, backend := range slices.Sorted(maps.Keys(rooms)) {
 		for _, room := range rooms[backend] {
@@ -261,6 +268,7 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err := c.checkRate(); err != nil {
 		return err
 	}
+
 	backends, err := client.Backends(ctx, app)
 	if err != nil {
 		return err
@@ -269,17 +277,19 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err != nil {
 		return err
 	}
+
 	plan := planRebalance(backends, rooms)
 	if c.DryRun {
 		return c.printPlan(w, plan, newAppNames(ctx, client))
 	}
+
 	report := c.runPlan(ctx, w, client, "rebalance", plan)
 	report.Left = dropOwnReturns(ctx, client, report.Left)
 	return c.printReport(w, "rebalance", report)
 }
 
-// planRebalance returns the rooms that are away to their homes. It then evens out the rooms among the native backends that share an
-// app, a region and a version.
+// planRebalance first plans to move rooms back to their home regions. It then evens out the rooms among the native backends that
+// share an app, a region and a version.
 func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []plannedMove {
 	var shares []*backendShare
 	var order [][3]string
@@ -288,10 +298,12 @@ func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []pl
 		if b.Kind != "native" || b.OtherStore || !b.Connected && !b.Elsewhere {
 			continue
 		}
+
 		movable := slices.DeleteFunc(slices.Clone(rooms[b.ID]), func(r admin.Room) bool { return r.Status != "firm" })
 		slices.SortStableFunc(movable, func(a, b admin.Room) int { return cmp.Compare(a.Sessions, b.Sessions) })
 		share := &backendShare{backend: b, count: len(rooms[b.ID]), movable: movable}
 		shares = append(shares, share)
+
 		if !takesRooms(b) {
 			continue
 		}
@@ -301,6 +313,7 @@ func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []pl
 		}
 		groups[key] = append(groups[key], share)
 	}
+
 	plan := planReturns(shares)
 	for _, key := range order {
 		plan = append(plan, planGroup(groups[key])...)
@@ -339,9 +352,12 @@ func planGroup(group []*backendShare) (plan []plannedMove) {
 		if from == nil || to.utilization(1) >= from.utilization(0) {
 			return plan
 		}
+
 		move := planMove(from.movable[0], to.backend)
 		move.Reason, move.Home = reasonLoad, from.movable[0].Home
 		plan = append(plan, move)
-		from.movable, from.count, to.count = from.movable[1:], from.count-1, to.count+1
+		from.movable = from.movable[1:]
+		from.count--
+		to.count++
 	}
 }

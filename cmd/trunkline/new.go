@@ -30,6 +30,7 @@ func (c *newCommand) Run(w *cli) error {
 	if !slices.Contains([]starter.Manager{starter.Vendored, starter.NPM, starter.PNPM}, manager) {
 		return usageErrorf("--install-with must be npm or pnpm, not %q", c.InstallWith)
 	}
+
 	dir := filepath.Clean(c.Dir)
 	if err := starter.Write(dir, template, manager); err != nil {
 		return err
@@ -39,6 +40,7 @@ func (c *newCommand) Run(w *cli) error {
 			w.warn(fmt.Sprintf("cannot copy this program into the project, so 'npm run dev' needs trunkline in PATH: %v", err))
 		}
 	}
+
 	_, err := fmt.Fprintf(w.stdout, `Wrote a game with a lobby to %s. To play it, with Node 20.19 or later:
 
   cd %s

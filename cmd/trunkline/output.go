@@ -139,12 +139,14 @@ func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 	if s.Yes {
 		return nil
 	}
+
 	_, _ = fmt.Fprintf(w.stderr, "%s Type %s to continue: ", escapeControls(warning), what)
 	var typed string
 	_, err := fmt.Fscanln(usertext.NewReader(w.stdin), &typed)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		_, _ = fmt.Fprintln(w.stderr) // end the prompt line, because the terminal echoed no newline
 	}
+
 	if !strings.EqualFold(typed, word) {
 		return errors.New("canceled: the confirmation did not match; try again, or pass --yes to skip the prompt")
 	}

@@ -20,6 +20,7 @@ func (s *flagResolver) cleanPath(written string) (string, error) {
 	if _, missing := os.Lstat(written); missing != nil {
 		return path, err
 	}
+
 	if literal, _ := filepath.Abs(written); err == nil {
 		s.warn("using %q, because it exists; move it to %q, or remove it", literal, path)
 	} else {
@@ -39,6 +40,7 @@ func expandPath(path string) (string, error) {
 	if !strings.HasPrefix(path, "~") {
 		return path, nil
 	}
+
 	name, rest := path[1:], ""
 	if i := strings.IndexAny(name, "/"+string(filepath.Separator)); i >= 0 {
 		name, rest = name[:i], name[i:]

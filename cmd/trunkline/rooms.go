@@ -71,7 +71,7 @@ func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	})
 }
 
-// roomStatus translates the status of a room's row in the table, which JSON output keeps.
+// roomStatus translates the status of a room's row in the cluster's table into a word for users. JSON output keeps the original.
 func roomStatus(room admin.Room) string {
 	hasBackend := room.Status != "free" && room.Status != "resting"
 	if hasBackend && room.Failing != nil {
@@ -144,6 +144,7 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if err := checkRoom(c.Room); err != nil {
 		return err
 	}
+
 	list, err := client.FindRoom(ctx, app, c.Room)
 	if err != nil {
 		return err
@@ -151,12 +152,14 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if len(list) == 0 {
 		return fmt.Errorf("room %q not found; see 'trunkline rooms'", c.Room)
 	}
+
 	return c.print(w, admin.RoomLocationList{Where: list}, func(t io.Writer) {
 		var backends []*admin.Backend
 		for _, s := range list {
 			backends = append(backends, s.Owner)
 		}
 		askOwnerNodes(ctx, client, app, backends)
+
 		hasHomes := slices.ContainsFunc(list, func(s admin.RoomLocation) bool { return s.Home.Region != "" })
 		table := newRoomTable(list, func(s admin.RoomLocation) string { return s.Name })
 		writeRowAndMore(t, hasHomes,
@@ -174,7 +177,7 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	})
 }
 
-// roomTable has a column for the names of its rooms, unless none has one.
+// roomTable builds the rows of a list of rooms. It omits the column for names if no room has a name.
 type roomTable struct{ hasNames bool }
 
 func newRoomTable[T any](rooms []T, nameOf func(T) string) roomTable {

@@ -29,22 +29,25 @@ type routeSetCommand struct {
 }
 
 func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	host, hostErr := hostroute.ParseRouteHost(c.Host) // the node reports that error
+	host, hostErr := hostroute.ParseRouteHost(c.Host) // an invalid host is left for the node to report
 	if _, isWildcard := hostroute.CutWildcard(host); hostErr == nil && !isWildcard && len(c.Rules()) == 0 && c.DefaultRoom == "" {
 		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
 	}
+
 	route, err := client.SetRoute(ctx, app, admin.RouteRequest{
 		Host: c.Host, Rules: c.Rules(), DefaultRoom: c.DefaultRoom, Login: c.Login, Exclusive: c.Exclusive, FrameAncestors: c.Origins(),
 	})
 	if err != nil {
 		return err
 	}
+
 	defer warnOfMissingCertificate(w, route)
 	needsRoomTokens := strings.HasPrefix(route.Host, "*.") && route.Login == admin.LoginToken
 	if needsRoomTokens {
 		defer warnOfOtherRoutes(ctx, w, client, app)
 	}
 	defer warnOfOpenRooms(w, route)
+
 	return c.print(w, route, func(t io.Writer) {
 		writeRow(t, "host", route.Host)
 		writeRow(t, "room", orDash(strings.Join(route.Rules, " ")))
@@ -64,7 +67,7 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	})
 }
 
-// warnOfOtherRoutes names the routes that open the rooms to which a new wildcard has given hosts.
+// warnOfOtherRoutes warns of the app's other routes that still open the rooms to which a new wildcard has given their own hosts.
 func warnOfOtherRoutes(ctx context.Context, w *cli, client *admin.Client, app appID) {
 	list, err := client.Routes(ctx, app)
 	if err != nil {

@@ -20,7 +20,7 @@ type secretFile struct {
 	path string
 }
 
-// readSecretFile returns the zero value if path is empty. The flag argument is used only in errors.
+// readSecretFile reads the secret in a file, or returns the zero value if path is empty. The flag argument is used only in errors.
 func readSecretFile(flag, path string) (secretFile, error) {
 	if path == "" {
 		return secretFile{}, nil
@@ -63,6 +63,7 @@ func (f secretFile) ofExistingApp(ctx context.Context, w *cli, client *admin.Cli
 	if len(forms) == 0 {
 		return f.Text, nil
 	}
+
 	apps, err := client.Apps(ctx)
 	for _, form := range forms {
 		hash := wire.AppIDOf(form).String()

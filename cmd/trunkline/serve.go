@@ -18,15 +18,17 @@ import (
 type serveCommand struct{ server.Config }
 
 func (c *serveCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
-	w.running = valuesOf(k) // before CheckServe changes them
+	w.running = valuesOf(k) // record the values before CheckServe changes them
 	c.DeclareAppSecret = w.declaredSecret()
 	if err := c.CheckServe(); err != nil {
 		return usageError{err}
 	}
+
 	proc := w.serverProcess(c.LogFormat, c.LogLevel, c.Warnings(givenFlags(k)))
 	if !slices.Contains(givenFlags(k), "profile") {
-		c.Profile = "" // the default is no reason for a warning
+		c.Profile = "" // only a profile that the operator has set should cause a warning
 	}
+
 	cpus.Reserve()
 	defer startReclaiming(ctx)()
 	return server.Serve(ctx, &c.Config, proc)
@@ -80,6 +82,7 @@ func (w *cli) serverProcess(logFormat, logLevel string, warnings []string) serve
 	for _, warning := range warnings {
 		log.Warn(warning)
 	}
+
 	return server.Process{
 		Version: currentBuild().String(), Stdout: w.stdout, Log: log, LogLevel: &w.level,
 		Stop: w.signals, Reload: w.hangups, CacheDir: w.cacheDir,
@@ -128,26 +131,30 @@ func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) err
 	if err := c.LoadFiles(); err != nil {
 		return err
 	}
+
 	if c.For == "serve" {
 		for _, warning := range c.Warnings(givenFlags(k)) {
 			w.warn(warning)
 		}
 	}
+
 	for _, p := range k.Path {
 		if p.Flag != nil && !p.Resolved {
 			src.origin[p.Flag.Name] = "the command line"
 		}
 	}
+
 	var lines []string
 	for _, flag := range k.Flags() {
 		value := flag.Target.Interface()
-		if flag.Tag.Get("zero") == "invalid" && flag.Target.IsZero() { // the default is no single value
+		if flag.Tag.Get("zero") == "invalid" && flag.Target.IsZero() { // this flag's default is not a single value, so show none
 			value = ""
 		}
 		if flag.Name != "help" && flag.Name != "for" {
 			lines = append(lines, describeSetting(flag.Name, src.origin[flag.Name], value))
 		}
 	}
+
 	slices.Sort(lines)
 	_, err := fmt.Fprintf(w.stdout, "%s\nThe configuration is valid.\n", strings.Join(lines, "\n"))
 	return err

@@ -27,7 +27,7 @@ type sessionListFlags struct {
 	Limit int    `help:"Maximum number of entries to list, from 1 to 10000." placeholder:"N" default:"1000"`
 }
 
-// warnIfIncomplete writes to stderr, so that stdout holds only the list.
+// warnIfIncomplete warns if a list is truncated or lacks some nodes' entries. It writes to stderr, so that stdout holds only the list.
 func warnIfIncomplete(w *cli, listed, total int, unresponsive []string) {
 	if listed < total {
 		writeRow(w.stderr, fmt.Sprintf("warning: listed %d of %d entries; raise --limit or filter with --user", listed, total))
@@ -50,6 +50,7 @@ func (c *sessionsCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	if err != nil {
 		return err
 	}
+
 	defer warnIfIncomplete(w, len(list.Sessions), list.Total, list.Unresponsive)
 	return c.print(w, list, func(t io.Writer) {
 		writeRow(t, "SESSION", "USER", "NAME", "NODE", "TRANSPORT", "RTT", "AGE")
@@ -75,10 +76,12 @@ func (c *disconnectsCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	if err := checkRoom(c.Room); c.Room != "" && err != nil {
 		return err
 	}
+
 	list, err := client.Disconnects(ctx, admin.Filter{App: app, Room: c.Room, User: c.User, Limit: c.Limit})
 	if err != nil {
 		return err
 	}
+
 	defer warnIfIncomplete(w, len(list.Disconnects), list.Total, list.Unresponsive)
 	return c.print(w, list, func(t io.Writer) {
 		writeRow(t, "TIME", "USER", "NAME", "ROOM", "APP", "NODE", "DURATION", "CODE", "FAULT", "REASON")

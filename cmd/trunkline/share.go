@@ -27,6 +27,7 @@ func (c *appShareCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 	link := shareLink{client.ShareURL(share), share}
+
 	if !c.JSON {
 		writeRow(w.stderr, fmt.Sprintf("Anyone with this link can read the app until %s. To end it earlier, run 'trunkline apps unshare %s'.",
 			share.Expires.Format(time.RFC3339), shortID(app)))
@@ -39,6 +40,7 @@ func (c *appShareCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	if viewer, err := client.WithToken("").Viewer(ctx); err == nil && viewer.Role == admin.RoleOperator && !client.OnSocket() {
 		writeRow(w.stderr, "warning: the node has no admin token, so its admin port shows everything without a link; start it with --admin-token-file")
 	}
+
 	return c.print(w, link, func(t io.Writer) { writeRow(t, link.URL) })
 }
 

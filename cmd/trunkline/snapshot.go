@@ -107,6 +107,7 @@ func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 	if _, err := os.Lstat(c.File); err == nil && !c.Overwrite {
 		return fmt.Errorf("save snapshot: %s already exists; choose another file or pass --overwrite", c.File)
 	}
+
 	// Download to a temporary file and verify it first, so that a failed download cannot replace a good snapshot.
 	var out snapshotOutput
 	err := osfile.Replace(c.File, func(f *os.File) (err error) {
@@ -118,6 +119,7 @@ func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 	if err != nil {
 		return fmt.Errorf("save snapshot: %w", err)
 	}
+
 	out.File = c.File
 	return c.print(w, out, func(t io.Writer) { writeSnapshotRows(t, out) })
 }
@@ -142,6 +144,7 @@ func inspectSnapshot(path string) (snapshotOutput, error) {
 	if err != nil {
 		return snapshotOutput{}, fmt.Errorf("inspect %s: %w", path, err)
 	}
+
 	return snapshotOutput{
 		File:    path,
 		Cluster: i.Cluster.Name, Incarnation: hex.EncodeToString(i.Cluster.Incarnation[:]), Generation: i.Cluster.Generation, Term: i.Term, Index: i.Index,
@@ -177,10 +180,12 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", c.File, err)
 	}
+
 	warning := fmt.Sprintf("This replaces the table in %s with %s (index %d, %d rooms) and starts a new cluster generation. Other nodes must copy the new table when they rejoin.", c.DataDir, c.File, out.Index, out.Rooms)
 	if err := c.confirm(w, strings.TrimSpace(warning+" "+describeKeyRisks(records)), "restore", "restore"); err != nil {
 		return err
 	}
+
 	f, err := os.Open(c.File)
 	if err != nil {
 		return err
@@ -190,6 +195,7 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", c.File, err)
 	}
+
 	restored := struct {
 		snapshotOutput
 		cluster.RestoreReport
@@ -236,6 +242,7 @@ func (c *recoverCommand) Run(w *cli) error {
 			return err
 		}
 	}
+
 	warning := fmt.Sprintf("This makes %s the only voter. Changes after index %d are lost. Recover only the voter with the highest term, and then the highest index. The other nodes must rejoin.", found.Node, found.Index)
 	if err := c.confirm(w, warning, "its name", found.Node); err != nil {
 		if c.JSON {
@@ -243,6 +250,7 @@ func (c *recoverCommand) Run(w *cli) error {
 		}
 		return err
 	}
+
 	done, err := cluster.Recover(cluster.RecoverConfig{DataDir: c.DataDir, Apply: true})
 	return c.printResult(w, done, err, func(t io.Writer) {
 		writeRow(t, "recovered", fmt.Sprintf("%s, generation %d", done.Node, done.NewGeneration))

@@ -41,12 +41,14 @@ func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.
 		s.origin[flag.Name] = "environment variable " + variable
 		return trimValue(flag, s.env[variable]), nil
 	}
+
 	if flag.Name == "config" || !hasFlag(parent.Flags, "config") {
 		return nil, nil
 	}
 	if !s.fileLoaded {
 		s.fileLoaded, s.fileErr = true, s.readFile(ctx, parent.Flags)
 	}
+
 	value, ok := s.values[flag.Name]
 	if !ok {
 		return nil, s.fileErr
@@ -78,6 +80,7 @@ func (s *flagResolver) formatParseError(err error) error {
 	if s.fileErr != nil && strings.HasSuffix(err.Error(), s.fileErr.Error()) { // kong attributes file errors to an unrelated flag
 		return fmt.Errorf("load --config: %w", s.fileErr)
 	}
+
 	for flag, origin := range s.origin {
 		if strings.HasPrefix(err.Error(), "--"+flag+":") || strings.HasPrefix(err.Error(), "--"+flag+" ") || strings.HasPrefix(err.Error(), "--"+flag+"=") {
 			return fmt.Errorf("%w (from %s)", err, origin)
@@ -100,12 +103,14 @@ func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) (err erro
 	if s.path == "" {
 		return err
 	}
+
 	var known []string
 	for _, f := range flags {
 		if f.Name != "help" && f.Name != "config" {
 			known = append(known, f.Name)
 		}
 	}
+
 	f, err := os.Open(s.path)
 	if err != nil {
 		return err
@@ -127,6 +132,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	if len(text) > maxConfigBytes {
 		return nil, fmt.Errorf("configuration file is larger than %d bytes; check the path", maxConfigBytes)
 	}
+
 	clean, err := usertext.Clean(text)
 	if err != nil {
 		return nil, err
@@ -134,6 +140,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	if !utf8.ValidString(clean) {
 		return nil, usertext.ErrNotUTF8
 	}
+
 	dec := yaml.NewDecoder(strings.NewReader(clean))
 	var doc yaml.Node
 	if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
@@ -144,6 +151,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	if err := dec.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
 		return nil, errors.New("the file has more than one YAML document; merge them into one")
 	}
+
 	root := doc.Content[0]
 	if root.Kind == yaml.ScalarNode && root.Tag == "!!null" {
 		return nil, nil
@@ -151,6 +159,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	if root.Kind != yaml.MappingNode {
 		return nil, fmt.Errorf("line %d: file must be a YAML mapping; write one 'flag-name: value' per line", root.Line)
 	}
+
 	values := make(map[string]string, len(root.Content)/2)
 	for i := 0; i < len(root.Content); i += 2 {
 		key, node := root.Content[i], root.Content[i+1]
@@ -182,6 +191,7 @@ func yamlToFlagValue(node *yaml.Node) (string, error) {
 	if node.Kind != yaml.SequenceNode {
 		return "", errors.New("must be a YAML scalar or a list of scalars")
 	}
+
 	var list []string
 	for i, item := range node.Content {
 		switch {

@@ -37,12 +37,14 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 	if err != nil {
 		return err
 	}
+
 	out := statusOutput{Status: st, Checks: ready.Checks}
 	if cluster, err := client.ClusterStatus(ctx); err != nil {
 		out.ClusterError = err.Error()
 	} else {
 		out.Cluster = &cluster
 	}
+
 	return c.print(w, out, func(t io.Writer) {
 		writeStatusRows(t, st, ready.Checks, out.Cluster)
 		if out.Cluster == nil {
@@ -86,6 +88,7 @@ func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, cluster
 			writeRow(t, "", fmt.Sprintf("%s: %s", check.Name, check.Detail))
 		}
 	}
+
 	if ahead := (time.Duration(st.ClockAheadMillis) * time.Millisecond).Round(time.Second); ahead > 0 {
 		writeRow(t, "clock", ahead.String()+" ahead of the other nodes")
 	} else if ahead < 0 {
@@ -96,9 +99,11 @@ func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, cluster
 		writeRow(t, "backends", st.Backends)
 		writeRow(t, "rooms", st.Rooms)
 	}
+
 	writeRow(t, "sessions", formatSessions(st, cluster))
 	writeRow(t, "tls", st.TLS)
 	writeCertificateRows(t, st, cluster)
+
 	for _, name := range slices.Sorted(maps.Keys(st.Addresses)) {
 		writeRow(t, name, strings.Join(st.Addresses[name], " "))
 	}
@@ -124,6 +129,7 @@ func writeClusterRows(t io.Writer, c *admin.ClusterStatus) {
 	writeLeaderRegionRows(t, c)
 	writeRow(t, "voters", fmt.Sprintf("%s (at most %d; %s)", cmp.Or(strings.Join(c.Voters, " "), "none"), c.MaxVoters, formatTolerance(c)))
 	writeRegionTable(t, c.Regions)
+
 	writeRow(t, "")
 	writeRow(t, "NODE", "REGION", "ROLE", "APPLIED", "COMMITTED", "BEHIND", "CONTACT", "LEASE", "SESSIONS", "TUNNELS", "LINKS", "VERSION")
 	for _, n := range c.Nodes {
@@ -139,11 +145,13 @@ func writeClusterRows(t io.Writer, c *admin.ClusterStatus) {
 		}
 		writeRow(t, n.NodeID, n.Region, orDash(role), n.AppliedIndex, n.CommitIndex, n.Lag, formatMillis(n.ContactMillis), formatLease(n.LeaseHeld, n.LeaseMillis), n.Sessions, n.Tunnels, formatLinks(n.Links), n.Version)
 	}
+
 	for _, n := range c.Nodes {
 		if n.Error != "" {
 			writeRow(t, n.NodeID, n.Error)
 		}
 	}
+
 	for _, p := range c.Unreachable {
 		line := fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339))
 		if p.Via != "" {
@@ -163,6 +171,7 @@ func formatLevel(c *admin.ClusterStatus) string {
 			behind = append(behind, n.NodeID)
 		}
 	}
+
 	switch {
 	case next == c.Level:
 		return fmt.Sprintf("level %d", c.Level)
@@ -183,6 +192,7 @@ func formatTolerance(c *admin.ClusterStatus) string {
 			largest = max(largest, regions[n.Region])
 		}
 	}
+
 	switch spare := responding - (len(c.Voters)/2 + 1); {
 	case spare < 0:
 		return "no quorum: too few voters are responding"
@@ -212,6 +222,7 @@ func formatLinks(links []admin.Link) string {
 		}
 		unacked += l.Unacked
 	}
+
 	text := fmt.Sprintf("%d up", up)
 	if down > 0 {
 		text += fmt.Sprintf(", %d down", down)

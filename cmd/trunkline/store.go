@@ -34,6 +34,7 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 		return err
 	}
 	defer closeBucket(bucket)
+
 	ids, err := c.listFromCursor(ctx, bucket)
 	if err != nil {
 		return err
@@ -43,6 +44,7 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 		ids = ids[:c.Limit]
 		list.Next = ids[c.Limit-1].String()
 	}
+
 	rooms := c.readRooms(ctx, bucket, ids)
 	if c.JSON {
 		list.Rooms, err = streamRoomsAsJSON(w.stdout, rooms, list.Next)
@@ -53,6 +55,7 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 	if err != nil {
 		return err
 	}
+
 	if i := slices.IndexFunc(list.Rooms, func(room storedRoom) bool { return room.Error != "" }); i >= 0 {
 		return fmt.Errorf("not every room is readable: %s", list.Rooms[i].Error)
 	}
@@ -83,10 +86,12 @@ func (c *storeShowCommand) Run(ctx context.Context, w *cli) error {
 	if c.Raw && c.JSON {
 		return usageErrorf("--raw and --json are mutually exclusive; remove one")
 	}
+
 	room, err := c.read(ctx, w)
 	if err != nil {
 		return err
 	}
+
 	described := describeStoredRoom(room)
 	switch {
 	case c.JSON:
@@ -116,6 +121,7 @@ func (c *storeShowCommand) read(ctx context.Context, w *cli) (store.Room, error)
 		return store.Room{}, err
 	}
 	defer closeBucket(bucket)
+
 	room, err := store.ReadRoom(ctx, bucket, nameOrID)
 	if !errors.Is(err, store.ErrNoRoom) {
 		return room, adviseOnLocation(ctx, bucket, err)

@@ -33,7 +33,7 @@ type storeFlags struct {
 
 type listableBucket = storecopy.Bucket
 
-// storeLocation is a store as some flags name it.
+// storeLocation is a store's location from the command line, with the names of the flags that gave it.
 type storeLocation struct {
 	storeFlags
 	addressFlag, tableFlag string // for errors
@@ -44,7 +44,7 @@ func (f *storeFlags) location() storeLocation {
 	return storeLocation{*f, "--store", "--table", postgresConnections}
 }
 
-// openToRead is for the commands that show rooms. It warns of a store that backends cannot use.
+// openToRead opens the store for the commands that show rooms. It warns if backends cannot use the store.
 func (f *storeFlags) openToRead(ctx context.Context, w *cli) (listableBucket, error) {
 	bucket, err := f.location().open(ctx)
 	if err != nil {
@@ -80,6 +80,7 @@ func (f storeLocation) describe(bucket listableBucket) string {
 			name = fmt.Sprintf("the database %q on %s", cmp.Or(config.Database, config.User), config.Host)
 		}
 	}
+
 	if f.Table != "" {
 		name += fmt.Sprintf(", table %q", f.Table)
 	}

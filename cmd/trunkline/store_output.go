@@ -45,12 +45,13 @@ type storedAlarm struct {
 	Retries uint8     `json:"retries"`
 }
 
-// describeStoredRoom leaves out the whole content, so that a long list needs little memory.
+// describeStoredRoom describes a room with only a preview of its content, so that a long list needs little memory.
 func describeStoredRoom(room store.Room) storedRoom {
 	out := storedRoom{
 		Room: room.ID.String(), Name: room.Name, Kind: room.Kind, Status: "saved", Epoch: uint64(room.Epoch), UnsentPosts: room.UnsentPosts,
 		Size: len(room.Content),
 	}
+
 	switch {
 	case room.Deleted:
 		out.Status = "deleted"
@@ -64,6 +65,7 @@ func describeStoredRoom(room store.Room) storedRoom {
 			out.preview += "..."
 		}
 	}
+
 	if room.Alarm.Time != 0 {
 		out.Alarm = &storedAlarm{Time: time.UnixMilli(room.Alarm.Time).UTC(), Retries: room.Alarm.Retries}
 	}
@@ -81,7 +83,7 @@ func (r storedRoom) withContent(content []byte) storedRoom {
 
 func isText(content []byte) bool { return utf8.Valid(content) && !bytes.Contains(content, []byte{0}) }
 
-// write adds the columns for kinds and posts only if a room has either.
+// write prints the list as a table. It adds the columns for kinds and unsent posts only if a room has either.
 func (l storedRoomList) write(t io.Writer) {
 	isWide := slices.ContainsFunc(l.Rooms, func(r storedRoom) bool { return r.Kind != "" || r.UnsentPosts > 0 })
 	row := func(room, name, kind, status, epoch, alarm, posts, size, content any) {
@@ -91,6 +93,7 @@ func (l storedRoomList) write(t io.Writer) {
 			writeRow(t, room, name, status, epoch, alarm, size, content)
 		}
 	}
+
 	row("ROOM", "NAME", "KIND", "STATUS", "EPOCH", "ALARM", "UNSENT POSTS", "BYTES", "CONTENT")
 	for _, r := range l.Rooms {
 		row(r.Room, orDash(r.Name), orDash(r.Kind), r.Status, formatOr("%d", r.Epoch, "-"), r.Alarm.format(), r.UnsentPosts, r.Size,

@@ -78,6 +78,7 @@ func (c *usageCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if q.From, q.To, err = c.check(); err != nil {
 		return err
 	}
+
 	write := writeUsageSteps
 	if len(q.Metrics) == 0 {
 		q, write = summaryQuery(q), writeUsageSummary
@@ -85,10 +86,12 @@ func (c *usageCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if len(q.Metrics) == 0 {
 		return usageErrorf("no metric has the label %.64q; see 'trunkline usage --help'", c.By)
 	}
+
 	usage, err := client.Usage(ctx, q)
 	if err != nil {
 		return err
 	}
+
 	if c.CSV {
 		err = usage.WriteCSV(w.stdout, true)
 	} else {
@@ -110,6 +113,7 @@ func summaryQuery(q admin.UsageQuery) admin.UsageQuery {
 	if q.Step == "" && end.Sub(q.From) > 2*day {
 		q.Step = admin.StepDay
 	}
+
 	for _, m := range admin.Metrics() {
 		splits := q.By == "" || q.By == "region" || q.By == "node" || slices.Contains(m.By, q.By)
 		if splits && (!m.Daily || q.Step == admin.StepDay) {
@@ -130,6 +134,7 @@ func writeUsageSummary(t io.Writer, u admin.Usage) {
 		header = append(header, formatStep(u.Step, start))
 	}
 	writeRow(t, append(header, "TOTAL")...)
+
 	for _, s := range u.Series {
 		row := []any{s.Title()}
 		for _, v := range s.Values[:steps] {
@@ -150,13 +155,16 @@ func writeUsageSteps(t io.Writer, u admin.Usage) {
 		header = append(header, "SILENT NODES")
 	}
 	writeRow(t, header...)
+
 	recorded := false // the steps before the first record are omitted
 	for i, start := range u.Times {
 		row := []any{formatStep(u.Step, start)}
 		for _, s := range u.Series {
-			row, recorded = append(row, formatValue(s.Values[i], s.Unit)), recorded || s.Values[i] != nil
+			row = append(row, formatValue(s.Values[i], s.Unit))
+			recorded = recorded || s.Values[i] != nil
 		}
-		if recorded = recorded || len(u.SilentAt(i)) > 0; !recorded {
+		recorded = recorded || len(u.SilentAt(i)) > 0
+		if !recorded {
 			continue
 		}
 		if len(u.Silent) > 0 {
@@ -184,6 +192,7 @@ func formatValue(value *float64, unit string) string {
 			v, suffix = v/1024, larger
 		}
 	}
+
 	scale := 100.0
 	if v >= 10 {
 		scale = 10

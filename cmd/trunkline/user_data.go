@@ -49,6 +49,7 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if err := c.checkUser(ctx, client, app); err != nil {
 		return err
 	}
+
 	data, err := client.UserData(ctx, appOrDev(app), c.User)
 	if err != nil {
 		return err
@@ -59,6 +60,7 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	} else if err != nil {
 		return err
 	}
+
 	if data.Login == nil && len(data.Disconnects)+len(all.Events) == 0 {
 		writeRow(w.stderr, "warning: "+errNoUserData(names(data.App), c.User).Error())
 	}
@@ -67,7 +69,7 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	return printJSON(w.stdout, userExport{c.User, data, all.Events, all.Missing, all.KeptSince, all.Silent})
 }
 
-// allEventsOf returns the kept events of a user ID, without those of users who have that ID as their display name.
+// allEventsOf returns all stored events of the user ID q.User. It omits the events of users who have that ID as their display name.
 func allEventsOf(ctx context.Context, client *admin.Client, q admin.EventQuery) (admin.EventList, error) {
 	all := admin.EventList{Events: []admin.Event{}, Missing: []admin.MissingDay{}, Silent: []admin.Silence{}}
 	q.From, q.After = time.Unix(0, 0), admin.CursorStart
@@ -76,12 +78,15 @@ func allEventsOf(ctx context.Context, client *admin.Client, q admin.EventQuery) 
 		if err != nil {
 			return all, err
 		}
+
 		all.Events = append(all.Events, slices.DeleteFunc(page.Events, func(e admin.Event) bool { return e.User != q.User })...)
 		if q.After == admin.CursorStart { // the first page describes the whole range
 			all.Missing = append(all.Missing, slices.DeleteFunc(page.Missing, func(m admin.MissingDay) bool { return !m.UserMissing })...)
 			all.Silent, all.KeptSince = append(all.Silent, page.Silent...), page.KeptSince
 		}
-		if q.After = page.Cursor; !page.More {
+
+		q.After = page.Cursor
+		if !page.More {
 			slices.SortStableFunc(all.Events, func(a, b admin.Event) int { return a.Time.Compare(b.Time) })
 			return all, nil
 		}
@@ -99,15 +104,18 @@ func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if err := c.checkUser(ctx, client, app); err != nil {
 		return err
 	}
+
 	warning := fmt.Sprintf("This deletes the login record, events and disconnects of user %q in app %s on every node.", c.User, names(app))
 	if err := c.confirm(w, warning, "'delete'", "delete"); err != nil {
 		return err
 	}
+
 	found := mayHaveData(ctx, client, app, c.User)
 	result, err := client.DeleteUser(ctx, app, c.User)
 	if err != nil {
 		return err
 	}
+
 	if len(result.Unresponsive) > 0 {
 		writeRow(w.stderr, "warning: no response from "+strings.Join(result.Unresponsive, ", ")+
 			"; stored data is deleted there automatically, but repeat the command for a node that returns without a restart")
@@ -118,6 +126,7 @@ func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if !found && len(result.Unresponsive) == 0 {
 		return errNoUserData(names(app), c.User)
 	}
+
 	return c.print(w, result, func(t io.Writer) {
 		writeRow(t, fmt.Sprintf("deleted the data of user %q in app %s", c.User, names(app)))
 		if result.Ban != nil {

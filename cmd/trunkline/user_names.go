@@ -31,13 +31,15 @@ func (f userIDFlag) matchUser(ctx context.Context, client *admin.Client, app app
 		if m.isID || len(m.others) > 0 {
 			break
 		}
+
 		users, err := client.FindUsers(ctx, app, spelling)
 		if failure, ok := errors.AsType[*admin.Failure](err); ok && failure.Status == http.StatusBadRequest {
 			break // the text is too long, or the node is older than the search
 		} else if err != nil {
 			return m, err
 		}
-		if m.isID = slices.ContainsFunc(users, func(u admin.User) bool { return u.ID == text }); !m.isID {
+		m.isID = slices.ContainsFunc(users, func(u admin.User) bool { return u.ID == text })
+		if !m.isID {
 			m.others = users
 		}
 	}
@@ -59,6 +61,7 @@ func (m userMatch) requireID() error {
 	if len(m.others) == 0 {
 		return nil
 	}
+
 	var list []string
 	for _, u := range m.others[:min(len(m.others), maxListed)] {
 		list = append(list, fmt.Sprintf("%q (named %q)", u.ID, u.Name))

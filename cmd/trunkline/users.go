@@ -37,11 +37,13 @@ func (c *banCommand) Run(ctx context.Context, w *cli, client *admin.Client, app 
 	if err != nil {
 		return err
 	}
+
 	seconds := int64(c.For.Duration() / time.Second)
 	ban, err := client.BanUser(ctx, app, admin.BanRequest{User: user, DurationSeconds: seconds, Reason: c.Reason})
 	if err != nil {
 		return err
 	}
+
 	if !match.isID && user == c.User {
 		w.warn(fmt.Sprintf("no recent user has the ID or name %q, so the ban applies only to a user who logs in with this ID", user))
 	}

@@ -36,7 +36,7 @@ func isAddress(v *kong.Value) bool {
 		v.Name == "url" || v.Name == "dns-zone"
 }
 
-// isApp reports whether findApp reads the value, which needs it as it was given.
+// isApp reports whether the value names an app. findApp needs that value exactly as it was given.
 func isApp(v *kong.Value) bool { return v.Name == "app" }
 
 // isExact reports whether the value must equal a text that clients choose, which may have white space around it.
@@ -44,7 +44,7 @@ func isExact(v *kong.Value) bool {
 	return v.Target.Kind() == reflect.String && slices.Contains([]string{"room", "default-room", "user", "backend-version"}, v.Name)
 }
 
-// cleaner is a [kong.Mapper] that cleans what another one parses.
+// cleaner is a [kong.Mapper] that wraps another mapper, and cleans the values that it parses.
 type cleaner struct {
 	parse    kong.Mapper
 	isBool   bool
@@ -95,13 +95,14 @@ func (c cleaner) decodeList(ctx *kong.DecodeContext, target reflect.Value) error
 	if v.Flag == nil { // kong splits only flags
 		items = strings.Split(strings.Join(items, ","), ",")
 	}
+
 	for _, item := range items {
 		item, err := c.resolver.cleanText(v, item)
 		if err != nil {
 			return err
 		}
 		if v.Tag.Sep == ',' && !isPath(v) && !strings.HasPrefix(item, admin.SocketPrefix) && wrongSeparator.MatchString(item) {
-			c.resolver.warn("an item of %s has a space or a semicolon; separate items with commas", v.ShortSummary()) // it may be an invite
+			c.resolver.warn("an item of %s has a space or a semicolon; separate items with commas", v.ShortSummary()) // omit the item, which may be an invite
 		}
 		if item != "" {
 			target.Set(reflect.Append(target, reflect.ValueOf(item)))
@@ -124,6 +125,7 @@ func (c cleaner) decodeScalar(ctx *kong.DecodeContext, target reflect.Value) err
 	if err := c.parse.Decode(ctx, target); err != nil {
 		return err
 	}
+
 	switch zero := ctx.Value.Tag.Get("zero"); {
 	case zero == "invalid" && target.IsZero():
 		return errors.New("must be more than 0")

@@ -34,6 +34,7 @@ func (c *webhookSetCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if err := cmp.Or(urlErr, secretErr); err != nil {
 		return err
 	}
+
 	hook, err := client.SetWebhook(ctx, app, admin.WebhookRequest{URL: cmp.Or(c.URL, url), Kinds: c.Kind, Secret: secret})
 	if err != nil {
 		return err
@@ -66,6 +67,7 @@ func (c *webhookShowCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	if err != nil {
 		return err
 	}
+
 	defer warnOfWebhookGaps(w, hook)
 	return c.print(w, hook, func(t io.Writer) {
 		writeWebhook(t, hook)

@@ -39,11 +39,13 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	if w := e.Waiting; w != nil {
 		writeRow(t, fmt.Sprintf("It is waiting (%s, seen by node %s): %s.", w.Reason, w.NodeID, w.Text))
 	}
+
 	writeActivity(t, e.Activity)
 	writeProcessSummary(t, e, now)
 	if failure := describeLastFailure(e.Assignments); failure != "" {
 		writeRow(t, failure)
 	}
+
 	if version := e.Room.RequiredVersion; version != "" {
 		writeRow(t, fmt.Sprintf("It requires a backend with version %q.", version))
 	}
@@ -57,6 +59,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t, describeSuspect(*e.Room.Suspect))
 	}
 	writeReminder(t, name, e, now)
+
 	switch i := e.Incomplete; {
 	case i != nil && i.Reason == admin.IncompleteLimit:
 		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because it has reached its size limit.")
@@ -68,6 +71,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	for _, node := range e.Unresponsive {
 		writeRow(t, "Node "+node+" is silent, so its sessions and their pauses are missing. See 'trunkline members'.")
 	}
+
 	writeProcesses(t, e.Processes)
 	if former := slices.DeleteFunc(slices.Clone(e.Assignments), func(a admin.Assignment) bool { return a.Cause == "" }); len(former) > 0 {
 		writeRow(t)
@@ -77,6 +81,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), cause)
 		}
 	}
+
 	if len(e.Sessions) > 0 {
 		writeRow(t)
 		writeRow(t, "SESSION", "USER", "TRANSPORT", "PATH", "ROUND TRIP")
@@ -86,7 +91,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	}
 }
 
-// writeHealth says why a room does not run, unless it only waits.
+// writeHealth prints why a room does not run: its backend is gone, or the room is failing. It does not cover a room that only waits.
 func writeHealth(t io.Writer, room admin.Room) {
 	switch {
 	case room.Status != "free":
@@ -142,6 +147,7 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 		return fmt.Sprintf("Room %s has had no backend %s. It needs a client, and a backend that is not draining. See 'trunkline backends'.",
 			name, formatSince(last.End, now))
 	}
+
 	text := fmt.Sprintf("Room %s has been on backend %s %s. Its owner node is %s.", name, last.BackendName, formatSince(last.Start, now), last.NodeID)
 	if e.Room.Status == "pending" || e.Room.Status == "tentative" {
 		text += " The backend has not accepted the room yet."
@@ -149,7 +155,7 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 	return text
 }
 
-// describeLastFailure returns "" if no handler has failed.
+// describeLastFailure describes the latest failure of a room's handler, or returns "" if no handler has failed.
 func describeLastFailure(assignments []admin.Assignment) string {
 	for _, a := range slices.Backward(assignments) {
 		if a.FailedHandler == "" {
@@ -175,6 +181,7 @@ func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {
 	case wait < 0:
 		text = fmt.Sprintf("Its alarm was due at %s (%v ago). See 'trunkline backends' and the backends' logs.", at, -wait)
 	}
+
 	if !alarm.Retry.IsZero() {
 		text = strings.TrimSpace(text + " " + describeRetryTime(alarm.Retry, now))
 	}

@@ -19,9 +19,9 @@ import (
 
 const (
 	sampleInterval = 500 * time.Millisecond
-	// A burst is over when calmIntervals in a row each allocate less than the busiest one, divided by calmDivisor.
+	// A burst is over when calmIntervals consecutive intervals each allocate less than 1/calmDivisor of the busiest interval.
 	calmIntervals, calmDivisor = 2, 8
-	// A collection is worth its time if memory has grown by minGrowth bytes, and by its former size divided by growthDivisor.
+	// A collection is worthwhile if memory has grown by at least minGrowth bytes, and by at least 1/growthDivisor of its former size.
 	minGrowth, growthDivisor = 4 << 20, 4
 	// In the long run, releases are as rare as the collections that the runtime forces on an idle process.
 	releaseInterval, releasesInARow = 2 * time.Minute, 3
@@ -53,13 +53,19 @@ func watch(ctx context.Context, read func() usage, release func()) {
 	limiter := rate.NewLimiter(rate.Every(releaseInterval), releasesInARow)
 	last := read()
 	lowest, busiest := last.held, uint64(0) // since the last release
+
 	for calm := 0; chans.Sleep(ctx, sampleInterval); {
 		now := read()
 		allocated := now.allocated - last.allocated
-		last, lowest, busiest = now, min(lowest, now.held), max(busiest, allocated)
-		if calm++; allocated >= busiest/calmDivisor {
+		last = now
+		lowest = min(lowest, now.held)
+		busiest = max(busiest, allocated)
+
+		calm++
+		if allocated >= busiest/calmDivisor {
 			calm = 0
 		}
+
 		grown := now.held-lowest >= max(minGrowth, lowest/growthDivisor)
 		if grown && calm >= calmIntervals && limiter.Allow() {
 			release()

@@ -47,6 +47,7 @@ func dependOnRegistry(dir string, manager Manager) error {
 	if err := os.WriteFile(path, manifest, 0o666); err != nil {
 		return err
 	}
+
 	if manager == PNPM {
 		return os.WriteFile(filepath.Join(dir, pnpmSettingsFile), []byte(pnpmSettings), 0o666)
 	}

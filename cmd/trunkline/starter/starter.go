@@ -31,6 +31,7 @@ func Write(dir string, template Template, manager Manager) error {
 	if err := checkEmpty(dir); err != nil {
 		return err
 	}
+
 	shared, own := folder(sharedFolder), folder(string(template))
 	err := errors.Join(os.CopyFS(dir, withoutGitignore{shared}), os.CopyFS(dir, own))
 	if err == nil {
@@ -42,6 +43,7 @@ func Write(dir string, template Template, manager Manager) error {
 	if err == nil {
 		err = appendGitignore(dir, shared)
 	}
+
 	if err != nil {
 		sharedNames, _ := fs.Glob(withoutGitignore{shared}, "*")
 		ownNames, _ := fs.Glob(own, "*")
@@ -94,20 +96,20 @@ func (f withoutGitignore) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 func appendGitignore(dir string, template fs.FS) error {
-	rules, _ := fs.ReadFile(template, gitignore) // it is embedded
+	rules, _ := fs.ReadFile(template, gitignore) // an embedded file is always readable
 	file, err := os.OpenFile(filepath.Join(dir, gitignore), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
 	if err != nil {
 		return err
 	}
 	if info, err := file.Stat(); err == nil && info.Size() > 0 {
-		rules = append([]byte("\n"), rules...) // the last line may lack its end
+		rules = append([]byte("\n"), rules...) // the existing last line may lack a newline
 	}
 	_, err = file.Write(rules)
 	return errors.Join(err, file.Close())
 }
 
-// CopyProgram copies the running program into the project in dir, where git ignores it. A path would not do, because `go run` deletes
-// its program.
+// CopyProgram copies the running program into the project in dir, where git ignores it. Recording the program's path would not be
+// enough, because `go run` deletes its program.
 func CopyProgram(dir string) error {
 	path, err := os.Executable()
 	if err != nil {
@@ -118,6 +120,7 @@ func CopyProgram(dir string) error {
 		return err
 	}
 	defer source.Close()
+
 	path = filepath.Join(dir, ".trunkline", "trunkline")
 	if runtime.GOOS == "windows" {
 		path += ".exe"
@@ -125,6 +128,7 @@ func CopyProgram(dir string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
+
 	target, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o755)
 	if err != nil {
 		return err
