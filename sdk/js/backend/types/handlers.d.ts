@@ -29,6 +29,6 @@ export declare const HANDLER_NAMES: string[];
 export declare const nameInLog: (handler: string) => string;
 /** Returns a handler's number in Trace frames, or 0 if it has none. @param {Handler} handler */
 export declare const handlerNumber: (handler: Handler) => number;
-/** Returns the name of the handler that has a number in Trace frames, if any has. @param {number} number */
+/** Returns the name of the handler with this number in Trace frames, or undefined if there is none. @param {number} number */
 export declare const handlerWithNumber: (number: number) => string | undefined;
 export {};

@@ -10,8 +10,8 @@ export declare function readSecret(text: string, exact?: boolean): string[];
 /** The warning for a text with several readings. */
 export declare const SECRET_WAS_CLEANED: string;
 /**
- * The reading of each text with which a backend of this process last attached. `issueToken` contacts no node, so it follows that
- * backend to its app.
+ * For each secret's text, the reading with which a backend of this process last attached. `issueToken` contacts no node, so it uses the
+ * same reading in order to sign for the same app.
  * @type {Map<string, string>}
  */
 export declare const attachedReadings: Map<string, string>;

@@ -8,5 +8,5 @@ export declare const SEARCH = 600000;
 export declare const LONG_SEARCH = 86400000;
 export declare const TRIAL = 5000;
 export declare const TRIAL_POLL = 25;
-/** Reports whether the round trip `a` is so much shorter than `b` that a move pays. @param {number} a @param {number} b */
+/** Reports whether the round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
 export declare const isNearer: (a: number, b: number) => boolean;

@@ -13,6 +13,7 @@ export declare function quotaError(message: string): DOMException | (Error & {
 });
 /**
  * Describes a failed connection. A browser hides the cause, so an untrusted certificate looks like a node that is down.
- * @param {string} node @param {string} [cause] the runtime's text. Node's names a timeout, or a code such as ECONNREFUSED
+ * @param {string} node
+ * @param {string} [cause] the runtime's error text. In Node, it names a timeout or a code such as ECONNREFUSED
  */
 export declare const explain: (node: string, cause?: string) => string;

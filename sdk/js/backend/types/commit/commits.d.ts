@@ -22,7 +22,7 @@ export declare class Committer {
     ticked(late: number): void;
     /** Records the end of a session. @param {string} client */
     left(client: string): void;
-    /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */
+    /** Schedules the next commit. A commit that is due is queued behind the room's waiting tasks, so that it covers their changes too. */
     advance(): void;
     /** Whether the room's commits have hung or failed for too long. */
     get overdue(): boolean;

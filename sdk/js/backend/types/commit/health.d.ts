@@ -2,7 +2,7 @@ import type { Log } from "../backend.js";
 export type CallKind = "create" | "read" | "list" | "delete";
 /** @import { Log } from "../backend.js" */
 /** @typedef {"create" | "read" | "list" | "delete"} CallKind */
-/** The loads with which a backend asks for no new rooms, and also gives up its rooms. */
+/** Special values of a backend's load. DEGRADED asks for no new rooms, and FAILED also gives up the current rooms. */
 export declare const DEGRADED: number, FAILED: number;
 /** A call has had no result for too long. */
 export declare class HangError extends Error {
@@ -10,7 +10,7 @@ export declare class HangError extends Error {
 }
 export declare class StoreHealth {
     #private;
-    /** It never falls. */
+    /** The total number of failed checks. It is never reset. */
     failedChecks: number;
     /** @param {Log} log */
     constructor(log: Log);
@@ -21,6 +21,10 @@ export declare class StoreHealth {
     /** @param {unknown} error @param {number} tookMs @param {CallKind} [kind] */
     checkFailed(error: unknown, tookMs: number, kind?: CallKind): void;
     checkPassed(): void;
-    /** Ends a failure if a room has done what the check could not. The next check may wait long behind such calls. @param {CallKind} kind */
+    /**
+     * Counts a room's successful call as a passed check, if the last check failed on the same kind of call. The next check may be queued
+     * behind such calls for a long time.
+     * @param {CallKind} kind
+     */
     callSucceeded(kind: CallKind): void;
 }

@@ -7,7 +7,7 @@ export type KnownRoom = {
 export type CheckedBucket = Bucket & {
     hasThrown(error: unknown): boolean;
 };
-/** The file store/id is the quick way to recognize the store. If that is missing or has changed, the rooms decide. */
+/** Recognizes the store by the file store/id. If that file is missing or has changed, it looks for known rooms instead. */
 export declare class StoreIdentity {
     #private;
     /** @param {number} id @param {Log} log */
@@ -22,6 +22,7 @@ export declare class StoreIdentity {
  * missing or damaged. A single state does not count, because a commit leaves one in the empty directory below a mount that has just
  * been lost.
  * @param {CheckedBucket} bucket @param {string} id
- * @param {boolean} countsDeleted only for a room without a row. With one, its deletion may have failed below a lost mount
+ * @param {boolean} countsDeleted whether a deleted room counts too. Set it only for a room without a row in the cluster's table,
+ *   because the deletion of a room that still has a row may have failed below a lost mount
  */
 export declare function intactEpoch(bucket: CheckedBucket, id: string, countsDeleted: boolean): Promise<bigint>;

@@ -13,8 +13,8 @@ export type CheckCall = {
     silentMs: number;
 };
 /**
- * The bucket of a backend's rooms. Only its own checks can fail the store, because a room's call may fail for a reason of that room.
- * A room's call that succeeds does count, in the store's favor.
+ * Wraps the bucket of a backend's rooms. Only the monitor's own checks can mark the store as failed, because a room's call may fail for
+ * a reason that is specific to that room. A room's successful call does count as evidence that the store works.
  *
  * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
  * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
@@ -28,7 +28,7 @@ export declare class StoreMonitor implements Bucket {
     list: (folder: string) => Promise<string[]>;
     delete: (folder: string, name: string) => Promise<void>;
     folders: (() => Promise<string[]>) | undefined;
-    /** When a room has last committed after the bucket had rejected it. The rooms set it. */
+    /** The last time at which a room's commit succeeded after the bucket had rejected it. The rooms set this field. */
     retryWorkedAt: number;
     /** @param {Bucket} bucket @param {Log} log */
     constructor(bucket: Bucket, log: Log);
@@ -38,12 +38,13 @@ export declare class StoreMonitor implements Bucket {
     run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;
     /** Reports whether an error comes from the bucket, as opposed to a room's content. @param {unknown} error */
     hasThrown(error: unknown): boolean;
-    /** Precedes the opening of a room, and throws if the bucket is no longer the store of the start. @param {string} room */
+    /** Throws if the bucket is no longer the store with which the backend started. Call it before opening a room. @param {string} room */
     confirmID(room: string): Promise<void>;
     /** Records a room that the backend has opened after `confirmID`. @param {string} room @param {bigint} epoch */
     remember(room: string, epoch: bigint): void;
     /**
-     * Precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
+     * Confirms the store's ID before a room's first state is written. Below a mount that was lost during the load, that state would look
+     * like an intact room.
      * @param {string} room
      */
     confirmNewRoom(room: string): Promise<void>;

@@ -1,12 +1,12 @@
 import type { Bucket } from "../store/store.js";
 /** @import { Bucket } from "../store/store.js" */
 /**
- * The bucket with which a room is opened. It saves two calls in a row, each of which is a round trip to a distant store.
+ * The bucket with which a room is opened. It avoids two sequential calls, each of which would cost a round trip to a distant store.
  * @implements {Bucket}
  */
 export declare class OpeningBucket implements Bucket {
     #private;
-    /** Checks the store's ID beside each listing. */
+    /** Checks the store's ID concurrently with each listing. */
     confirm: (() => Promise<void>) | undefined;
     create: (folder: string, name: string, data: Buffer) => Promise<boolean>;
     read: (folder: string, name: string) => Promise<Buffer | undefined>;

@@ -19,13 +19,13 @@ export declare class RoomWriter {
      */
     open(): Promise<State>;
     /**
-     * Is `open` for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a refusal would
-     * disconnect them. If another backend works, the node takes the room once this one has failed.
+     * Calls `open` with retries, for a room whose clients are waiting. A store that has only just begun to fail may be failing for all
+     * backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this one reports FAILED.
      * @param {AbortSignal} signal aborts when the room leaves
      */
     openWithRetries(signal: AbortSignal): Promise<State>;
     /** @param {State} state */
     commit(state: State): Promise<void>;
-    /** Resolves when the room's files are gone, because they contain its data. @param {Remains} remains */
+    /** Deletes the room. It resolves only when the room's files are gone, because they contain the room's data. @param {Remains} remains */
     delete({ requests, ...posts }: Remains): Promise<void>;
 }

@@ -5,7 +5,7 @@ export declare class CommitSchedule {
     #private;
     /** Whether a change since the start of the last commit needs the next one at once. */
     urgent: boolean;
-    /** It is undefined unless the last commit has failed. @type {number | undefined} */
+    /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
     retryAt: number | undefined;
     /** The time from which the room has run ahead of its store for too long. */
     pauseAt: number;
@@ -22,7 +22,10 @@ export declare class CommitSchedule {
     received(client: string, size: number): void;
     /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
     expectAck(client: string): void;
-    /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
+    /**
+     * Records the end of a session. Its unsaved messages make a commit urgent, because nobody would resend them after a crash.
+     * @param {string} client
+     */
     left(client: string): void;
     /**
      * Reports whether the reply to one more message could make its client send more than it can keep. A single message always fits.

@@ -6,9 +6,9 @@ export type Input = {
 };
 export type Candidates = Map<string, number>;
 /**
- * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
- * calls `save` before and after each. One is the cause if `save` has worked just before it, and never again until the room gives up.
- * sdk/unsavable.go is its twin.
+ * Finds the input (a message, join or request) that makes `save` fail. A commit covers many inputs, so a room that was reloaded after
+ * such a failure calls `save` before and after each one. An input is the cause if `save` succeeded just before it, and never again until
+ * the room is abandoned. sdk/unsavable.go is the Go counterpart.
  */
 export declare class UnsavableSearch {
     #private;
@@ -24,10 +24,10 @@ export declare class UnsavableSearch {
     start(): void;
     /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Input} input */
     watch(task: Task, input: Input): Promise<void>;
-    /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
+    /** Records that `save` has succeeded and returns its result, or throws if the result is too large for a store. @param {Buffer} content */
     checkContent(content: Buffer): Buffer;
-    /** Notes the messages that precede the first failure in a row, and returns them. No later one can be its cause. */
+    /** Returns the candidates. The first of consecutive failures of `save` determines them, because no later message can be the cause. */
     saveFailed(): Candidates;
-    /** Call it when the room has been abandoned because it cannot be saved. */
+    /** Skips the cause, if known, and keeps the candidates for the next load. Call it after abandoning a room that cannot be saved. */
     gaveUp(): void;
 }

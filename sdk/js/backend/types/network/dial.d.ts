@@ -13,7 +13,10 @@ export type Target = {
 export declare function parseAddress(address: string): Target;
 export declare class Dialer {
     #private;
-    /** @param {ConnectionOptions} options @param {boolean} plain disables TLS for tunnel ports, whereas a URL has its scheme for that */
+    /**
+     * @param {ConnectionOptions} options
+     * @param {boolean} plain disables TLS for tunnel ports. For a URL, the scheme decides
+     */
     constructor(options: ConnectionOptions, plain: boolean);
     /**
      * @param {Target} origin

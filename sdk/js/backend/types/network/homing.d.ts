@@ -2,14 +2,14 @@
 export declare const NEAR_MS = 10;
 /** The time between two rounds of probes, and the timeout of a probe. */
 export declare const INTERVAL_MS = 2000;
-/** Reports whether the first round trip is so much shorter than the second that a move pays. @param {number} a @param {number} b */
+/** Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
 export declare const isNearer: (a: number, b: number) => boolean;
 /** Returns the time from a tunnel's start to its first round. It is random, because backends lose a node together. */
 export declare const firstDelay: () => number;
 /** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
 export declare class Backoff {
     #private;
-    /** Draws the time for which a node must have been ready before the next return. */
+    /** Returns a randomized time for which a node must have been ready before the next return. */
     wait(): number;
     /** Records a successful return. @param {number} now */
     returned(now: number): void;
@@ -23,11 +23,14 @@ export declare class Survey {
     #private;
     /** Returns the addresses that this round probes, and forgets the nodes that are not listed. @param {number} now @param {string[]} addresses @param {number} own */
     due(now: number, addresses: string[], own: number): string[];
-    /** Takes the result of a probe that `due` has asked for. @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready */
+    /**
+     * Records the result of a probe that `due` has asked for.
+     * @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready
+     */
     record(now: number, address: string, roundTrip?: number): void;
     /** Returns the shortest recent round trip to a node. @param {string} address */
     roundTrip(address: string): number;
-    /** Records that the cluster's nodes have changed, so that those that were not ready are probed at once. */
+    /** Records that the cluster's membership has changed, so that the nodes that were not ready are probed at once. */
     changed(): void;
     /** Returns the nearest ready node, if it is nearer than the current one and has been ready for the time `wait`. @param {number} own @param {number} wait */
     choice(own: number, wait: number): string | undefined;

@@ -26,7 +26,7 @@ export declare function secure(socket: net.Socket, host: string, options: tls.Co
 export declare function exchange(socket: Duplex, options: http.RequestOptions): Promise<http.IncomingMessage>;
 /** Reports whether an endpoint is on loopback, or listed in the value of NO_PROXY. @param {Endpoint} endpoint @param {string} list */
 export declare function bypassesProxy({ host, port }: Endpoint, list: string): boolean;
-/** A refused connection to several addresses has no message. @param {Error & { code?: unknown }} error */
+/** Describes an error. A refused connection to several addresses has only a code. @param {Error & { code?: unknown }} error */
 export declare const causeOf: (error: Error & {
     code?: unknown;
 }) => string;

@@ -3,7 +3,7 @@ export declare class BackendRegion {
     #private;
     /** @param {Buffer} configured */
     constructor(configured: Buffer);
-    /** The round trip to the node that has given the region, or 0. */
+    /** The round trip to the node whose region the backend has adopted, or 0. */
     get distance(): number;
     /** Returns the region for a registration, or undefined to take the node's. @param {string} [remote] @param {number} [roundTrip] if it is known */
     nameAt(remote?: string, roundTrip?: number): Buffer | undefined;

@@ -35,8 +35,8 @@ export declare class Seeker {
      * @param {AbortSignal} signal
      */
     find(signal: AbortSignal): Promise<Probed | undefined>;
-    /** Records that the node from `find` has not taken the backend. @param {string} address @param {Error} error */
+    /** Records that the node from `find` has not accepted the backend, and backs off. @param {string} address @param {Error} error */
     failed(address: string, error: Error): void;
 }
-/** Keeps Node from warning of a signal's listeners. @param {AbortSignal} signal */
+/** Suppresses Node's warning about too many listeners on a signal. @param {AbortSignal} signal */
 export declare function allowManyListeners(signal: AbortSignal): void;

@@ -45,6 +45,9 @@ export declare class PostFailures {
      * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
      */
     report(failures: FailedPost[], stored: StoredRoom, done: Done): void;
-    /** Reports failures to a released room, whose last commit follows. The next backend finds the rest again. @param {() => boolean} mayStay */
+    /**
+     * Reports failures to a released room, before its last commit. The next backend rediscovers any failures that remain unreported.
+     * @param {() => boolean} mayStay
+     */
     reportLate(mayStay: () => boolean): Promise<void>;
 }

@@ -15,8 +15,9 @@ export declare class Inquiries {
     /** @param {Exchange} exchange */
     add(exchange: Exchange): void;
     /**
-     * Answers those whose result is known.
-     * @param {boolean} isLeaving the room will know no more, but the node repeats an unfinished give-up
+     * Answers the inquiries whose result is known.
+     * @param {boolean} isLeaving whether the room is leaving, and will learn nothing more. An unfinished give-up still gets no answer,
+     *   because the node repeats it
      */
     answer(isLeaving: boolean): void;
 }

@@ -47,14 +47,17 @@ export type StoredSenders = {
 /** @typedef {BatchedPost & { target: string }} Post a post that its target has yet to confirm */
 /** @typedef {{ sender: bigint, name: string, posts: BatchedPost[] }} Batch the body of the request that carries posts to their target */
 /** @typedef {{ kind: string, retries: boolean }} SenderInfo `retries` asks for another try of a post whose handler has thrown, and not for FAILED */
-/** @typedef {{ finished: number, outcome: number, detail: string }} Answer `outcome` is that of the last of the batch's `finished` first posts */
+/**
+ * @typedef {{ finished: number, outcome: number, detail: string }} Answer the target has finished the first `finished` posts of the
+ *   batch, and `outcome` belongs to the last of them
+ */
 /** @typedef {{ status: number, code: number, body: Buffer }} Result what a node reports of a try. Without a response, `status` is 0 */
 /** @typedef {{ lastCounter: number, name: string, posts: Post[] }} StoredOutbox `name` is the room's, which a deletion removes everywhere else */
 /** @typedef {PostNumber & { room: bigint, arrival: number, outcome: number }} Sender the last post that has arrived from one room */
 /** @typedef {{ horizon: number, list: Sender[] }} StoredSenders `horizon` is the latest arrival among the forgotten senders, or 0 */
 /** The size limits of a post's data, and of a room's name. */
 export declare const MAX_POST: number, MAX_TARGET = 64;
-/** What has become of a post at its target. After TOO_OLD it may have been handled, but the target has forgotten its sender since. */
+/** The outcomes of a post at its target. TOO_OLD means that the post may have been handled, but the target has forgotten its sender. */
 export declare const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
 /** The status with which a target says that its handler has thrown for the first post of a batch. */
 export declare const HANDLER_FAILED = 500;

@@ -1,20 +1,20 @@
 import type { Post } from "./posts.js";
 export declare const MAX_PAUSE_MS = 30000;
-/** The age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results. */
+/** The age from which an open try counts as stuck. A freshly loaded room waits this long for the results of its first tries. */
 export declare const SLOW_TRY_MS = 1000;
 /** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. sdk/post_queue.go is its twin. */
 export declare class PostQueue {
     #private;
     id: string;
-    /** In the order of their numbers. @type {Post[]} */
+    /** The posts, in the order of their numbers. @type {Post[]} */
     posts: Post[];
     /** When the next try is due. It is undefined unless the last try has failed. @type {number | undefined} */
     retryAt: number | undefined;
-    /** Why the last try has failed. It is "" unless it has. */
+    /** Why the last try has failed, or "" if it has not failed. */
     problem: string;
     /** The milliseconds between the last try and the next. It is 0 unless the last has failed. */
     pause: number;
-    /** @param {string} id the target's */
+    /** @param {string} id the ID of the target room */
     constructor(id: string);
     /** Returns the posts of the next try. @param {string} name the sender's */
     nextBatch(name: string): Post[];
@@ -34,6 +34,9 @@ export declare class PostQueue {
     giveUp(tried: number, givenUpTo: number): Post[];
     /** Whether the next try is far enough away for an idle room to rest. */
     get allowsRest(): boolean;
-    /** When a resting room must be loaded for this target. A rest forgets the pause, so the age of the oldest post stands in for it. */
+    /**
+     * When a resting room must be loaded to retry this target. The pause is lost while the room rests, so the delay is derived from the
+     * age of the oldest post.
+     */
     get wakeTime(): number;
 }

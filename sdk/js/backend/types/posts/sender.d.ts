@@ -24,14 +24,14 @@ export declare class PostSender {
     constructor(room: RoomState, router: Router);
     /** Whether the store has unsent posts. */
     get hasCommitted(): boolean;
-    /** Whether the posts are those of a deleted room. */
+    /** Whether the room has been deleted, so that only its posts remain. */
     get outlivesRoom(): boolean;
     get draining(): boolean;
     /** Whether a room that leaves waits for its tries. */
     get lingers(): boolean;
     /** Whether an idle room must stay loaded. */
     get keepsRoom(): boolean;
-    /** The kind that the targets learn. A deleted room has only the stored one. */
+    /** The room's kind, as reported to the targets. For a deleted room, only the stored kind is known. */
     get senderKind(): string;
     /** When a room that rests now must be loaded again, for posts that have not failed and for those that have. Infinity stands for never. */
     get rest(): {
@@ -60,7 +60,7 @@ export declare class PostSender {
     }[]): void;
     /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
     post(target: string, data: Data): void;
-    /** Commits the room at once if it has posts, and reports whether it has. */
+    /** Commits the room at once if it has unsent posts, and reports whether it has any. */
     hurry(): boolean;
     /** Sends what has been committed since the last call. Call it when the room is accepted, and after each commit. */
     advance(): void;

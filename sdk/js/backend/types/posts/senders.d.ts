@@ -1,5 +1,8 @@
 import type { BatchedPost, StoredSenders } from "./posts.js";
-/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/internal/posts/senders.go is its twin. */
+/**
+ * The last post of each room that has posted to this one. The list ensures that no post is handled twice. sdk/internal/posts/senders.go
+ * is the Go counterpart.
+ */
 export declare class SenderList {
     #private;
     /** @param {StoredSenders} [stored] */
@@ -8,7 +11,10 @@ export declare class SenderList {
     earlierOutcome(room: bigint, post: BatchedPost): number | undefined;
     /** @param {bigint} room @param {BatchedPost} post @param {number} outcome */
     record(room: bigint, post: BatchedPost, outcome: number): void;
-    /** Keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile. @param {bigint} room @param {BatchedPost} post */
+    /**
+     * Refreshes the sender of a post that will be retried. Otherwise the horizon could move past that post in the meantime.
+     * @param {bigint} room @param {BatchedPost} post
+     */
     expect(room: bigint, post: BatchedPost): void;
     /** Forgets the oldest senders that are not recent, until the given number is left. */
     forgetOld(keep?: number): void;

@@ -37,7 +37,7 @@ export declare class Exchange {
     head: RequestHead;
     id: number;
     ended: boolean;
-    /** A Request follows its signal only while something refers to it. @type {Request | undefined} */
+    /** Keeps the handler's Request alive, because it follows its signal only while something refers to it. @type {Request | undefined} */
     request: Request | undefined;
     /** @type {Reply | undefined} */
     reply: Reply | undefined;

@@ -10,9 +10,9 @@ export declare class RequestHead {
     repeated: boolean;
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
     wake: boolean;
-    /** Whether the body is a batch of another room's posts. The flag of a wake keeps it from the handlers of older SDKs. */
+    /** Whether the body is a batch of another room's posts. It carries the flag WAKE, so that older SDKs keep it from their handlers. */
     post: boolean;
-    /** Whether the client's node takes a response whose window has grown. */
+    /** Whether the client's node supports a response window that grows. */
     extended: boolean;
     method: string;
     target: Buffer;
@@ -30,8 +30,8 @@ export declare class RequestHead {
     /** @param {Buffer} [body] @param {AbortSignal} [signal] @returns {Request} */
     toRequest(body?: Buffer, signal?: AbortSignal): Request;
     /**
-     * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a Location that is
-     * relative, or names a room or another host. The class URL would change the path's bytes.
+     * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. A Location that is relative, or
+     * names a room or another host, stays unchanged. The path is not parsed with the class URL, which would change its bytes.
      * @param {string} location
      */
     locationInRoom(location: string): string;

@@ -6,11 +6,12 @@ export type Entry = {
 export declare const unixTime: () => number;
 /** @param {Entry} entry */
 export declare const isRecent: ({ time }: Entry) => boolean;
-/** Shares the places or the bytes of a room's list among its callers. */
+/** Shares a limit of a room's list of keyed requests, either on entries or on bytes, among the room's callers. */
 export declare class KeyBudget {
     #private;
     /**
-     * Recent entries may exceed `limit` up to `ceiling`, unless that is 0. Only above it is a caller with `floor` or less singled out.
+     * Recent entries may exceed `limit` up to `ceiling`, unless `ceiling` is 0. A caller whose share is at most `floor` is singled out for
+     * eviction only while the total exceeds the ceiling.
      * @param {{ limit: number, floor: number, ceiling: number }} bounds
      */
     constructor(bounds: {
@@ -22,6 +23,6 @@ export declare class KeyBudget {
     add(entry: Entry, cost: number): void;
     /** @param {Entry} entry */
     remove(entry: Entry): void;
-    /** Returns the entry that must give way, or undefined if all can stay. */
+    /** Returns the entry that must be evicted, or undefined if all can stay. */
     loser(): Entry | undefined;
 }

@@ -16,7 +16,7 @@ export declare class KeyedRequests {
     /** @param {Buffer} section the result of `encode` */
     constructor(section?: Buffer);
     encode(): Buffer;
-    /** Encodes the keys that outlive the room's deletion. Their responses are the room's data, and go with it. */
+    /** Encodes the keys that outlive the room's deletion. It omits their responses, which are the room's data and are deleted with it. */
     encodeRecent(): Buffer;
     forgetOld(): void;
     /** Returns the response to a request whose key is listed. @param {Buffer} identity the result of `identify` */

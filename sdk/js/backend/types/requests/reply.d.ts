@@ -6,7 +6,7 @@ export declare class Reply {
     body: Buffer;
     /** Whether the body is the event stream of a GET, which is not expected to end. */
     endless: boolean;
-    /** Whether the SDK itself refuses the request, for a cause that passes. */
+    /** Whether the SDK itself refuses the request, for a temporary reason. */
     temporary: boolean;
     /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */
     constructor(status: number, headers?: Buffer, body?: Buffer);
@@ -15,7 +15,7 @@ export declare class Reply {
     /** Returns the SDK's own status 503. @param {string} text @param {[string, string][]} headers */
     static tryLater(text: string, ...headers: [string, string][]): Reply;
     /**
-     * Takes a handler's result, or throws if that is no usable response. It waits for the body for one turn of the event loop at most.
+     * Converts a handler's result, or throws if it is not a usable response. It waits for the body for at most one turn of the event loop.
      * @param {Response} response may come from another implementation of the class @param {string} method
      * @param {(location: string) => string} [locate] translates the header Location
      */

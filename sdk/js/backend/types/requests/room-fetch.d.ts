@@ -35,8 +35,8 @@ export declare class TunnelFetches {
      */
     exchange(request: Buffer, signal: AbortSignal): Promise<Buffer>;
     /**
-     * Ends all fetches once the node has prepared the stop, and refuses later ones. The node then keeps back each request to this backend,
-     * even the backend's own.
+     * Cancels all fetches once the node has prepared the backend's stop, and refuses later ones. From then on, the node holds back every
+     * request to this backend, including those that the backend makes itself.
      * @param {Promise<unknown>} prepared
      */
     stopAfter(prepared: Promise<unknown>): Promise<void>;

@@ -19,7 +19,7 @@ export declare class TickMeter {
     /** Returns the first four fields of the answer. @param {number} now */
     measure(now: number): number[];
 }
-/** Counts the exceptions after which a room has gone on. */
+/** Counts the exceptions after which a room has kept running. */
 export declare class SurvivedErrors {
     #private;
     /** @param {TracedHandler} handler */
@@ -27,5 +27,5 @@ export declare class SurvivedErrors {
     /** Returns the last three fields of the answer. @param {number} now */
     measure(now: number): number[];
 }
-/** Answers the node's question. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
+/** Answers the node's request for a room's activity. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
 export declare function reportActivity(tunnel: Tunnel, question: Required<Frame>, room?: RoomState): void;

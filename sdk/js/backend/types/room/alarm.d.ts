@@ -16,7 +16,7 @@ export declare class RoomAlarm {
     dueAt(alarm: Alarm | undefined): number;
     /** @param {number | Date | null} when */
     set(when: number | Date | null): void;
-    /** Restarts the timer. It ends by itself when the room leaves. */
+    /** Restarts the alarm's timer. The timer is not renewed once the room leaves. */
     schedule(): void;
     /** Takes over the stored alarm. Its runs that have crashed backends count as failed. Only a task of the room may call it. */
     start(): Promise<void>;

@@ -1,18 +1,18 @@
 /** @import { RoomState } from "./room.js" */
 import type { RoomState } from "./room.js";
 /**
- * Releases an empty room: at once if it has only refused anonymous callers, and otherwise only if the backend has a store. That happens
- * after the option `releaseAfter`, or else after an idle minute if the room is new or has had only requests and wakes.
+ * Releases an empty room. A room that has only refused anonymous callers is released at once. Any other room is released only if the
+ * backend has a store: after the option `releaseAfter`, or else after an idle minute if it is new or has had only requests and wakes.
  */
 export declare class Expiry {
     #private;
     /** @param {RoomState} room @param {number} [releaseAfter] */
     constructor(room: RoomState, releaseAfter?: number);
-    /** Whether the store lacks the room, and gets it only once the room has accepted a caller. */
+    /** Whether the room is not in the store yet. Its first commit waits until it has accepted a caller. */
     get isNew(): boolean;
     /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
     get unproven(): boolean;
-    /** Whether the room is new, and its first commit would keep it from a kind that its unknown name may select. */
+    /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
     get mayBlockKind(): boolean;
     /** Call it when a request with a token has come. */
     expectRequest(): void;
@@ -27,6 +27,6 @@ export declare class Expiry {
     stop(): void;
     /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */
     postpone(): void;
-    /** Call it when a request or a session has ended. A wake is no use of the room. */
+    /** Schedules a check for idleness. Call it when a request or a session has ended. A wake does not count as use of the room. */
     check(used?: boolean): void;
 }

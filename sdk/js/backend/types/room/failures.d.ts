@@ -30,7 +30,10 @@ export declare class Failures {
      * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
      */
     run(handler: Failure["handler"], call: Task, session?: Session): Promise<boolean>;
-    /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
+    /**
+     * Runs a handler from whose exceptions the room cannot recover. The handler `error` sees them, but its answer is ignored.
+     * @param {"create" | "load" | "save"} handler @param {Task} call
+     */
     callWithoutRecovery(handler: "create" | "load" | "save", call: Task): Promise<void>;
     /**
      * Reports whether the room goes on after an exception. Otherwise the room is released.
@@ -38,7 +41,7 @@ export declare class Failures {
      */
     recover(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
     /**
-     * Passes an exception to the handler `error`, and reports whether that wants the room to go on.
+     * Passes an exception to the handler `error`, and reports whether that handler wants the room to keep running.
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
      */
     report(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;

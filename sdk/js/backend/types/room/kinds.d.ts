@@ -12,7 +12,7 @@ export declare class Kinds {
     #private;
     /** @type {Map<string, Handlers>} */
     declared: Map<string, Handlers>;
-    /** The handlers of each room that selects no declared kind. It is undefined if such rooms are refused. @type {Handlers | undefined} */
+    /** The handlers for rooms that select no declared kind, or undefined if such rooms are refused. @type {Handlers | undefined} */
     others: Handlers | undefined;
     /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
     constructor(handlers: Handlers);
@@ -23,8 +23,8 @@ export declare class Kinds {
     /** Whether any room takes requests, or the posts that travel in them. */
     get takesRequests(): boolean;
     /**
-     * Reports whether a set has a handler. A class that is older than posts may have methods with their handlers' names, so outside
-     * the kinds only an own property counts for those.
+     * Reports whether a set has a handler. A class that was written before posts existed may have unrelated methods named `post` or
+     * `postFailed`. Outside the declared kinds, those two therefore count only as own properties.
      * @param {Handlers} set @param {string} name
      */
     has(set: Handlers, name: string): boolean;
@@ -34,15 +34,15 @@ export declare class Kinds {
 /** The kind of one room. It is selected once, after the store's open and before the first handler. */
 export declare class RoomKind {
     #private;
-    /** It is "" for a room without a kind. */
+    /** The kind's name, or "" for a room without a kind. */
     name: string;
-    /** It is empty until the kind is selected. @type {Handlers} */
+    /** The kind's handlers. The object is empty until the kind is selected. @type {Handlers} */
     handlers: Handlers;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /** @param {"post" | "postFailed"} handler */
     has(handler: "post" | "postFailed"): boolean;
-    /** Whether the room runs with the handlers beside the declared kinds. */
+    /** Whether the backend declares kinds, but this room has none and runs with the top-level handlers. */
     get isBesideKinds(): boolean;
     noteCaller(): void;
     /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */

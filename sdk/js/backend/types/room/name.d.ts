@@ -1,7 +1,10 @@
 import { CloseError } from "../checks.js";
 import type { RoomState } from "./room.js";
 import type { Router } from "../router.js";
-/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. Its reason makes a post wait. */
+/**
+ * Refuses a caller whose name selects a kind, although other handlers have written the room's content. The close reason begins with
+ * UNKNOWN_KIND_REASON, so the sender of a post retries.
+ */
 declare class UnclaimedError extends CloseError {
     constructor(code?: number);
 }
@@ -17,7 +20,7 @@ export declare class RoomNaming {
     offered: string;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
-    /** Whether the store has content or unsent posts, which keep their name or the lack of one. */
+    /** Whether the store has the room's content or unsent posts. Either one fixes the room's name, or its lack of a name. */
     get isStored(): boolean;
     /** Reports whether a caller's name selects other handlers than those of the running room. @param {string} name */
     conflicts(name: string): boolean;

@@ -5,7 +5,8 @@ export type OnRejection = (error: unknown) => void;
  */
 export declare function catchRejections<T>(onRejection: OnRejection, call: () => T): T;
 /**
- * Runs the SDK's own work. A handler may have caused it, but must not answer for the timers and connections that it creates.
+ * Runs the SDK's own work outside any handler's context. A handler may have triggered the work, but must not be blamed for rejections in
+ * the timers and connections that the work creates.
  * @template T @param {() => T} call
  */
 export declare function outsideHandlers<T>(call: () => T): T;

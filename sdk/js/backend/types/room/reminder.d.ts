@@ -7,8 +7,9 @@ import type { RoomState } from "./room.js";
 /** The kinds of Alarm frames. */
 export declare const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
 /**
- * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store
- * has either, the cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers all of a loaded room.
+ * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store has
+ * either, the cluster must have a reminder that is due no later. A pinned reminder is due at once, so it covers every alarm and post of
+ * a loaded room.
  */
 export declare class Reminder {
     #private;
@@ -35,6 +36,6 @@ export declare class Reminder {
     /** Sets the reminder to the committed alarm and posts. The release must follow directly, and the result of every commit must be known. */
     rest(): void;
     stop(): void;
-    /** Asks for the pin, unless the room has done so. */
+    /** Asks the node to pin the reminder, unless the room has already asked. */
     require(): void;
 }

@@ -64,12 +64,13 @@ export type Stall = {
     toldOn?: Tunnel;
 };
 /**
- * The time in which a room has at least one wait. `causes` has the oldest first, and `told` is undefined until the stall is reported.
+ * A period in which a room waits for at least one cause. `causes` has the oldest first. `told` is the cause that was last reported, and
+ * `toldOn` the tunnel that carried the report.
  * @typedef {{ since: number, causes: Cause[], told?: Cause, toldOn?: Tunnel }} Stall
  */
 /**
- * Knows which rooms stand still because of the SDK, and tells the log and the node of those that do so for long. Every wait in a room's
- * tasks, except in a handler's own code, belongs in `during`.
+ * Tracks which rooms are stalled by the SDK, and reports long stalls to the log and the node. Every wait in a room's tasks, except in a
+ * handler's own code, must be wrapped in `during`.
  */
 export declare class Stalls {
     #private;
@@ -83,9 +84,12 @@ export declare class Stalls {
      * @param {RoomState} room @param {Cause} cause @param {Promise<T>} promise
      */
     during<T>(room: RoomState, cause: Cause, promise: Promise<T>): Promise<T>;
-    /** Waits until the room is no longer paused for want of a lease. A grant that arrives too late ends no stall. @param {RoomState} room @param {Lease} lease */
+    /**
+     * Waits until the room is no longer paused for lack of a lease. A renewal that arrives too late to unpause it does not end the stall.
+     * @param {RoomState} room @param {Lease} lease
+     */
     untilLease(room: RoomState, lease: Lease): Promise<void>;
-    /** Records that a leaving room serves its sessions no more, until it is gone. An empty room keeps nobody waiting. @param {RoomState} room */
+    /** Starts a stall that lasts until a leaving room is gone. An empty room gets none, because nobody waits. @param {RoomState} room */
     beginRelease(room: RoomState): void;
 }
 export {};

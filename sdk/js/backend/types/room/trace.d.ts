@@ -7,7 +7,7 @@ export type Call = {
     index?: number;
 };
 /**
- * Logs a frame that concerns no loaded room's trace, and reports whether it was one.
+ * Logs a Trace frame of the kind POSTPONED, which belongs to no room's trace. It reports whether the frame had that kind.
  * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
  */
 export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log, label?: string): boolean;

@@ -25,7 +25,7 @@ export type RoomSnapshot = {
     unsentPosts?: number;
     deleted: boolean;
 };
-/** Accepts only the canonical form, because any other text is a name. @param {string} text */
+/** Reports whether a text is a room's ID in canonical form. Any other text is a name. @param {string} text */
 export declare const isId: (text: string) => boolean;
 /**
  * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket needs the method `folders`.
@@ -33,7 +33,7 @@ export declare const isId: (text: string) => boolean;
  */
 export declare function listRooms(bucket: Bucket): Promise<string[]>;
 /**
- * Returns the last commit of a room, or undefined if no backend has stored the room. Unlike `openStore`, it only reads, so the room's
+ * Returns the last commit of a room, or undefined if no backend has stored the room. It only reads, so the room's
  * backend may go on committing meanwhile. An ID works with any bucket. For a name, it searches all rooms of `listRooms`.
  * @param {Bucket} bucket @param {string} nameOrId @returns {Promise<RoomSnapshot | undefined>}
  */

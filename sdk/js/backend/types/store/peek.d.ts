@@ -5,12 +5,13 @@ export type Creation = {
      */
     created: boolean;
     /**
-     * what the other file had at some time after the new file has taken its name. It is absent if the bucket cannot tell
+     * the other file's content at some time after the new file was created. It is absent if the bucket cannot
+     * tell
      */
     peeked?: Buffer;
 };
 export type CreateAndPeek = (folder: string, name: string, data: Buffer, other: string) => Promise<Creation>;
-/** Gives a bucket a faster way for `createAndPeek`. @param {Pick<Bucket, "create">} bucket @param {CreateAndPeek} peeker */
+/** Registers a bucket's own implementation of `createAndPeek`. @param {Pick<Bucket, "create">} bucket @param {CreateAndPeek} peeker */
 export declare const allowPeeks: (bucket: Pick<Bucket, "create">, peeker: CreateAndPeek) => undefined;
 /**
  * Creates a file, and reads the folder's file `other` if the bucket can do that in the same call.

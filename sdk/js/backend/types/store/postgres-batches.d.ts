@@ -4,8 +4,8 @@ export type Member = Call & {
     reject(error: unknown): void;
 };
 /**
- * A batch is the calls that share a statement. It takes further calls while it waits for its turn at the pool, so the number of
- * statements does not grow with the number of rooms.
+ * Groups calls into batches, each of which is one statement. A batch accepts further calls while it waits for a connection, so the number
+ * of statements does not grow with the number of rooms.
  */
 export declare class Batches {
     #private;

@@ -37,19 +37,22 @@ export type Answer = {
 /** The limit for the files that the calls of one statement write or read. */
 export declare const MAX_BATCH_BYTES: number;
 /**
- * Follows a SELECT, because a backend that acted on a stale answer could rewind a room. It adds no row and needs no privilege, but fails
- * in a read-only transaction, and so on any standby. Behind PgBouncer, a separate statement could reach another server.
+ * A suffix that makes a SELECT fail in a read-only transaction, and so on any standby. A backend that acted on a stale answer could rewind
+ * a room. The suffix adds no row and needs no privilege. Behind PgBouncer, a separate statement could reach another server.
  */
 export declare const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
 /** @param {Call} call */
 export declare const isWrite: ({ op }: Call) => boolean;
-/** Some drivers return a Uint8Array. @param {Uint8Array} bytes */
+/** Views bytes as a Buffer, because some drivers return a Uint8Array. @param {Uint8Array} bytes */
 export declare const asBuffer: (bytes: Uint8Array) => Buffer;
 /** Turns calls into a statement, and its rows into answers. A row has a call's number as an int32, and then one of its values. */
 export declare class CallRunner {
     #private;
     /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
     constructor(table: string, query: (text: string, ...values: unknown[]) => Promise<any[]>);
-    /** Either all calls write, each to another file, or none does. @param {Call[]} calls @returns {Promise<Answer[]>} */
+    /**
+     * Runs calls in one statement. Either all of them write, each to a different file, or none of them does.
+     * @param {Call[]} calls @returns {Promise<Answer[]>}
+     */
     execute(calls: Call[]): Promise<Answer[]>;
 }

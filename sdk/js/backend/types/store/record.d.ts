@@ -16,7 +16,11 @@ export declare const SEAL = 1, STATE = 2;
 export declare const isKindName: (text: string) => boolean;
 /** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
 export declare function encodeRecord(kind: number, epoch: bigint, base: number, state: State): Buffer;
-/** Returns undefined for a damaged record, and throws for one that a commit would strip of unknown parts. @param {Buffer} data @param {string} folder */
+/**
+ * Decodes a record, or returns undefined if it is damaged. It throws for a record of a newer format, whose unknown parts the next commit
+ * would lose.
+ * @param {Buffer} data @param {string} folder
+ */
 export declare function decodeRecord(data: Buffer, folder: string): {
     kind: number;
     epoch: bigint;

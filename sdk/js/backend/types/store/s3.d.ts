@@ -44,5 +44,8 @@ export type Versioning = {
     isVersioned?: () => Promise<boolean>;
 };
 /** @typedef {{ isVersioned?: () => Promise<boolean> }} Versioning */
-/** Warns if a bucket that has passed its check keeps what is deleted. @param {Bucket & Versioning} bucket @param {Pick<Console, "warn">} log */
+/**
+ * Warns if a bucket has versioning, and so keeps deleted files. Call it after the bucket has passed its check.
+ * @param {Bucket & Versioning} bucket @param {Pick<Console, "warn">} log
+ */
 export declare function warnIfVersioned(bucket: Bucket & Versioning, log: Pick<Console, "warn">): Promise<void>;

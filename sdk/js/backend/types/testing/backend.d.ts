@@ -32,7 +32,7 @@ export declare function memoryBucket(): Bucket;
 /** One life of a test's backend, from its start to its crash. */
 export declare class TestBackend {
     #private;
-    /** Under `manualTicks`, it has each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
+    /** Under `manualTicks`, the game loops of each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
     loops: WeakMap<Room, GameLoops>;
     /** The rooms whose handler `release` has ended. @type {WeakSet<Room>} */
     released: WeakSet<Room>;
@@ -44,8 +44,8 @@ export declare class TestBackend {
     /** @param {Omit<Options, "nodes">} options */
     start(options: Omit<Options, "nodes">): Promise<void>;
     /**
-     * Waits until the node has all that the finished handlers have sent. It would otherwise blame them for repeated crashes, and refuse
-     * their players. The first read may be older than this call.
+     * Waits until the node has received everything that the finished handlers have sent. The node would otherwise blame those handlers for
+     * repeated crashes, and refuse their players. It waits for two reads, because the first may carry data from before this call.
      */
     flush(): Promise<void>;
     /** Waits until the connected players have all that the backend has sent them. */

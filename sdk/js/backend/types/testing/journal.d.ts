@@ -17,7 +17,7 @@ export declare class Journal {
     section(title: string): (/** @type {string} */ line: string) => void;
     /** Adds a line to the backend's section. @param {unknown[]} parts as for console.log */
     log(...parts: unknown[]): void;
-    /** Records a handler's exception, which fails the test unless that expects it. @param {HandlerFailure} failure */
+    /** Records a handler's exception, which fails the test unless `allowFailures` is set. @param {HandlerFailure} failure */
     handlerFailed(failure: HandlerFailure): void;
     throwIfFailed(): void;
     /** Call it after any change that a wait may depend on. */
@@ -28,7 +28,7 @@ export declare class Journal {
      * @param {string} what completes "waiting for" @param {() => unknown} condition
      */
     until(what: string, condition: () => unknown): Promise<void>;
-    /** Is like `until` for a promise. @template T @param {string} what @param {Promise<T>} work */
+    /** Waits for a promise, with the same limits as `until`. @template T @param {string} what @param {Promise<T>} work */
     result<T>(what: string, work: Promise<T>): Promise<T>;
     /** Returns what the backend has logged, and what each player has sent and received. */
     transcript(): string;

@@ -34,7 +34,7 @@ export declare class ClientSession {
     sendUnreliable(payload: Buffer): void;
     /** Makes `isFlushed` cover the unreliable messages too. */
     flush(): void;
-    /** Whether the backend has handled all that this session can get to it. */
+    /** Whether the backend has handled all of this session's messages. It is also true while the session cannot send. */
     get isFlushed(): boolean;
     /** Makes the backend commit the messages so far without waiting for its `saveEvery`. */
     askForAck(): void;

@@ -7,6 +7,6 @@ export declare class GameLoops {
     /** Takes over all later calls of `room.every`. @param {Room} room */
     constructor(room: Room);
     get isRunning(): boolean;
-    /** Moves the room's time by its shortest interval. A slower loop runs in the tick that is nearest to its own time. */
+    /** Advances the room's simulated time by its shortest interval. A slower loop runs in the tick that is nearest to its due time. */
     tick(): Promise<void>;
 }

@@ -1,9 +1,9 @@
-/** Every step needs these. */
+/** The timers that every step of a test needs. */
 export declare const ESSENTIAL: string[];
 /** The clock of a new context, which no runner has replaced. @type {() => number} */
 export declare const realNow: () => number;
 /**
- * Is like setTimeout, but no runner replaces it, and it does not keep the process alive. It returns a function that cancels the call.
+ * Works like setTimeout, but no runner replaces it, and it does not keep the process alive. It returns a function that cancels the call.
  * @param {() => void} action @param {number} ms
  */
 export declare function realTimeout(action: () => void, ms: number): () => void;
@@ -21,8 +21,8 @@ export declare function checkTimers(names: string[]): Promise<void>;
 /** Throws unless a backend can start. It also needs setInterval then, for the heartbeats that renew its lease. */
 export declare function checkTimersForStart(): Promise<void>;
 /**
- * Returns a function that turns off those mock timers of node:test that were turned on after this call. They cannot clear the real
- * timers of a backend, which would keep the process alive. Other runners end their processes themselves.
+ * Returns a function that turns off any mock timers of node:test that were turned on after this call. The mocked functions cannot clear a
+ * backend's real timers, which would then keep the process alive. Other runners end their processes themselves.
  * @param {object} t the test's context
  */
 export declare function mockTimersUndo(t: object): () => Promise<void>;

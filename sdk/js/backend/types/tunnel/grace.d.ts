@@ -4,8 +4,8 @@ export type GraceChange = {
     to: number;
 };
 /**
- * What a backend has made of the round trip to its node. `from` and `to` are the grace periods for which it asks. They are equal if
- * asking for more would not help, because the node's own period is too short.
+ * The conclusion from a measured round trip to the node. `from` and `to` are the old and new grace periods that the backend asks for. They
+ * are equal if asking for more would not help, because the node's own period is too short.
  * @typedef {{ roundTrip: number, from: number, to: number }} GraceChange
  */
 /** Decides which grace period a backend asks for on one tunnel. Infinity stands for the node's period. It has no clock and no I/O. */

@@ -8,12 +8,12 @@ export declare class StaleFilter {
     constructor(onDropping: () => void);
     /** The round trip to the node without a queue, in milliseconds. It is infinite before the first answer. */
     get roundTrip(): number;
-    /** Counts bytes for the node. @param {number} size */
+    /** Counts bytes that were queued for the node. @param {number} size */
     queued(size: number): void;
     /** Whether the tunnel should end its batch with a heartbeat. */
     get needsHeartbeat(): boolean;
     heartbeatSent(): void;
-    /** The node answers each heartbeat, in order. */
+    /** Records the answer to the oldest open heartbeat. The node answers every heartbeat, in order. */
     heartbeatAnswered(): void;
     /** Returns whether to drop an unreliable message now. */
     drops(): boolean;

@@ -3,7 +3,10 @@ export declare class Deliveries {
     #private;
     /** Records a delivery, and returns the total of the last `ms`. @param {number} size @param {number} ms */
     add(size: number, ms: number): number;
-    /** Records a delivery, and returns the window that follows: twice the last round trip's. @param {number} size @param {number} roundTrip */
+    /**
+     * Records a delivery, and returns the new window size: twice the bytes that were delivered in the last round trip.
+     * @param {number} size @param {number} roundTrip
+     */
     windowAfter(size: number, roundTrip: number): number;
 }
 /** Counts the unacknowledged messages of one response, which are numbered from 1. */
@@ -21,6 +24,6 @@ export declare class ResponseWindow {
     sent(size: number): void;
     /** @param {number} seq */
     acknowledged(seq: number): void;
-    /** Leaves what the window has borrowed to other windows. */
+    /** Returns the bytes that this window has borrowed, so that other windows can use them. */
     close(): void;
 }

@@ -1,4 +1,4 @@
-/** One kind of line in the log that may be caused very often. It lets one line per key and interval pass, and counts the rest. */
+/** Limits the rate of one kind of log line. It lets one line per key and interval pass, and counts the rest. */
 export declare class LimitedWarning {
     #private;
     /** @param {number} intervalMs @param {number} [maxKeys] how many different keys may have a line in one interval */

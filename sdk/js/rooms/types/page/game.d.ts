@@ -1,10 +1,13 @@
 import { Link } from "./link.js";
 import type { Dial } from "./link.js";
 /** @import { Dial, Expectation } from "./link.js" */
-/** Makes a link to a room that no other part of the page uses, for each function of a game. @type {WeakMap<object, (id: string) => Link>} */
+/**
+ * For each kind's function on a game, such as `game.match`, a function that makes a new link, which no other part of the page shares.
+ * @type {WeakMap<object, (id: string) => Link>}
+ */
 export declare const linkMakers: WeakMap<object, (id: string) => Link>;
 /**
- * Returns an object that has a value for each further name.
+ * Returns a proxy of `known` that creates a value on demand for every other property name.
  * @param {object} known
  * @param {(name: string) => unknown} make is called once for each name, unless `made` has it
  * @param {Map<string, unknown>} [made]

@@ -18,7 +18,7 @@ export type OpenCall = {
 /** A page's side of the protocol, for one session in one room. */
 export declare class Link {
     #private;
-    /** It is replaced at each change. @type {Snapshot} */
+    /** The room as the page sees it. Each change replaces the whole object. @type {Snapshot} */
     snapshot: Snapshot;
     joined: Promise<any>;
     /** @param {Dial} dial @param {Expectation} expected */

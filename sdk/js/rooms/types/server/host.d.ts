@@ -7,7 +7,7 @@ import type { Change } from "./publisher.js";
 import type { Caller } from "./run.js";
 export type Step = {
     /**
-     * the function's. `create` and the functions in WITHOUT_CALLER have rules of their own
+     * the function's name. `create` and the functions in WITHOUT_CALLER have rules of their own
      */
     name: string;
     action: () => unknown;
@@ -40,7 +40,7 @@ export declare class Host {
     run({ name, action, caller, online, returns, access }: Step): Promise<Outcome>;
     /** Like `run` for a call or a post, which may create the room, and cannot reach one that does not exist. @param {Step} step */
     runIfPresent(step: Step): Promise<Outcome>;
-    /** Shows the pages the room as it is now, once that is committed. @param {Omit<Change, "moment">} [extra] */
+    /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */
     publish(extra?: Omit<Change, "moment">): void;
     /** Passes on an exception that no handler can throw, so that the log, a rollout and the test kit learn of it. @param {unknown} error */
     report(error: unknown): void;

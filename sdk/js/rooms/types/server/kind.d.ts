@@ -6,7 +6,7 @@ export declare class Kind {
     #private;
     name: string;
     version: number;
-    /** It is 0 for a kind without ticks. */
+    /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     tickEvery: number;
     hasPostFailed: boolean;
     /** Whether its rooms exist only after `create`. */
@@ -28,6 +28,9 @@ export declare class Instance {
     eventNames: Map<object, string>;
     /** @param {Room & Definition} object @param {Surroundings} surroundings */
     constructor(object: Room & Definition, surroundings: Surroundings);
-    /** Returns a method for other rooms, or throws. A later release may bring it. @param {unknown} name @returns {(...args: unknown[]) => unknown} */
+    /**
+     * Returns a method that other rooms may call. It throws if the method is missing, which a later release may fix.
+     * @param {unknown} name @returns {(...args: unknown[]) => unknown}
+     */
     method(name: unknown): (...args: unknown[]) => unknown;
 }

@@ -20,7 +20,7 @@ export type Change = {
 };
 export type Seat = {
     /**
-     * the one that the page has
+     * the view that the page currently has
      */
     view?: unknown;
     /**

@@ -12,7 +12,7 @@ export type Saved = {
      */
     version: number;
     /**
-     * tells the room from the deleted ones of the same name
+     * a random ID that distinguishes the room from deleted ones of the same name
      */
     life: string;
     phase: Phase;
@@ -21,7 +21,8 @@ export type Saved = {
      */
     state?: object;
     /**
-     * those of the class's first state. They tell a field that a later release adds from one that was deleted
+     * the field names of the class's initial state. They distinguish a field that a later release adds from one
+     * that was deleted
      */
     fields: string[];
     online: readonly string[];

@@ -56,7 +56,7 @@ export declare class Run {
     events: Emitted[];
     /** @param {Surroundings} surroundings @param {Moment} moment @param {Caller} caller @param {"read" | "write"} access */
     constructor(surroundings: Surroundings, { state, online, alarmAt }: Moment, caller: Caller, access: "read" | "write");
-    /** Calls a function, whose room then has this run. @template T @param {() => T} action */
+    /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
     /** The connections of the users who are online. No view may use them, because their changes reach no page. */

@@ -23,7 +23,10 @@ declare class Release {
     /** @param {Rooms} rooms @param {boolean} allowFailures */
     constructor(rooms: Rooms, allowFailures: boolean);
     throwIfFailed(): void;
-    /** Records each exception. The answer "reload" makes the kit below fail the test. @param {TestOptions} options @returns {Handlers} */
+    /**
+     * Returns the game's handlers, wrapped to record each exception. The answer "reload" makes the backend's test kit fail the test.
+     * @param {TestOptions} options @returns {Handlers}
+     */
     handlers(options: TestOptions): Handlers;
 }
 /**

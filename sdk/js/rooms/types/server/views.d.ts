@@ -12,7 +12,7 @@ export declare class Views {
     #private;
     /** @param {Viewer} compute */
     constructor(compute: Viewer);
-    /** Returns a user's view, and the message that brings her page there. @param {User} user @param {unknown} before undefined for none */
+    /** Returns a user's view, and the message that updates the page to it. @param {User} user @param {unknown} before undefined for none */
     next(user: User, before: unknown): {
         view: unknown;
         update: Down;

@@ -1,6 +1,6 @@
 /** @param {any} value @returns {value is Record<string, any>} */
 export declare function isRecord(value: any): value is Record<string, any>;
-/** Returns a copy for a loop. V8 makes it in much less time than it takes to read a frozen array item by item. @param {unknown[]} array */
+/** Copies an array before a loop. V8 copies a frozen array much faster than it reads one item by item. @param {unknown[]} array */
 export declare const thaw: (array: unknown[]) => unknown[];
 /**
  * Throws a TypeError with the path of the first part that JSON cannot hold. A property or the whole value may be undefined.
@@ -12,5 +12,8 @@ export declare const thaw: (array: unknown[]) => unknown[];
  * @returns {T}
  */
 export declare function checkJSON<T>(root: T, name: string, checked?: unknown, visit?: (container: any) => void): T;
-/** Returns a copy that later changes do not reach, or throws like `checkJSON`. @param {unknown} value @param {string} name @returns {unknown} */
+/**
+ * Returns a deep copy, or throws like `checkJSON`.
+ * @param {unknown} value @param {string} name @returns {unknown}
+ */
 export declare const copyJSON: (value: unknown, name: string) => unknown;

@@ -1,7 +1,7 @@
 import type { Patch } from "./patch.js";
 export type Up = {
     /**
-     * tells this connection's calls from the user's others
+     * distinguishes this connection's calls from those of the user's other connections
      */
     page: string;
     /**
@@ -13,7 +13,7 @@ export type Up = {
      */
     settled: number;
     /**
-     * as the room has told it. A later room of the same name runs none of the page's calls again
+     * the value that the room has sent. It keeps a later room of the same name from running the page's calls again
      */
     life?: string;
     call?: string;
@@ -39,7 +39,7 @@ export type Down = {
      */
     version?: number;
     /**
-     * tells the room from others that have had its name, in the answer to a sync
+     * distinguishes the room from others that have had its name, in the answer to a sync
      */
     life?: string;
     /**
@@ -62,10 +62,10 @@ export type Down = {
  * A page's message. With `call` it is a call. With only `n` it is a sync, which asks for the whole view and the stored replies. With
  * neither, it only confirms replies.
  * @typedef {object} Up
- * @property {string} page tells this connection's calls from the user's others
+ * @property {string} page distinguishes this connection's calls from those of the user's other connections
  * @property {number} [n] counts the page's messages
  * @property {number} settled the page needs no reply up to this number any more
- * @property {string} [life] as the room has told it. A later room of the same name runs none of the page's calls again
+ * @property {string} [life] the value that the room has sent. It keeps a later room of the same name from running the page's calls again
  * @property {string} [call]
  * @property {unknown} [input]
  */
@@ -73,11 +73,11 @@ export type Down = {
 /** @typedef {Outcome & { n: number }} Reply */
 /** @typedef {[name: string, data?: unknown]} EventMessage */
 /**
- * A room's message. All that it says is committed.
+ * A room's message. Everything in it has been committed.
  * @typedef {object} Down
  * @property {number} [sync] the number of the sync that it answers
  * @property {number} [version] of the room's kind, in the answer to a sync
- * @property {string} [life] tells the room from others that have had its name, in the answer to a sync
+ * @property {string} [life] distinguishes the room from others that have had its name, in the answer to a sync
  * @property {true} [deleted] the room has deleted itself, and runs no further call. The page should leave
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
@@ -86,11 +86,11 @@ export type Down = {
  */
 /** The size limit of a page's message, in bytes. */
 export declare const MAX_CALL: number;
-/** How many calls of a page may be on their way. Later ones wait, so that the room need not keep more replies. */
+/** How many calls of a page may be in flight. Later ones wait, so that the room need not keep more replies. */
 export declare const WINDOW = 64;
 /** The close code whose reason is the code of a refusal. */
 export declare const REFUSED = 4600;
-/** The close code after which a page or a post comes again. */
+/** The close code after which a page reconnects, or a post is retried. */
 export declare const TRY_LATER = 4100;
 /** Returns a room's name. @param {string} kind @param {string} id */
 export declare function nameOf(kind: string, id: string): string;
