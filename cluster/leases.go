@@ -161,7 +161,8 @@ func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) err
 			renew()
 			attempt, cancel := context.WithTimeout(ctx, wait)
 			_, err := k.holder.waitForRenewal(attempt, elected.Add(-1))
-			if cancel(); err == nil {
+			cancel()
+			if err == nil || ctx.Err() != nil { // once ctx has ended, no attempt waits, and the loop would spin
 				break
 			}
 		}
