@@ -49,7 +49,8 @@ func probe(ctx context.Context, c *admin.Client) nodeState {
 
 	readiness, err := c.Readiness(ctx)
 	failure, _ := errors.AsType[*admin.Failure](err)
-	if failure != nil && failure.Status < http.StatusInternalServerError { // the detailed readiness needs authorization, but the health check does not
+	if failure != nil && failure.Status < http.StatusInternalServerError {
+		// Unlike the detailed readiness, the short health check is open to everybody.
 		err = c.CheckHealth(ctx)
 		readiness.Ready = err == nil
 	}

@@ -102,7 +102,8 @@ func (c cleaner) decodeList(ctx *kong.DecodeContext, target reflect.Value) error
 			return err
 		}
 		if v.Tag.Sep == ',' && !isPath(v) && !strings.HasPrefix(item, admin.SocketPrefix) && wrongSeparator.MatchString(item) {
-			c.resolver.warn("an item of %s has a space or a semicolon; separate items with commas", v.ShortSummary()) // omit the item, which may be an invite
+			// The warning omits the item, which may be a secret invite.
+			c.resolver.warn("an item of %s has a space or a semicolon; separate items with commas", v.ShortSummary())
 		}
 		if item != "" {
 			target.Set(reflect.Append(target, reflect.ValueOf(item)))
