@@ -54,7 +54,7 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 	}
 	attempt := placement.RegisterAttempt{RegisterVersioned: placement.RegisterVersioned{Register: cmd, Version: r.Version}, Attempt: r.Attempt}
 
-	// Commit the newest form of the command that the request needs and the feature level allows.
+	// Choose the variant of Register that stores the most of the request (store, attempt, version) at the table's feature level.
 	if r.Store != 0 && p.table.Level() >= placement.MemosLevel {
 		return p.commitOnce(ctx, &placement.RegisterStored{RegisterAttempt: attempt, Store: r.Store})
 	}

@@ -48,7 +48,7 @@ func checkBan(ban placement.Ban) error {
 	return nil
 }
 
-// checkBanShare rejects a new ban that would take the space of other apps. Bans that are still being committed do not count,
+// checkBanShare rejects a new ban if the app has used its share of placement.MaxBans. Bans that are still being committed do not count,
 // so an app can exceed its share by that number.
 func checkBanShare(table *placement.Table, ban placement.Ban) error {
 	share := ratelimit.Share{Capacity: placement.MaxBans, Listed: table.IsListed(ban.App)}

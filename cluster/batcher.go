@@ -29,8 +29,8 @@ var (
 	errAbandoned = errors.New("the caller stopped waiting for the leader's answer")
 )
 
-// A batcher groups concurrent proposals into batches. Callers queue their proposals, and one goroutine starts the flushes in the
-// order of the queue. Another goroutine waits for each flush. All of them end when the queue is empty.
+// A batcher groups concurrent proposals into batches. A flush submits one batch and waits for its responses. Callers queue their
+// proposals, one goroutine starts the flushes in that order, and another waits for each flush. All of them end when the queue is empty.
 type batcher struct {
 	flush        func([]*proposal) awaitResponses // starts a flush
 	eagerFlushes int                              // the number of flushes that may run at once without waiting for flushInterval

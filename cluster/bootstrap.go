@@ -94,7 +94,8 @@ const firstVotersWait = 15 * time.Second
 // ErrFirstVoters means that a new cluster could not yet survive the loss of the node that has formed it.
 var ErrFirstVoters = errors.New("the first nodes cannot vote yet; this takes a few seconds")
 
-// CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three nodes are voters.
+// CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three nodes are voters or firstVotersWait
+// has passed since the node joined.
 func (n *Node) CheckFirstVoters() error {
 	lease, joinedAt := n.Lease(), n.joinedAt.Load()
 	isFirst := lease.Boot == 1 && int(lease.Number) <= n.cfg.BootstrapExpect

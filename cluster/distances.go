@@ -12,7 +12,7 @@ import (
 // Distances returns the measured round trips between the cluster's regions. The caller must not modify them.
 func (c *Loads) Distances() distance.Map { return c.distances.current() }
 
-// keptSamples is the number of measurements in a row that must be slow before a round trip counts as longer.
+// keptSamples is the number of measurements kept for each pair of regions. The shortest counts, so a few slow ones change nothing.
 const keptSamples = 5
 
 // samples has the latest measurements of one round trip, oldest first.
@@ -56,7 +56,8 @@ func (m *distanceMeter) current() distance.Map {
 	return m.cached
 }
 
-// probed records a probe of a peer. A node of release 0.4.0 sends an empty report.
+// probed records the round trip to a peer's region, and the round trips that the peer has reported in its ack. A node of release 0.4.0
+// sends an empty report.
 func (m *distanceMeter) probed(peer string, roundTrip time.Duration, report []byte) {
 	if info, known := m.table.NodeInfo(peer); known {
 		m.record(info.Region, roundTrip, parseDistances(report))

@@ -48,7 +48,7 @@ func encodeDistances(list []pairDistance) []byte {
 	return append(append(report, byte(len(trips)/pairDistanceSize)), trips...)
 }
 
-// parseDistances returns nothing if the report is empty or invalid.
+// parseDistances decodes the round trips in a peer's report. It returns nil if the report is empty or invalid.
 func parseDistances(report []byte) (list []pairDistance) {
 	if len(report) == 0 {
 		return nil

@@ -47,7 +47,8 @@ func NewDropoutDetector(n *Node) *DropoutDetector {
 	return &DropoutDetector{table: n.table, roster: n.roster, keeper: n.keeper, ask: n.statusOfAll, now: n.cfg.Now}
 }
 
-// dropoutTimes are derived from Raft's timeouts. The leader sends a heartbeat at least five times within the heartbeat timeout.
+// dropoutTimes holds the time limits of a DropoutDetector, which are derived from Raft's timeouts. The leader sends a heartbeat at least
+// five times within the heartbeat timeout.
 type dropoutTimes struct {
 	heard  time.Duration // a node hears the leader if its last contact is more recent
 	silent time.Duration // exceeds heard by more than a heartbeat interval, so no peer still hears a leader that has died
@@ -74,7 +75,7 @@ func (s *DropoutDetector) Dropout() *Dropout {
 	return nil
 }
 
-// HearsLeader reports whether a proposal of this node is likely to commit at once.
+// HearsLeader reports whether this node has just heard from the leader and misses no renewal, so that a proposal should commit at once.
 func (s *DropoutDetector) HearsLeader() bool {
 	return s.silence() < s.times().heard && !s.missesRenewals()
 }
@@ -144,7 +145,7 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		// A node that has dropped out keeps asking the peers from which it learned that.
 		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
 
-		// Far from the leader, renewals take so long that they can seem to be missing at each check.
+		// Any newly granted renewal shows that the node keeps up. Far from the leader, a renewal can seem overdue at every check.
 		keepsUp := s.keeper.stats.Renewals.Load() > grantsBefore && !s.keeper.tableStuck()
 		successor, known := s.roster.leader()
 		hasNewLeader := known && leader != "" && successor != leader
@@ -154,7 +155,8 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		}
 
 		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority)
-		// A table that only waits for entries often continues when Raft replaces its connection.
+		// A stuck table counts at once only if it waits for the disk. One that waits for entries often continues when Raft replaces its
+		// connection.
 		isStuck := d.PeerIsRenewed && s.keeper.tableStuck() && s.roster.replica().WaitsForDisk()
 		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
 		if lostLeader || isStuck || keepsLagging {

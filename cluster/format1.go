@@ -80,7 +80,7 @@ func (m *migration) replicaConfig(d *dataDir) consensus.Config {
 	return consensus.Config{Dir: d.path(raftDir), ID: m.member.Server, Log: m.log}
 }
 
-// state converts the state file. It drops the peers, because format 1 lacks their names.
+// state converts the state file of format 1 to the current form. It drops the peers, because format 1 lacks their names.
 func (m *migration) state() *nodeState {
 	old := m.member
 	return &nodeState{
@@ -90,7 +90,7 @@ func (m *migration) state() *nodeState {
 	}
 }
 
-// isSingleNode reports whether the directory can be migrated without regard to other nodes.
+// isSingleNode reports whether the node is in no cluster or is its only server, so that its migration affects no other node.
 func (m *migration) isSingleNode() bool {
 	switch old, servers := m.member, m.replica.Servers; {
 	case old.Node == "" || old.Left: // the node belongs to no cluster

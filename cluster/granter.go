@@ -55,8 +55,8 @@ func (g *LeaseGranter) StartTerm(term uint64, open []placement.Lease, now time.T
 	}
 }
 
-// CountFrom makes the leases that were not renewed in this term count as renewed at lastContact. After that time, no earlier leader has
-// received a renewal that it granted. The leases lose at most limit, so that each node has time to find this leader after a long outage.
+// CountFrom backdates the leases that were not renewed in this term, from the term's start to lastContact, after which no earlier leader
+// has received a renewal that it granted. It backdates by at most limit, so that each node has time to find this leader after an outage.
 func (g *LeaseGranter) CountFrom(term uint64, lastContact time.Time, limit time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -25,7 +25,7 @@ type leaseHolder struct {
 	extended chans.Signal
 }
 
-// leaseID returns 0 before the lease is open.
+// leaseID returns the ID of this node's lease, or 0 before the lease is open.
 func (h *leaseHolder) leaseID() wire.LeaseID {
 	if l := h.lease.Load(); l != nil {
 		return l.ID

@@ -10,10 +10,11 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/distance"
 )
 
-// worthMoving is the gain below which the leader's own region counts as the best, so that jitter does not change the advice.
+// worthMoving is the time that another region must save before Costs names it as the best in place of the leader's region. Jitter
+// would otherwise change that advice.
 const worthMoving = 5 * time.Millisecond
 
-// RegionCost says how well a region suits the leader.
+// RegionCost predicts how long the creation of a room would take if the leader were in Region.
 type RegionCost struct {
 	Region string
 	// NewRoom is how long a new room would wait if this region led: one round trip to the leader, averaged over the regions with a live

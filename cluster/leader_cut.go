@@ -15,7 +15,7 @@ import (
 // no such help, because its region has other nodes.
 type cutWatch struct{ leader *Leader }
 
-// run watches until the term's ctx ends.
+// run looks for a cut-off region until the term's ctx ends, and transfers the leadership to a voter that reaches such a region.
 func (w cutWatch) run(ctx context.Context) {
 	l := w.leader
 	for chans.Sleep(ctx, leaseCheckInterval) {
@@ -29,7 +29,7 @@ func (w cutWatch) run(ctx context.Context) {
 			continue
 		}
 
-		// A region that has just returned from a pause or a partition may have answered the successor first.
+		// Check again after a round trip. A region that is just back from a pause or a partition may have answered the successor first.
 		chans.Sleep(ctx, l.state.times().RoundTrip)
 		if _, cutOff := w.survey(); cutOff[region] == nil || ctx.Err() != nil {
 			continue

@@ -14,7 +14,7 @@ const leaderRegionRecord = "leader-region"
 // ErrNoRegion is returned for a region in which the cluster has no node.
 var ErrNoRegion = errors.New("no node is in the region")
 
-// LeaderRegion is a node's view of the region in which the operator prefers the leader.
+// LeaderRegion reads and changes the operator's choice of the region in which the leader should run.
 type LeaderRegion struct{ node *Node }
 
 // LeaderRegionOf returns the LeaderRegion of a node.
@@ -28,7 +28,7 @@ func preferredLeaderRegion(p *Proposer) string {
 	return string(region)
 }
 
-// Prefer stores the preference. It does not wait for the leadership to move.
+// Prefer stores region as the preferred region of the leader. It does not wait for the leadership to move.
 func (r LeaderRegion) Prefer(ctx context.Context, region string) error {
 	if regions := regionsOf(r.node.Members()); !slices.Contains(regions, region) {
 		return fmt.Errorf("%w %.64q; use one of %s", ErrNoRegion, region, strings.Join(regions, ", "))

@@ -42,7 +42,7 @@ func (w *renewalWatch) record(node string, req renewRequest) {
 	}
 }
 
-// run watches until the term's ctx ends.
+// run transfers the leadership whenever most voters are late with their renewals, until the term's ctx ends.
 func (w *renewalWatch) run(ctx context.Context) {
 	w.startTerm()
 	for chans.Sleep(ctx, leaseCheckInterval) {

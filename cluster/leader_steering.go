@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// minHealthyTime is how long a node must have been healthy before it gets the leadership. Each setback doubles it,
-	// up to maxHealthyTime.
+	// minHealthyTime is how long a node of the preferred region must have been healthy before it gets the leadership. The time doubles,
+	// up to maxHealthyTime, after each setback: a handover that fails, or a leadership that the region soon loses.
 	minHealthyTime = 15 * time.Second
 	maxHealthyTime = 64 * minHealthyTime
 	// lastingLeadership is how long the preferred region must lead before its setbacks are forgotten.
 	lastingLeadership = 10 * time.Minute
-	// reachTimeout allows for the handshakes with the farthest node.
+	// reachTimeout limits a node's test of which peers it reaches. It allows for the handshakes with the farthest node.
 	reachTimeout = 4 * time.Second
 )
 
@@ -45,7 +45,7 @@ func newSteering(leader *Leader, members func() []Member) *steering {
 
 func newLeaderWait() failback.Wait { return failback.Wait{First: minHealthyTime, Max: maxHealthyTime} }
 
-// observeLeader notes whether the preferred region leads.
+// observeLeader tells s.wait whether the preferred region has gained or lost the leadership. A new preference resets s.wait.
 func (s *steering) observeLeader() {
 	l := s.leader
 	record, isSet := l.table.Record(leaderRegionRecord)
@@ -68,7 +68,7 @@ func (s *steering) observeLeader() {
 	}
 }
 
-// run steers until the term's ctx ends.
+// run periodically tries to hand the leadership to a healthy node of the preferred region, until the term's ctx ends.
 func (s *steering) run(ctx context.Context) {
 	s.healthySince = nil
 	s.leader.runPeriodically(ctx, checkInterval, slog.LevelWarn, "moving the leadership to the preferred region", s.steer)

@@ -43,7 +43,7 @@ const (
 
 	// maxDirectNodes is the size of the largest cluster in which each node sends its loads to all others.
 	maxDirectNodes = 8
-	// forwardLevel is the feature level from which every leader forwards loads.
+	// forwardLevel is the feature level from which every leader passes the load reports of one node on to the others.
 	forwardLevel = 3
 	// forwardInterval is the time after which the leader repeats an unchanged load. It lets a report survive one lost packet.
 	forwardInterval = reportTTL / 3

@@ -148,7 +148,7 @@ func (n *Node) Report(id wire.BackendID, permille uint32, sessions uint64) {
 	n.Loads.report(id, permille, sessions)
 }
 
-// Deadline returns the end of this node's lease. Callers must not extend or end it.
+// Deadline returns the object that tracks when this node's lease expires. Callers may read it, but must not extend or end it.
 func (n *Node) Deadline() *lease.Deadline { return &n.holder.Deadline }
 
 // Leader returns the name of the current leader, if this node knows one.

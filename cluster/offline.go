@@ -34,8 +34,8 @@ func InspectSnapshot(r io.Reader) (SnapshotInfo, error) { return consensus.Inspe
 type RecoverConfig struct {
 	// DataDir is the data directory of a stopped node.
 	DataDir string
-	// Apply performs the recovery. Without it, Recover only reports the node's state. Even such a dry run undoes
-	// consensus.SetAside on a node that has no table.
+	// Apply performs the recovery. Without it, Recover only reports the node's state. Even such a dry run moves back the Raft files that
+	// consensus.SetAside has saved, if the node has no table.
 	Apply bool
 }
 
@@ -236,7 +236,7 @@ func (o *offlineNode) lacksTable() bool {
 	return err == nil && index == 0
 }
 
-// restoreAside undoes consensus.SetAside. It does nothing if the node has since fetched a new table.
+// restoreAside moves back the Raft files that consensus.SetAside has saved. It does nothing if the node has since fetched a new table.
 func (o *offlineNode) restoreAside() error {
 	if !o.lacksTable() {
 		return nil

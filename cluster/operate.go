@@ -16,7 +16,7 @@ func (n *Node) AnnounceStop(ctx context.Context) error {
 	if errors.Is(err, gossip.ErrNotRunning) {
 		return nil
 	}
-	// The lease may expire under a leader that has missed the announcement, so the node repeats it after its restart.
+	// Save the announcement, so that the node repeats it after its restart. The lease may expire under a leader that has missed it.
 	return errors.Join(err, n.state.update(func(s *nodeState) { s.Stopped = max(s.Stopped, n.LeaseID()) }))
 }
 

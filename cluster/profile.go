@@ -25,7 +25,7 @@ import (
 //
 // placement.ShortLeasesLevel shortens the leases of multi-region in the same two steps, through the state ShorteningLeases.
 
-// Profile is a node's view of its cluster's profile.
+// Profile reads and changes the cluster's profile, which selects the timeouts for one region or for several.
 type Profile struct {
 	leader   *Leader
 	proposer *Proposer
@@ -86,13 +86,13 @@ func (*keepProfile) NeedsLevel() uint16 { return 0 }
 func (l *Leader) raiseLevelCommands(level uint16) []placement.Command {
 	var cmds []placement.Command
 	if inForce := l.profile().Profile; level >= placement.ProfileLevel && inForce != l.table.Cluster().Profile {
-		// The profile comes before the higher levels, whose effect depends on it.
+		// Set the profile before raising the level further, because the effect of the higher levels depends on the profile.
 		cmds = append(cmds, &placement.RaiseLevel{Level: placement.ProfileLevel}, &keepProfile{placement.SetProfile{Profile: inForce}})
 	}
 	return append(cmds, &placement.RaiseLevel{Level: level})
 }
 
-// expireAfter returns a limit that outlasts every lease that a node may hold.
+// expireAfter returns the time without a renewal after which the leader ends a lease. It outlasts every lease that a node may hold.
 func (l *Leader) expireAfter() time.Duration {
 	level := l.table.Level() // read first, because the entry that raises it also begins the change of the leases
 	if profile := l.profile(); !profile.HasLongerLeases() {

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// maxOneRegionRoundTrip exceeds the round trip between the zones of a region, and is half of what the profile's renewals allow for.
+	// maxOneRegionRoundTrip is the longest round trip to a peer that fits the profile one-region. It exceeds the round trip between the
+	// zones of a region, and is half of what the profile's renewals allow for.
 	maxOneRegionRoundTrip = 25 * time.Millisecond
 	// A peer is too far if its last fitSamples probes were all slow. Until there are that many, all probes count, from minFitSamples on.
 	fitSamples    = 60
@@ -24,8 +25,8 @@ type FarPeer struct {
 	RoundTrip time.Duration `json:"round_trip"`
 }
 
-// profileFit checks that the round trips to the peers fit the profile one-region. It judges nodes and not regions, because an operator
-// who has missed the profile may have missed --region too.
+// profileFit warns if the cluster has the profile one-region, but a peer is too far away for it. It judges nodes and not regions,
+// because an operator who has forgotten to set the profile may have forgotten --region too.
 type profileFit struct {
 	profile func() placement.ClusterInfo
 	table   *placement.Table
@@ -36,7 +37,7 @@ type profileFit struct {
 	warned bool
 }
 
-// probed records a probe, and logs the first peer that is too far.
+// probed records the round trip of a gossip probe, and logs a warning for the first peer that is too far for one-region.
 func (f *profileFit) probed(peer string, roundTrip time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -240,7 +240,8 @@ func (p *Proposer) waitApplied(ctx context.Context, index uint64) bool {
 	return p.table.WaitIndex(last, index) == nil
 }
 
-// timeout returns the limit for a proposal. It is short on a stopping node, because callers such as Unlock ignore their context's end.
+// timeout returns the time limit for a proposal. It is short on a stopping node, because callers such as Unlock ignore their context's
+// end.
 func (p *Proposer) timeout() time.Duration {
 	if p.stopping() {
 		return stoppingTimeout

@@ -45,7 +45,8 @@ func (p *linkPaths) recordFailure(to wire.LeaseID) {
 	p.failedAt[to] = time.Now()
 }
 
-// pauseLeft returns how long dials to a node must stay direct. The pause keeps relays from dialing a dead node at every retry.
+// pauseLeft returns how long dials to a node must still avoid relays after a failed dial. The pause keeps relays from dialing a dead node
+// at every retry.
 func (p *linkPaths) pauseLeft(to wire.LeaseID) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -63,8 +63,8 @@ func (p *Proposer) ReportFailure(ctx context.Context, app wire.AppID, room wire.
 	return wrapf(err, "report the failure of room %s", room)
 }
 
-// PinReminder makes a room's reminder due at once. It commits even if the reminder is already held, so that an earlier Rest that is
-// still in flight cannot change the reminder. It returns placement.ErrStale if the row has another epoch, or if its backend is gone.
+// PinReminder makes a room's reminder held, which means due at once. It commits even if the reminder is already held, so that an earlier
+// Rest still in flight cannot change the reminder. It returns placement.ErrStale if the row has another epoch, or if its backend is gone.
 func (p *Proposer) PinReminder(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	err := outcomeError(p.commit(ctx, &placement.HoldReminder{App: app, Room: room, Epoch: epoch}))
 	return wrapf(err, "hold the reminder of room %s", room)

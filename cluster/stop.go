@@ -35,7 +35,7 @@ const (
 	// inviteTimeout is how long a node retries an invite that no member recognizes. A member that is catching up may not
 	// have the invite's record yet.
 	inviteTimeout = 15 * time.Second
-	// duplicateWindow is how long a node remembers being rejected with codeDuplicateNode.
+	// duplicateWindow is the gap between two rejections with codeDuplicateNode after which the node's time for retries starts again.
 	duplicateWindow = 5 * time.Second
 )
 

@@ -55,7 +55,7 @@ func (l *Leader) voterRegion() string {
 	return l.table.Cluster().Region
 }
 
-// changeVoters commits the steps in order. The caller holds serversLock.
+// changeVoters commits promotions and demotions of replicas, in order. The caller holds serversLock.
 func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) error {
 	for _, step := range steps {
 		if !step.Promote {
@@ -66,8 +66,8 @@ func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) err
 			continue
 		}
 
-		// With OnlyVoter set, this node could mistake its log for stale after a restart and discard its replica, which might cost
-		// the cluster its quorum.
+		// Clear OnlyVoter before the promotion. With it set, this node could mistake its log for stale after a restart and discard its
+		// replica, which might cost the cluster its quorum.
 		if err := l.state.update(func(s *nodeState) { s.OnlyVoter = false }); err != nil {
 			return fmt.Errorf("promote %s: %w", step.ID, err)
 		}

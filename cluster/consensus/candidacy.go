@@ -30,7 +30,7 @@ type rival struct {
 	askedAt time.Time
 }
 
-// noteRival records another voter's request.
+// noteRival records another voter's request for a pre-vote, which hasBetterRival compares with this replica's request.
 func (c *candidacy) noteRival(request raft.RequestPreVoteRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +71,7 @@ func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreV
 	return err
 }
 
-// joinRound records request as the current round's request, and returns how long to wait before sending it.
+// joinRound makes request the current round's pre-vote request, and returns what is left of the delay that standBack has set.
 func (c *candidacy) joinRound(request *raft.RequestPreVoteRequest) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

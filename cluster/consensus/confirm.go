@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// confirmInterval is the time between two counts of the voters' answers.
+// confirmInterval is how often ConfirmLeadership checks whether a majority of the voters has answered.
 const confirmInterval = 10 * time.Millisecond
 
 // ConfirmLeadership waits for proof that no leader of a later term was elected before the call. It returns ErrNotLeader once
@@ -43,14 +43,15 @@ func (r *Replica) ConfirmLeadership(ctx context.Context, term uint64) error {
 	}
 }
 
-// answerTracker records which requests the followers have answered. Rounds order the requests without a clock.
+// answerTracker records the latest request that each follower has answered, for ConfirmLeadership. Each request and each confirmation
+// takes the next number of a counter, its round, which orders them without a clock.
 type answerTracker struct {
 	mu     sync.Mutex
 	round  uint64
 	latest map[raft.ServerID]answer
 }
 
-// An answer shows that a follower was in term after round had begun.
+// An answer holds the term and the round of a request that a follower has answered while it was in that term.
 type answer struct{ term, round uint64 }
 
 func (a *answerTracker) nextRound() uint64 {
@@ -60,7 +61,8 @@ func (a *answerTracker) nextRound() uint64 {
 	return a.round
 }
 
-// expect must be called before a request of term is sent. The returned function records the follower's answer if it has the same term.
+// expect gives a round to a request of term, and must be called before the request is sent. The returned function records the
+// follower's answer if it has the same term.
 func (a *answerTracker) expect(id raft.ServerID, term uint64) (answered func(followerTerm uint64)) {
 	round := a.nextRound()
 	return func(followerTerm uint64) {

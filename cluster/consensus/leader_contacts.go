@@ -31,7 +31,7 @@ func (c *LeaderContacts) Record(term uint64, now time.Time) {
 	}
 }
 
-// Before returns a time after which no contact in a term below the given one was recorded.
+// Before returns the time of the last contact with a leader of a term below the given one, or a later time.
 func (c *LeaderContacts) Before(term uint64) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

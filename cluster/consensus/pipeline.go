@@ -18,7 +18,8 @@ const (
 	farRoundTrip = 10 * time.Millisecond
 	// requestsPerRoundTrip limits the rate of a pipeline's requests, because each one costs the follower a sync.
 	requestsPerRoundTrip = 16
-	// maxInFlight exceeds the number of requests that a pipeline sends before the first of them is overdue.
+	// maxInFlight is raft's limit on a pipeline's unanswered requests. A pipeline stays below it, because it stops sending once an
+	// answer is overdue.
 	maxInFlight = 3 * requestsPerRoundTrip
 	// skipPause is the shortest time between two skipped requests.
 	skipPause = time.Millisecond
@@ -122,7 +123,8 @@ func (p *pipeline) isNeedless(req *raft.AppendEntriesRequest) bool {
 	return len(req.Entries) == 0 && recent || p.trans.isNeedlessRepeat(p.follower, req)
 }
 
-// skip slows down a leadership transfer, during which raft sends empty requests in a loop until the follower has caught up.
+// skip sleeps for skipPause if the previous request was skipped just now. During a leadership transfer, raft sends empty requests in a
+// loop until the follower has caught up, and that loop would otherwise spin.
 func (p *pipeline) skip() {
 	if time.Since(p.lastSkip) < skipPause {
 		chans.Sleep(p.ctx, skipPause)

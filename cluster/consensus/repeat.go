@@ -29,7 +29,7 @@ func positionAfter(req *raft.AppendEntriesRequest) logPosition {
 	return logPosition{req.Term, req.PrevLogEntry + uint64(len(req.Entries)), req.LeaderCommitIndex}
 }
 
-// record notes the outcome of a request other than a heartbeat.
+// record remembers a follower's position after it has accepted req, or forgets the position if it has not. req is never a heartbeat.
 func (f *repeatFilter) record(id raft.ServerID, req *raft.AppendEntriesRequest, accepted bool, sent time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

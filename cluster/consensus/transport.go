@@ -92,7 +92,8 @@ func (t *transport) isNeedlessRepeat(id raft.ServerID, req *raft.AppendEntriesRe
 	return t.repeats.isRepeat(id, req, t.stream.cfg.Now()) && !t.isVoter(id)
 }
 
-// track must be called before a request is sent. The returned function records the outcome, and must not be given a made-up response.
+// track must be called before an AppendEntries request is sent. The returned function records the follower's contact time, term, round
+// trip and log position. Give it only the outcome of a request that was really sent.
 func (t *transport) track(id raft.ServerID, req *raft.AppendEntriesRequest) (record func(*raft.AppendEntriesResponse, error)) {
 	began := time.Now()
 	sent := t.stream.cfg.Now()

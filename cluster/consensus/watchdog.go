@@ -30,7 +30,7 @@ const (
 	handOverBackoff = 2 * time.Second
 	pauseThreshold  = time.Second // a longer gap between checks means that the process was paused
 
-	// electionSyncs exceeds the syncs that an election waits for: six on the candidate, and then six on a voter.
+	// electionSyncs is an upper bound for the disk syncs that an election waits for: six on the candidate, and then six on a voter.
 	electionSyncs      = 14
 	maxElectionTimeout = 10 * time.Second
 	// standBackElections is the number of election timeouts for which a former leader delays its pre-votes. The other voters may still
@@ -112,8 +112,8 @@ func (w *watchdog) electionDelay() time.Duration {
 	return min(electionSyncs*time.Duration(w.replica.disk.usualSync.Load()), maxElectionTimeout)
 }
 
-// patience returns how much longer a stall must last on slow disks before it is worth an election. It is 0 if the local disk is always
-// too slow to lead, because the other voters' disks may be fast.
+// patience returns the extra time that the watchdog tolerates a stall, because an election on slow disks takes that long too. It is 0
+// if the local disk is always too slow to lead, because the other voters' disks may be fast.
 func (w *watchdog) patience() time.Duration {
 	if time.Duration(w.replica.disk.usualSync.Load()) > stallLimit/2 {
 		return 0
@@ -121,7 +121,8 @@ func (w *watchdog) patience() time.Duration {
 	return w.electionDelay()
 }
 
-// fitElectionTimeout gives an election the time to store its votes. On slow disks, every election would otherwise time out.
+// fitElectionTimeout raises raft's election timeout to the time that disks like the local one need to store the votes. On slow disks,
+// every election would otherwise time out.
 func (w *watchdog) fitElectionTimeout() {
 	r := w.replica
 	want := max(r.cfg.Timing.Election, w.electionDelay())

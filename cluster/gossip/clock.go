@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// maxClockOffset is half of the leeway of tokens, so that all nodes within this offset accept each other's tokens. A clock that has
-	// exceeded the offset counts as wrong until it is within goodClockOffset.
+	// maxClockOffset is how far this node's clock may be from its peers' clocks. It is half of the leeway of tokens, so that all nodes within
+	// it accept each other's tokens. A clock that has exceeded the offset counts as wrong until it is within goodClockOffset.
 	maxClockOffset  = 15 * time.Second
 	goodClockOffset = 10 * time.Second
-	// clockReadingLifetime exceeds the time in which a node probes each of a few hundred peers.
+	// clockReadingLifetime is how long a peer's clock reading is used. It exceeds the time to probe each of a few hundred peers.
 	clockReadingLifetime = 10 * time.Minute
 )
 
@@ -27,7 +27,7 @@ type Clock struct {
 	Wrong bool
 }
 
-// Clock returns the latest comparison. It follows a change of this node's clock within a second.
+// Clock returns the latest comparison of this node's clock with its peers' clocks. A change of the local clock shows within a second.
 func (g *Gossip) Clock() Clock { return g.clock.result() }
 
 // clockReading is a peer's wall clock, from the ack of a probe.

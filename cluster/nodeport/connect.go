@@ -10,7 +10,8 @@ const (
 	// connectInterval is the time after which an unanswered connect gets another attempt in parallel. The kernel retries with exponential
 	// backoff, so it would notice the end of a partition only seconds later.
 	connectInterval = 400 * time.Millisecond
-	// connectTimeout limits each later attempt, and therefore their number. The first attempt may need longer, to resolve a name.
+	// connectTimeout limits each connect attempt after the first, and therefore how many run at once. The first attempt may need longer,
+	// to resolve a name.
 	connectTimeout = 2 * time.Second
 )
 

@@ -11,7 +11,8 @@ import (
 
 // pendingSet tracks connections from peers that are not known to be members. It holds at most maxPendingPerAddr connections from
 // one source address, and maxPending from all strangers together. A stranger is an address from which no member is connected.
-// A link's further lanes are dialed after its main lane, so they do not count as strangers, and evict no handshake of another address.
+// A link dials its further connections after its first one, so they do not count as a stranger's, and evict no handshake of another
+// address.
 type pendingSet struct {
 	mu    sync.Mutex
 	conns []pendingConn // oldest first
@@ -45,7 +46,8 @@ func (s *pendingSet) add(c *Conn, stranger bool) (evicted *Conn) {
 	return evicted
 }
 
-// excess returns -1 unless more than limit connections match. It then returns the index of the oldest match from the busiest source.
+// excess chooses a connection to evict if more than limit connections match. It returns the index of the oldest match from the source
+// with the most matches, or -1 if the limit holds.
 func (s *pendingSet) excess(limit int, matches func(pendingConn) bool) int {
 	counts, busiest, total := map[netip.Prefix]int{}, 0, 0
 	for _, p := range s.conns {

@@ -44,7 +44,8 @@ func (p *Port) dialRelayed(ctx context.Context, r Route) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The relay knows the cluster's secret, and Authorize accepts the secret alone while the local table may be stale.
+	// Check the pinned key, or the relay could pose as the node. The relay knows the cluster's secret, and Authorize accepts the secret
+	// alone while the local table may be stale.
 	if c.peer.KeyHash != r.KeyHash {
 		c.abort()
 		return nil, errors.New("wrong peer: its key is not the node's pinned key")
