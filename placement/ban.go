@@ -37,7 +37,8 @@ type banKey struct {
 	user string
 }
 
-// banSet is separate from appEntry, because the table drops an unlisted app while the app has no backends.
+// banSet holds the bans of all apps, and counts them by app. It is separate from appEntry, because the table drops an unlisted app while
+// the app has no backends.
 type banSet struct {
 	byUser    map[banKey]Ban
 	appCounts map[wire.AppID]int
@@ -167,7 +168,7 @@ func (c *codec) ban(b *Ban) *codec {
 	return c.app(&b.App).text(&b.User, MaxBanUser).text(&b.Reason, MaxBanReason).i64(&b.Expires)
 }
 
-// appendBans appends the last part of sectionRecords. The list has no count, so it adds no bytes below banLevel.
+// appendBans appends the sorted bans as the last part of sectionRecords. The list has no count, so it adds no bytes below banLevel.
 func (s *Snapshot) appendBans(dst []byte) []byte {
 	for _, b := range slices.SortedFunc(maps.Values(s.bans), compareBans) {
 		dst = appendTo(dst).ban(&b).b

@@ -94,8 +94,8 @@ func Choose(in Inputs) (wire.BackendID, error) {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.AppStore })
 	}
 
-	// An unhealthy backend cannot run the room, and a full agent would count the room as demand for more agents. Neither is asked
-	// merely because the other backends have refused.
+	// Filter by health and capacity before RefusedBy, so that refusals never send the room to an unhealthy backend or a full agent. The
+	// former cannot run the room, and the latter would count the room as demand for more agents.
 	left = filterOrAll(left, func(c *Candidate) bool { return c.ReportedLoad < wire.LoadDegraded })
 	if len(in.RefusedBy) > 0 {
 		left = filter(withSpace(left), func(c *Candidate) bool { return !slices.Contains(in.RefusedBy, c.ID) })

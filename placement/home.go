@@ -65,7 +65,8 @@ func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
 	return cmp.Or(e.homes[row.room].Home, Home{Region: c.backends.get(row.backend).Region})
 }
 
-// Destination returns the region in which a room should get its next backend, and the home that the room then has.
+// Destination returns the region in which a room should get its next backend, and the home that the room then has. It chooses between
+// the room's recorded home, the region in which the room last ran, and the regions in ask.
 func (t *Table) Destination(app wire.AppID, room wire.RoomID, ask Ask) (region string, home Home) {
 	c, done := t.readLock()
 	defer done()
@@ -176,7 +177,7 @@ func (n *CreateWithHome) apply(c *tableState, index uint64) Result {
 }
 
 // SetHome changes the home of a room. If Home has no region, the room's release will drop its home, as is right for a deleted room. The
-// outcome is Stale if the row does not have Epoch, or if the players' region would replace a home that someone has chosen.
+// outcome is Stale if the row does not have Epoch, or if a HomeOfPlayers would replace a HomeNamed or a HomeOfOperator.
 type SetHome struct {
 	App   wire.AppID
 	Room  wire.RoomID

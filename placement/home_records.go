@@ -59,7 +59,7 @@ func (c *tableState) keepsHome(e *appEntry, room wire.RoomID) bool {
 	return c.level >= HomesLevel && (recorded || c.spansRegions())
 }
 
-// endHome makes the room's release drop its home.
+// endHome marks the home record of a deleted room, so that the room's release drops the record.
 func (c *tableState) endHome(e *appEntry, row storedRow) {
 	c.putHome(e, row, c.homeOf(e, row))
 	if record, ok := e.homes[row.room]; ok {

@@ -15,7 +15,7 @@ const (
 	memoEvictBatch = MaxMemos / 4
 )
 
-// memo is what the table remembers of a room's last backend after the room's row is removed.
+// memo holds the version and the store of a room's last backend after the room's row is removed, for the choice of the next backend.
 type memo struct {
 	version       string
 	required      bool // a client has required the version
@@ -28,7 +28,7 @@ func (m *memo) layout(c *codec) {
 	c.text(&m.version, wire.MaxVersionText).bool(&m.required).store(&m.store).i64(&m.reservedUntil).u64(&m.index)
 }
 
-// memoOf returns the memo that a row would leave.
+// memoOf returns the memo that the table would keep for a room if its row were removed now.
 func (c *tableState) memoOf(e *appEntry, row storedRow) memo {
 	backend := c.backends.get(row.backend)
 	m := memo{store: backend.Store, reservedUntil: e.memos[row.room].reservedUntil, index: c.index}

@@ -10,7 +10,7 @@ import (
 // room whose row is removed.
 const MemosLevel = 4
 
-// Needs describes the next backend of a room.
+// Needs holds the version and the store that a room requires or prefers in its next backend.
 type Needs struct {
 	// Version is the version of the room's last backend, or empty if the room has no reason to keep that version.
 	Version string
@@ -21,7 +21,7 @@ type Needs struct {
 
 	// Store is the store that has the room, or 0 if any backend may take the room.
 	Store wire.StoreID
-	// AppStore is App.Store.
+	// AppStore is the app's own store (see App.Store). Its backends may take any room.
 	AppStore wire.StoreID
 }
 

@@ -28,7 +28,7 @@ func newReminder(app wire.AppID, room wire.RoomID, value int64, retries retrySet
 	return r
 }
 
-// Held reports whether the reminder is due at once, because only the room's store knows the alarm's time.
+// Held reports whether the reminder has no time and is due at once. Only the room's store then knows the alarm's time.
 func (r Reminder) Held() bool { return r.At == 0 }
 
 // reminderSet has the reminders of one app. A positive value is a time. A negative value marks a held reminder, and is the negated
@@ -79,8 +79,8 @@ func (t *Table) RestingRooms(app wire.AppID, from wire.RoomID, limit int) []Room
 	})
 }
 
-// atRoomLimit reports whether the app has no space for a room that has no row. A resting room still counts against the limit, so that
-// it can always be loaded for its alarm.
+// atRoomLimit reports whether the app's room limit forbids a new row for room. A room with only a reminder still counts against the
+// limit, so that it can always be loaded for its alarm.
 func (e *appEntry) atRoomLimit(room wire.RoomID) bool {
 	return e.reminders[room] == 0 && e.rooms+e.resting >= e.roomLimit()
 }
@@ -132,8 +132,8 @@ func (h *HoldReminder) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Rest is a ReleaseAttached that also sets the room's reminder, if it removes the row. Without a row it changes nothing, because
-// the room may have rested again since.
+// Rest is a ReleaseAttached that also sets the room's reminder, if it removes the row. Without a row it changes nothing, because a
+// later Rest may have set the reminder since.
 type Rest struct {
 	ReleaseAttached
 	At int64 // Unix milliseconds, or 0 to remove the reminder

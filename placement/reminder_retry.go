@@ -24,7 +24,7 @@ func (t RestTimes) Earliest() int64 {
 	return min(t.Alarm, t.Retry)
 }
 
-// retrySet has the times of one app's reminders that have a retry. The reminderSet has the earliest time of each.
+// retrySet holds the alarm time and the retry time of each of an app's rooms that awaits a retry. reminderSet has only the earlier one.
 type retrySet map[wire.RoomID]RestTimes
 
 func (e *appEntry) putRetry(room wire.RoomID, times RestTimes) {
@@ -41,13 +41,15 @@ func (e *appEntry) removeRetry(room wire.RoomID) {
 	}
 }
 
-// RestWithRetry is a Rest of a room that must also be loaded for a retry. At is only the time of its alarm, or 0 if it has none.
+// RestWithRetry is a Rest of a room that must also be loaded to retry a failed post or alarm. At is only the time of its alarm, or 0 if
+// it has none.
 type RestWithRetry struct {
 	Rest
 	Retry int64 // Unix milliseconds, above 0
 }
 
-// NewRest returns the command that lets a room rest at the given feature level. Below RetriesLevel, the earlier time stands for both.
+// NewRest returns the command that releases a room and sets its reminder, in the form that the feature level allows. Below RetriesLevel,
+// the reminder gets only the earlier of the two times.
 func NewRest(level uint16, release ReleaseAttached, times RestTimes, seen uint64) Command {
 	if times.Retry == 0 || level < RetriesLevel {
 		return &Rest{ReleaseAttached: release, At: times.Earliest(), Seen: seen}

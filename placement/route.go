@@ -16,13 +16,13 @@ const WildcardsLevel = 5
 // FramesLevel is the feature level at which every node serves a route whose rules name the origins that may frame its rooms.
 const FramesLevel = 6
 
-// RoomTokensLevel is the feature level at which every node restricts a token to its room even if a node has signed it.
+// RoomTokensLevel is the feature level from which a node may sign a token for one room, because every node then enforces that limit.
 const RoomTokensLevel = 5
 
 // MaxRoutes limits the routes of a table. The certificate of each host takes three of the MaxRecords.
 const MaxRoutes = 100
 
-// Package hostroute has narrower limits, which can change without changing the format.
+// These constants limit a route as the table stores it. Package hostroute has narrower limits, which can change without a new format.
 const (
 	maxRouteRules = 32
 	maxRouteText  = 255
