@@ -18,12 +18,12 @@ function submit({ lagMillis, jitterMillis, lossPercent }) {
 }
 
 /**
- * Describes the form, if the node is one of `trunkline dev`.
+ * Returns the form that sets the simulated lag, jitter and loss, or false unless the node is one of `trunkline dev`.
  * @param {Network | undefined} network
  */
 export function networkControls(network) {
   if (!network) return false;
-  // The key replaces typed text when the node reports another value.
+  // Each input's value is also its `key`, so a new value from the node replaces what the user has typed.
   const input = (/** @type {keyof Network} */ name, /** @type {string} */ label) =>
     h("label", label, " ", h("input", { name, type: "number", min: 0, step: "any", value: network[name], key: network[name] }));
   return h("section", { id: "network" },
@@ -37,7 +37,7 @@ export function networkControls(network) {
 }
 
 /**
- * Describes a link to the form while the network is bad.
+ * Returns a link to the form that names the simulated lag, jitter and loss, or false while there are none.
  * @param {Network | undefined} network
  */
 export function networkReminder(network) {

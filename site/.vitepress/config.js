@@ -15,7 +15,7 @@ const icon = readFileSync(join(ROOT, "console/icon.svg"), "base64");
 const boostDocument = (url) => (url.includes("/build/") ? 2 : url.includes("/internals/") ? 0.5 : 1);
 
 /**
- * Vite looks for packages above docs, where there is no node_modules.
+ * A plugin that keeps Vite from failing to find Vue: Vite looks for packages above docs, where there is no node_modules.
  * @type {import("vitepress").Plugin}
  */
 const packagesOutsideDocs = {

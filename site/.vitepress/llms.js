@@ -9,7 +9,7 @@ import { readSidebar } from "./sidebar.js";
 
 /** @typedef {{ title: string, path: string, text: string }} Page */
 
-/** A release sets both variables. Without them, the links begin at the root of the host. */
+/** The site's address, with which links begin. A release sets both variables, and without them it is "/". */
 const SITE = (process.env.SITE_ORIGIN ?? "") + (process.env.SITE_BASE ?? "/");
 
 /** Matches code, which must stay as it is, or else the target of a link. */

@@ -19,7 +19,7 @@ const SPACE = /\p{White_Space}/u, BLANK = /[\p{White_Space}\ufeff\u200b]/u;
 export const trim = (text) => trimEnd(text, BLANK).replace(/^[\p{White_Space}\ufeff\u200b]+/u, "");
 
 /**
- * Returns the secrets that a text may stand for, the likeliest first. The others can belong to an app that exists already.
+ * Returns a secret without stray white space or encoding marks, and then its less cleaned readings, which an existing app may have.
  * @param {string} text @param {boolean} [exact] whether the text is the only reading
  */
 export function readSecret(text, exact) {
@@ -38,7 +38,7 @@ export function readSecret(text, exact) {
   return [...new Set([clean, text, trimEnd(text, SPACE).replace(/^\p{White_Space}+/u, "")])];
 }
 
-/** The warning for a text with several readings. */
+/** The warning that a secret was used without its stray white space or encoding marks. */
 export const SECRET_WAS_CLEANED = "trunkline: ignoring white space, a line break, a byte order mark (BOM) or UTF-16 in the secret; " +
   "trim the secret, or set exactSecret if the app was created with these bytes";
 const SECRET_WAS_KEPT = "trunkline: using the app whose secret includes white space, a line break, a byte order mark (BOM) or UTF-16; " +

@@ -19,7 +19,7 @@ export { startApp } from "./testing/app.js";
 /** @typedef {import("./store/store.js").Bucket} Bucket */
 
 const LARGE_FILE = 5 << 20, WRITERS = 8;
-/** More than a page of most listings. */
+/** The number of files in the test of listings, which is more than most servers return on one page. */
 const MANY_FILES = 1100;
 
 /** @param {unknown} condition @param {string} problem @returns {asserts condition} */

@@ -70,7 +70,7 @@ export class Committer {
     this.advance();
   }
 
-  /** Records a reliable message. @param {string} client @param {number} size */
+  /** Tells the commit schedule of a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
   received(client, size) {
     this.#schedule.received(client, size);
     this.advance();
@@ -82,12 +82,12 @@ export class Committer {
     this.advance();
   }
 
-  /** Records how late a tick has started. @param {number} late */
+  /** Records how late a tick has started. The commits of a room with late ticks are spaced further apart. @param {number} late */
   ticked(late) {
     this.#schedule.ticked(late);
   }
 
-  /** Records the end of a session. @param {string} client */
+  /** Records the end of a session, whose unsaved messages make the next commit urgent. @param {string} client */
   left(client) {
     this.#schedule.left(client);
     this.advance();
@@ -130,7 +130,7 @@ export class Committer {
   }
 
   /**
-   * Whether the room must call `shortenLead` before a reliable message. One client's upload never stops a game that has ticks.
+   * Whether a client has so many uncommitted bytes that the room must call `shortenLead` before its next message. Never so with ticks.
    * @param {SessionState} session @param {number} size
    */
   exceedsLead(session, size) {
@@ -308,7 +308,7 @@ export class Committer {
     await this.#stored.writer.commit(state);
   }
 
-  /** Waits for the pinned reminder if a state has a reason for the cluster to load the room. @param {State} state */
+  /** If a state has a new alarm or unsent posts, waits until the cluster has a reminder that would load the room after a crash. @param {State} state */
   async #pinFor({ alarm, outbox }) {
     const hasNewAlarm = alarm && !sameAlarm(alarm, this.#stored.committed.alarm);
     if (hasNewAlarm || outbox?.posts.length) await this.#room.reminder.pin();

@@ -47,13 +47,13 @@ export class StoreHealth {
     this.#log = log;
   }
 
-  /** DEGRADED or FAILED, or 0 while the store works. */
+  /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
   get load() {
     if (!this.#degraded) return performance.now() > this.#doubtAt ? DEGRADED : 0;
     return performance.now() >= (this.#failsAt ?? Infinity) ? FAILED : DEGRADED;
   }
 
-  /** Begins or ends the wait of DOUBT_AFTER_MS. @param {boolean} doubts */
+  /** With true, makes the backend report DEGRADED after DOUBT_AFTER_MS, unless a call with false comes first. @param {boolean} doubts */
   setDoubt(doubts) {
     this.#doubtAt = doubts ? performance.now() + DOUBT_AFTER_MS : Infinity;
   }

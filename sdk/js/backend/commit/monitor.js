@@ -22,7 +22,7 @@ export { DEGRADED, FAILED } from "./health.js";
 const CHECK_INTERVAL_MS = 1000;
 /** How long a check waits while no call makes progress. The time is counted in steps, so a blocked event loop does not look like a hang. */
 const HANG_AFTER_MS = 5500, HANG_STEP_MS = 250;
-/** The timeouts of a room's call: once a check has failed during the call, and while all checks pass. */
+/** A room's call to the store times out after HUNG_CALL_MS if a check has failed meanwhile, and otherwise after MAX_CALL_MS. */
 const HUNG_CALL_MS = 10_000, MAX_CALL_MS = 60_000;
 
 /** A check has failed or timed out, although the store still serves the rooms' calls. */
@@ -42,7 +42,7 @@ export class StoreMonitor {
   #bucket;
   #log;
   #health;
-  /** It is undefined before `run`. @type {StoreIdentity | undefined} */
+  /** Tells whether the bucket is still the same store. It is undefined before `run`. @type {StoreIdentity | undefined} */
   #identity;
   /** Whether a room's call has failed or is slow, and no room has written since. */
   #mustWrite = false;
@@ -78,7 +78,7 @@ export class StoreMonitor {
     allowPeeks(this, (...args) => this.#createAndPeek(...args));
   }
 
-  /** DEGRADED or FAILED, or 0 while the store works. */
+  /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
   get health() {
     return this.#health.load;
   }
@@ -302,5 +302,5 @@ export class StoreMonitor {
   }
 }
 
-/** A bucket may throw a string, which cannot be the key of a WeakMap. @param {unknown} thrown @returns {object} */
+/** Turns what a bucket has thrown into an object, because a string cannot be the key of a WeakMap. @param {unknown} thrown @returns {object} */
 const toError = (thrown) => typeof thrown === "object" && thrown ? thrown : new Error(String(thrown));

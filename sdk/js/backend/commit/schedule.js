@@ -24,7 +24,7 @@ export class CommitSchedule {
   urgent = false;
   /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
   retryAt;
-  /** The time from which the room has run ahead of its store for too long. */
+  /** When the room must pause, because no commit has succeeded within `pauseAfter` of a commit's start. */
   pauseAt = Infinity;
 
   #saveEvery;

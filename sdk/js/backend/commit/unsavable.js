@@ -6,7 +6,7 @@ import { CAUSES } from "../room/stalls.js";
 /** @typedef {{ name: string, skip: () => void }} Input a message, join or request, and how to keep it from the reloaded room */
 /** @typedef {Map<string, number>} Candidates each client's last message that may have made `save` fail */
 
-/** How long a reloaded room searches. Its clients resend their messages at once. */
+/** How long a reloaded room looks for the input that makes `save` fail. Its clients resend their messages at once. */
 const SEARCH_MS = 10_000;
 /** How long a backend remembers its failure to save a room, which may try other backends before it returns. */
 const MEMORY_MS = 60_000;
@@ -19,7 +19,7 @@ const MEMORY_MS = 60_000;
 export class UnsavableSearch {
   #room;
   #router;
-  /** The candidates from earlier failures, or undefined unless the room searches. @type {Candidates | undefined} */
+  /** The messages that may have made `save` fail before this load, or undefined if no search has begun. @type {Candidates | undefined} */
   #candidates;
   /** The candidates for the room's next load, or undefined unless the last `save` has failed. @type {Candidates | undefined} */
   #next;
@@ -55,7 +55,7 @@ export class UnsavableSearch {
     if (this.#candidates) log.warn(`trunkline: room ${this.#room.label} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
   }
 
-  /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Input} input */
+  /** Runs an input's task between two calls of `save`, to see whether it breaks `save`. Only a task of the room may call it. @param {Task} task @param {Input} input */
   async watch(task, input) {
     const room = this.#room;
     void this.#timeInbox();
@@ -88,7 +88,7 @@ export class UnsavableSearch {
     return content;
   }
 
-  /** Returns the candidates. The first of consecutive failures of `save` determines them, because no later message can be the cause. */
+  /** Records that `save` has failed, and returns the messages that may be the cause: those before the first failure in a row. */
   saveFailed() {
     const handled = this.#room.stored?.lastHandled ?? [];
     this.#next ??= new Map(Array.from(handled, ([client, seq]) => [client, Math.max(seq, this.#candidates?.get(client) ?? 0)]));

@@ -7,7 +7,7 @@ import { nthPause } from "../util/backoff.js";
 export const NEAR_MS = 10;
 /** The time between two rounds of probes, and the timeout of a probe. */
 export const INTERVAL_MS = 2000;
-/** A node must have been ready for STEADY_MS plus a random part of SPREAD_MS, so that backends do not return all at once. */
+/** A backend returns to a node that has been ready for STEADY_MS plus a random part of SPREAD_MS, so that not all return at once. */
 const STEADY_MS = 7000, SPREAD_MS = 4000;
 /** A return that lasts for less than LASTING_MS doubles STEADY_MS, at most MAX_DOUBLINGS times. */
 const LASTING_MS = 120_000, MAX_DOUBLINGS = 5;
@@ -21,13 +21,13 @@ const FAILURE_SHARE = 16, MAX_FAILURE_PAUSE_MS = 30_000;
 /** Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
 export const isNearer = (a, b) => b - a > Math.max(NEAR_MS, b / 5);
 
-/** Returns the time from a tunnel's start to its first round. It is random, because backends lose a node together. */
+/** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
 export const firstDelay = () => INTERVAL_MS * (0.5 + Math.random());
 
 /** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
 export class Backoff {
   #doublings = 0;
-  /** It is undefined unless the current tunnel is the result of a return. @type {number | undefined} */
+  /** When the backend moved to its current node as a nearer one, or undefined if the tunnel began otherwise. @type {number | undefined} */
   #returnedAt;
 
   /** Returns a randomized time for which a node must have been ready before the next return. */

@@ -6,7 +6,7 @@ import { Dialer, parseAddress } from "./dial.js";
 
 /** How long a configured address is dialed before the learned ones are tried too. */
 const HEAD_START_MS = 250;
-/** How long a connection to an avoided node waits for a better one. */
+/** How long a connection to a node that has failed, or has sent the backend away, waits for a connection to another node. */
 const AVOID_WAIT_MS = 500;
 /** The delay before a search also dials its next address, and the longer delay before its first avoided address. */
 const STAGGER_MS = 150, AVOIDED_STAGGER_MS = 1000;

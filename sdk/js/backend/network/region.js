@@ -1,4 +1,4 @@
-// sdk/region.go has the same rules.
+// Decides which region a backend reports when it registers. sdk/region.go has the same rules.
 
 import { isNearer } from "./homing.js";
 

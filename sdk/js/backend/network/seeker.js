@@ -63,7 +63,7 @@ export class Seeker {
   #address;
   #dialed;
   #survey = new Survey();
-  /** The time for which a node must have been ready. */
+  /** How long a nearer node must have been ready before the backend moves to it. */
   #wait;
   /** The last list of learned addresses. @type {string[]} */
   #learned = [];

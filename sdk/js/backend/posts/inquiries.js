@@ -11,10 +11,10 @@ import { Reply } from "../requests/reply.js";
 
 const CHECK_MS = 50, MAX_TARGETS = 20;
 
-/** Reports whether a wake comes from an operator. @param {Exchange} exchange */
+/** Reports whether a node's request to load the room carries an operator's question about its posts. @param {Exchange} exchange */
 export const isInquiry = ({ head }) => String(head.target).startsWith("/waiting");
 
-/** The open inquiries of one stored room. */
+/** The operators' requests about one room's unsent posts. Each waits here until its result is known. */
 export class Inquiries {
   #room;
   /** @type {Map<Exchange, Inquiry>} */

@@ -61,7 +61,7 @@ export class PostQueue {
     this.problem = "";
   }
 
-  /** Delays the first try of a new queue. @param {number} until @param {string} problem */
+  /** Starts a new queue as if a try had failed, with the next try due at `until`. @param {number} until @param {string} problem */
   wait(until, problem) {
     this.failed(problem);
     this.retryAt = until;

@@ -115,7 +115,7 @@ export class PostReceiver {
     if (failure) return delivery.answer(failure);
 
     if (outcome !== undefined) delivery.finished++;
-    // A release waits for this request, so no step may be queued behind it.
+    // Queue the next post only while the room runs handlers. A release waits for this request, so no post may be queued behind it.
     if (outcome === HANDLED && delivery.finished < batch.posts.length && room.runsHandlers) return room.enqueue(() => this.#step(delivery, stored));
     delivery.answer(new Reply(200, undefined, encodeAnswer({ finished: delivery.finished, outcome: outcome ?? HANDLED, detail })));
   }
@@ -225,7 +225,8 @@ export class PostReceiver {
 }
 
 /**
- * Confirms the duplicates with which a batch begins, and refuses its first new post. It returns undefined if it has nothing to say.
+ * Answers a batch without the handler: it confirms the duplicates with which the batch begins, and refuses the first new post if
+ * `refusal` is set. It returns undefined if that settles no post.
  * @param {Batch} batch @param {StoredRoom} stored @param {CloseError} [refusal]
  */
 function answerFromStore({ sender, posts }, { senders }, refusal) {

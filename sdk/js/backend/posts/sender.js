@@ -20,7 +20,7 @@ import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, de
 /** @typedef {{ queue: PostQueue, batch: Post[], retries: boolean, began: number, timeout: NodeJS.Timeout }} Try one batch in flight */
 
 const MAX_TRIES = 64;
-/** The timeout of a try. It is longer than the node's own timeout. */
+/** The timeout of a try, which is one attempt to deliver a batch of posts. It is longer than the node's own timeout. */
 const TIMEOUT_MS = 35_000;
 /** The age up to which a post waits for a backend that declares its target's kind, unless its sender retries. */
 const UNKNOWN_KIND_WAIT_MS = 600_000;
@@ -109,12 +109,12 @@ export class PostSender {
     return this.#state === "draining";
   }
 
-  /** Whether a room that leaves waits for its tries. */
+  /** Whether the room is leaving, but still waits for its targets to answer its posts. */
   get lingers() {
     return this.draining || this.#awaitsAnswers;
   }
 
-  /** Whether an idle room must stay loaded. */
+  /** Whether posts keep an idle room loaded, because they await their commit, are being sent, or are retried soon. */
   get keepsRoom() {
     const { stored, expiry } = this.#room;
     const awaitsCommit = stored && !expiry.unproven && stored.outbox.lastCounter > (stored.committed.outbox?.lastCounter ?? 0);
@@ -135,7 +135,7 @@ export class PostSender {
     return { due: Infinity, retry: Math.min(...queues.map((queue) => queue.wakeTime)) };
   }
 
-  /** Whether a target's first result may be about to arrive. */
+  /** Whether a batch was sent less than SLOW_TRY_MS ago to a target whose last try has not failed, so its result may be about to arrive. */
   get hasYoungTry() {
     return [...this.#tries.values()].some((attempt) => !attempt.queue.problem && !isSlow(attempt));
   }
@@ -161,7 +161,7 @@ export class PostSender {
     if (queue && this.#pauses.has(queue)) this.#endPause(queue);
   }
 
-  /** Reports whether the store has a post that an operator has given up. @param {string} target @param {number} upTo */
+  /** Reports whether the committed outbox still has a post to the target with a counter of at most `upTo`. @param {string} target @param {number} upTo */
   stillHas(target, upTo) {
     const { app } = this.#router, posts = this.#room.stored?.committed.outbox?.posts ?? [];
     return posts.some((post) => post.counter <= upTo && app && roomOf(app, post.target) === roomOf(app, target));
@@ -186,7 +186,8 @@ export class PostSender {
   #requireStore() {
     const { stored, uplink } = this.#room;
     if (!stored) throw new Error("post: the backend has no store; set the option store");
-    // A handler that has just lost its room may still post. Its event would otherwise count as failed.
+    // Refuse a post only once the room's last commit has begun, and not as soon as the room is evicted. A handler that is still running at
+    // the eviction can thus post without an exception, which would mark its event as failed.
     if (stored.closed) throw new Error("post: the room has left this backend; call post in a handler or in room.do");
     if (!(uplink.tunnel.features & FEATURE_POSTS)) throw new Error(`post: ${OLD_NODE}`);
     return stored;
@@ -240,7 +241,7 @@ export class PostSender {
     return queue;
   }
 
-  /** Call it when the room has a new tunnel, on which no earlier try gets a result. */
+  /** Counts the open tries as failed, and resumes sending. Call it when the room has a new tunnel, on which they would get no result. */
   resume() {
     this.#abortAll("the tunnel has changed");
     this.advance();

@@ -1,7 +1,7 @@
 import { HANDLED, TOO_OLD, isAfter } from "./posts.js";
 /** @import { BatchedPost, Sender, StoredSenders } from "./posts.js" */
 
-/** A room forgets a sender only beyond this number, or when it is deleted, and never within RECENT_MS of the sender's last post. */
+/** A room remembers MAX_SENDERS senders, or none once it is deleted. But it never forgets a sender within RECENT_MS of its last post. */
 const MAX_SENDERS = 4096, RECENT_MS = 600_000;
 /** How far a sender's clock may be ahead of its target's. */
 const CLOCK_SKEW_MS = 60_000;
@@ -39,7 +39,7 @@ export class SenderList {
   }
 
   /**
-   * Refreshes the sender of a post that will be retried. Otherwise the horizon could move past that post in the meantime.
+   * Marks the sender of a post that will be retried as recent. Otherwise `#horizon` could pass that post, whose retry would be TOO_OLD.
    * @param {bigint} room @param {BatchedPost} post
    */
   expect(room, post) {
@@ -47,8 +47,8 @@ export class SenderList {
   }
 
   /**
-   * Moves a sender to the end of the list. If the sender's clock is ahead, the post's own time counts as the arrival, so that the horizon
-   * will cover the post.
+   * Moves a sender to the end of the list. If the sender's clock is ahead, the post's own time counts as the arrival, so that a duplicate
+   * of the post is TOO_OLD once the sender is forgotten.
    * @param {Omit<Sender, "arrival">} sender @param {BatchedPost} post
    */
   #renew(sender, { time }) {

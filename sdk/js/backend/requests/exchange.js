@@ -68,7 +68,7 @@ export class Exchange {
     return this.#body;
   }
 
-  /** Returns the request's body, and gives the node back its credit. */
+  /** Hands the request's body to the caller, and returns its bytes to the tunnel's flow control. */
   takeBody() {
     const body = this.#body;
     this.#body = undefined;

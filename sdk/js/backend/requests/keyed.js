@@ -12,7 +12,7 @@ import { Reply } from "./reply.js";
 const MAX_REQUESTS = 4096, MAX_RESPONSE = 16 << 10, MAX_RESPONSES = 256 << 10;
 /** The offsets in an entry. */
 const FINGERPRINT = 16, STATUS = 32, LENGTH = 34, RESPONSE = 38;
-/** The first entry of a list has these hashes if its response is the table of the other entries' callers and times. */
+/** These bytes replace the hashes of a stored list's first entry if it is no request, but the table of the others' callers and times. */
 const TABLE_HASHES = Buffer.concat([Buffer.from("table of callers")], STATUS);
 const CALLER_SIZE = 8, ROW_SIZE = CALLER_SIZE + 4, UNKNOWN_CALLER = "\0".repeat(CALLER_SIZE);
 /** How many keys may be evicted for each new one. It is more than one, so that a list that has outgrown its limit shrinks again. */

@@ -116,7 +116,7 @@ export class RoomRequests {
     this.#watchers.delete(watcher);
   }
 
-  /** Like `settle`, but no session or other request waits for more than LAST_WAIT_MS. @param {number} ms */
+  /** Like `settle`, but gives up after LAST_WAIT_MS if the room has sessions or waiting requests. @param {number} ms */
   async settleForRelease(ms) {
     for (let left = ms; left > 0 && !this.#isSettled(); left -= LAST_WAIT_MS) {
       await this.settle(Math.min(left, LAST_WAIT_MS));
@@ -128,7 +128,7 @@ export class RoomRequests {
     return !this.#uncommitted && [...this.#begun].every((exchange) => exchange.reply?.endless);
   }
 
-  /** A wake needs no handler, and only waits for the room to load. @param {Exchange} exchange */
+  /** Takes a node's request to load the room. No handler sees it, and it is answered once the room is active. @param {Exchange} exchange */
   #wake(exchange) {
     this.#room.reminder.woken = true;
     this.#waiting.set(exchange, () => {});

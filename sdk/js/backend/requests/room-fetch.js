@@ -17,7 +17,7 @@ import { Uplink } from "../tunnel/uplink.js";
 
 const TIMEOUT_MS = 10_000, MAX_TIMEOUT_MS = 60_000;
 const MAX_BODY = 1 << 20, MAX_HEAD = 16 << 10;
-/** The values of the frame's index. */
+/** A Fetch frame's index says whether the frame begins a request or response, continues it, or aborts the fetch. */
 const BEGIN = 0, MORE = 1, ABORT = 2;
 const STATUSES_WITHOUT_BODY = [204, 205, 304];
 

@@ -19,7 +19,7 @@ const micros = (ms) => Math.max(Math.round(ms * 1000), 0);
 
 /** Counts the ticks of one call of `room.every`, in the current window and the one before it. */
 export class TickMeter {
-  /** The start of the last tick that has ended, or the call of `room.every`. */
+  /** When the last finished tick began, or at first when `room.every` was called. */
   #last;
   /** The two windows. Each counts the ticks that began after its `since`. */
   #previous;
@@ -44,7 +44,7 @@ export class TickMeter {
     this.#current = { since: start, ticks: 0, busy: 0 };
   }
 
-  /** Returns the first four fields of the answer. @param {number} now */
+  /** Returns the tick interval, the number of recent ticks, the time that they span, and their running time, in microseconds. @param {number} now */
   measure(now) {
     const overdue = Math.max(now - this.#last - this.interval, 0); // the wait for a tick that is not due yet must not lower the rate
     const span = this.#last - this.#previous.since + overdue;
@@ -65,7 +65,7 @@ export class SurvivedErrors {
     this.#lastTime = performance.now();
   }
 
-  /** Returns the last three fields of the answer. @param {number} now */
+  /** Returns the number of exceptions, the handler of the last one, and its age in microseconds. @param {number} now */
   measure(now) {
     return [this.#count, this.#lastHandler, this.#count && micros(now - this.#lastTime)];
   }

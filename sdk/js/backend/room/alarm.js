@@ -35,7 +35,7 @@ export class RoomAlarm {
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
   #queued = false;
-  /** The number of the room's change in which the handler last ran. */
+  /** The room's count of changes at the handler's last run. The next run waits until that change is committed. */
   #ranAt = 0;
 
   /** @param {RoomState} room @param {Router} router */
@@ -86,7 +86,7 @@ export class RoomAlarm {
     if (!stored) throw new Error("set alarm: the backend has no store; set the option store");
     if (time && !this.#room.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
     if (time && !uplink.tunnel.alarms) throw new Error("set alarm: the node does not support alarms; upgrade it");
-    // An exception would end the process if it came from a timer that has lost a race with the release.
+    // Warn instead of throwing, because the caller may be a timer that fires after the release, where an exception ends the process.
     if (stored.closed) return this.#router.log.warn(`trunkline: room ${this.#room.label} has left, so setAlarm has no effect; call it in a handler or in room.do`);
 
     this.current = time ? { time, retries: 0 } : undefined;

@@ -10,7 +10,7 @@ const ALARM_CHECK_MS = 1000;
  */
 export class Expiry {
   /**
-   * The highest level of use that a caller with a token has asked for, or that the room has accepted.
+   * Whether callers who have a token or were accepted have come, and with requests or sessions. It decides when the empty room is released.
    * @type {"nobody" | "requests" | "sessions"}
    */
   #use = "nobody";
@@ -44,7 +44,7 @@ export class Expiry {
     return this.isNew && !name && kind.isBesideKinds;
   }
 
-  /** Call it when a request with a token has come. */
+  /** Records that a request with a token has come, so that the room is not released as soon as it is empty. */
   expectRequest() {
     if (this.#use === "nobody") this.#use = "requests";
   }
@@ -78,7 +78,7 @@ export class Expiry {
     if (!unchanged) this.#accept();
   }
 
-  /** Call it when the room has loaded, because nobody may ever join. */
+  /** Starts the timer of `releaseAfter`. Call it when the room has loaded, because nobody may ever join. */
   start() {
     this.#lastUsed = Date.now();
     if (this.#releaseAfter) this.#checkAfter(this.#releaseAfter);
@@ -113,7 +113,7 @@ export class Expiry {
     }, ms).unref();
   }
 
-  /** The check is a task, because a handler may still run for a caller that has left. */
+  /** Releases the room if it is empty and has expired. This runs as a task, because a handler may still run for a caller that has left. */
   #queueCheck() {
     if (this.#checkQueued) return;
     this.#checkQueued = true;

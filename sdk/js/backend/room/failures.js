@@ -68,7 +68,10 @@ export class Failures {
     }, call);
   }
 
-  /** Excuses an exception of the running handler. Without a store, a reload loses the state, so the handler `error` still decides. */
+  /**
+   * Records that a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a store, a
+   * reload loses the state, so the handler `error` still decides if there is one.
+   */
   noteInterruption() {
     this.#interrupted = Boolean(this.#room.stored) || !this.#room.handlers.error;
   }

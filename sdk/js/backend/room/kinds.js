@@ -170,7 +170,7 @@ export class RoomKind {
     const lacksHandlers = !own && !kinds.others;
     if (offered && lacksHandlers) throw naming.refuse(offered, ROOM_NOT_FOUND); // the node repeats the reason of this code only
 
-    // Other handlers must not inherit the unsent posts of a created room.
+    // Refuse to load a deleted room with other handlers than those of its stored kind, because they would inherit its unsent posts.
     const isDeleted = stored?.writer.opened && !wasStored;
     if (isDeleted && (lacksHandlers || own !== kinds.selectedBy(api.id))) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
   }

@@ -49,7 +49,7 @@ export class RoomNaming {
     return Boolean(name) && !room.name && this.#router.kinds.selectedBy(name) !== room.kind.name;
   }
 
-  /** Takes a name that does not conflict, unless the room has one. @param {string} name */
+  /** Gives a nameless room this name. The caller has checked that the name selects the room's handlers. @param {string} name */
   take(name) {
     if (name && !this.#room.name) this.#room.setName(name);
   }

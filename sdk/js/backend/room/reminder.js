@@ -7,7 +7,7 @@ import { ALARM, MORE_RETRIES } from "../tunnel/bodies.js";
 export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
 /** The pauses before the backend repeats a pin that has no answer, and one that the node has refused. */
 const REPEAT_MS = 2000, REFUSED_MS = 30_000;
-/** The shortest time between two reports. */
+/** The shortest time between two reports of the alarm's time to the node. */
 const REPORT_MS = 250;
 
 /**

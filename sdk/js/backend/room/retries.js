@@ -3,7 +3,7 @@
 
 import { nextPause } from "../util/backoff.js";
 
-/** The pause doubles between these limits. */
+/** The pause before a failed handler runs again doubles between these limits. */
 export const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300_000;
 /** How long a failing handler is tried. */
 export const RETRY_TIME_MS = 86_400_000;

@@ -48,7 +48,7 @@ export function logPostponement({ size: kind, room, code, index }, log, label) {
   return true;
 }
 
-/** The trace of one room. */
+/** Announces each call of one room's handlers to the node, while the node looks for the room that crashes its backends. */
 export class RoomTrace {
   /** Whether the room must call `begin` before each handler. An alarm needs the call in any case. */
   on = false;

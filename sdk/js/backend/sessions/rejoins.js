@@ -34,7 +34,7 @@ export class Rejoins {
     if (this.#room.handlers.rejoined && (connected || !content)) this.#missing = new Set(connected);
   }
 
-  /** Call it when the room is accepted. @param {boolean} loaded */
+  /** Starts to wait for a loaded room's players, for at most `rejoinWait`. Call it when the room is accepted. @param {boolean} loaded */
   start(loaded) {
     this.#done = !loaded || !this.#room.handlers.rejoined;
     if (this.#done) return;
@@ -46,14 +46,14 @@ export class Rejoins {
     clearTimeout(this.#timer);
   }
 
-  /** Call it after a session's `join`. @param {SessionState} session */
+  /** Counts a player as returned, and queues `rejoined` after the last one. Call it after a session's `join`. @param {SessionState} session */
   joined(session) {
     if (!this.#missing?.size) return;
     this.#missing.delete(playerOf(session));
     if (!this.#missing.size) this.#queueFinish();
   }
 
-  /** Call it when a session has connected or disconnected. */
+  /** Makes the next commit store the list of connected players. Call it when a session has connected or disconnected. */
   changed() {
     if (this.#room.handlers.rejoined) this.#room.stored?.changed();
   }

@@ -21,7 +21,7 @@ export const MAX_BATCH_BYTES = 1 << 20;
 const MAX_INT = 2 ** 31 - 1;
 /** How long one call's locked row can hold up the other calls of its statement. */
 const SHARED_LOCK_TIMEOUT = "500ms";
-/** The codes for an unknown column, an unsupported feature and a missing privilege. */
+/** The error codes of a table that does not show xmax: an unknown column, an unsupported feature and a missing privilege. */
 const XMAX_REFUSALS = ["42703", "0A000", "42501"];
 
 /**

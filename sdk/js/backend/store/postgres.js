@@ -72,7 +72,7 @@ export function postgresBucket(pool, options = {}) {
   async function createAndPeek(folder, name, data, other) {
     const [peeked] = await run({ op: "create", folder, name, data: data instanceof Uint8Array ? data : Buffer.from(data), other });
     if (peeked) return { created: true, peeked: peeked.length ? peeked : undefined };
-    // The row may come from a create that was canceled while it waited for a standby. The caller is about to rely on it.
+    // The file exists, but its create may have been canceled before a standby had it. Wait for the standbys, since the caller relies on it.
     await query(pool, sql.flush);
     return { created: false };
   }

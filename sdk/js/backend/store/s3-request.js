@@ -12,7 +12,7 @@ const DEADLINE_MS = 10_000;
  * upload time.
  */
 const RESPONSE_TIMEOUT_MS = 4000, UPLOAD_BYTES_PER_MS = 100;
-/** The pauses add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key. */
+/** The pauses between attempts add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key. */
 const MAX_ATTEMPTS = 9, FIRST_PAUSE_MS = 50, MAX_PAUSE_MS = 2000;
 const TEMPORARY = [408, 429, 500, 502, 503, 504, "ConditionalRequestConflict", "OperationAborted", "RequestTimeout"];
 const REJECTED_CREDENTIALS = [401, 403, "ExpiredToken", "InvalidToken", "TokenRefreshRequired"];

@@ -143,7 +143,7 @@ export class Stage {
     await this.backend.flush();
     this.backend.crash();
     this.journal.log("crashed");
-    // A node that has not noticed the crash sends requests into the dead tunnel.
+    // Wait until the node has noticed the crash, because it would otherwise send requests into the dead tunnel.
     await this.journal.result("the node to notice the crash", awaitNoTunnel(this.ports, appOf(this.access.secret)));
   }
 

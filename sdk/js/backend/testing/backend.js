@@ -226,7 +226,7 @@ export class TestBackend {
     };
   }
 
-  /** Call it before the user's code gets a room. @param {Room} room */
+  /** Registers a room for the wait for posts and for manual ticks. Call it before the user's code gets the room. @param {Room} room */
   #watch(room) {
     if (!this.#crashed) this.#posts.rooms.add(room);
     if (this.#manualTicks && !this.loops.has(room)) this.loops.set(room, new GameLoops(room));

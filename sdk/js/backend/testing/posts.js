@@ -13,7 +13,7 @@ export class PostWatch {
   /** The folders whose newest state or tombstone has unsent posts. @type {Set<string>} */
   #folders = new Set();
 
-  /** Call it for each file that a backend has created. @param {string} folder @param {string} name @param {Buffer} data */
+  /** Notes whether a file that a backend has just created leaves its room with unsent posts. @param {string} folder @param {string} name @param {Buffer} data */
   created(folder, name, data) {
     const record = /^\d+$/.test(name) ? decodeRecord(data, folder) : undefined;
     if (!record || record.kind === SEAL && record.base) return;

@@ -1,8 +1,8 @@
-// tunnel/grace_fitter.go has the same rules and times.
+// Fits a backend's grace period to the round trip to its node. tunnel/grace_fitter.go has the same rules and times.
 
 /**
- * A measurement is the shortest round trip among at least MEASURE_RENEWALS renewals, which arrive over at least MEASURE_MS. One pause
- * of the process or the network therefore changes nothing.
+ * The grace period is fitted to measurements. Each is the shortest round trip among at least MEASURE_RENEWALS renewals, which arrive over
+ * at least MEASURE_MS. So one pause of the process or the network does not lengthen the period.
  */
 const MEASURE_MS = 500, MEASURE_RENEWALS = 4;
 /** How many measurements in a row must allow a shorter grace period. */

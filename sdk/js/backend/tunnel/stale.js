@@ -6,13 +6,13 @@ const MAX_WAIT_MS = 100;
 const MIN_CATCH_UP_MS = 250;
 /** For this long after the tunnel was behind or a message was dropped, the filter allows no time to catch up. */
 const STRICT_MS = 5000;
-/** How long a verdict lasts, so that the messages of one tick pass or are dropped together. */
+/** How long a decision to send or drop unreliable messages lasts, so that the messages of one tick pass or are dropped together. */
 const VERDICT_MS = 20;
 /** The minimum time and number of bytes between two heartbeats that the filter asks for. */
 const PROBE_MS = 50, PROBE_BYTES = 2 << 10;
 /** Up to this many unconfirmed bytes never count as a queue, however late their confirmation is. */
 const HARMLESS_BYTES = 8 << 10;
-/** The round trip is the shortest of this period and the last, so that it follows a route that becomes longer. */
+/** The filter uses the shortest round trip of the last two periods of this length, so that it notices a route that becomes longer. */
 const PERIOD_MS = 30_000;
 
 /**

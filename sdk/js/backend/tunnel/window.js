@@ -41,7 +41,7 @@ const RESPONSE_WINDOW = 512 << 10;
 const MAX_BORROWED = 8 << 20;
 /** What a message costs in a window that can grow, in addition to its size. */
 const MESSAGE_COST = 64;
-/** What a window may use before it counts as borrowing. Even a window that has not grown is exceeded by its last message. */
+/** The bytes that a response may have in flight before they count against MAX_BORROWED. It allows for one message beyond the window. */
 const FREE = RESPONSE_WINDOW + (32 << 10) + MESSAGE_COST;
 
 /** Counts the unacknowledged messages of one response, which are numbered from 1. */
@@ -91,7 +91,7 @@ export class ResponseWindow {
     this.#size = this.#deliveries.windowAfter(cost, this.#roundTrip);
   }
 
-  /** Returns the bytes that this window has borrowed, so that other windows can use them. */
+  /** Gives this window's share of MAX_BORROWED back, so that the tunnel's other responses can use it. */
   close() {
     this.#use(-this.#used);
   }

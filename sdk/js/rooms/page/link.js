@@ -12,9 +12,9 @@ import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 /** `n` is 0 until the call is sent. @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall */
 
 const CLOSE_MS = 5000;
-/** A message's size without its call and input. */
+/** The bytes of MAX_CALL that are reserved for a message's fields other than its call and input. */
 const ENVELOPE = 256;
-/** Smaller replies are confirmed only with the next call, because each message costs the room a commit. */
+/** The page confirms replies at once only above this size, and else with its next call, because each message costs the room a commit. */
 const LARGE_MESSAGE = 1024;
 
 /** A page's side of the protocol, for one session in one room. */

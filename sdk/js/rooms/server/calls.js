@@ -45,7 +45,7 @@ function decode(data) {
 function runCall(host, { user, name: userName }, name, input) {
   const { instance, record } = host, call = instance.calls.get(name);
   if (!call) return { refused: "unknown-call" };
-  // A user who is not online has not passed `join`.
+  // Refuse the call of a user who is not online, because that user has not passed `join`.
   if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" };
 
   const action = async () => call.run(call.schema && await validate(call.schema, input));

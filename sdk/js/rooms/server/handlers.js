@@ -13,7 +13,7 @@ import { Presence } from "./presence.js";
 /** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
 /** The `room.data` of a typed room. @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded */
 
-/** The SDK's default. */
+/** The default of the option `rejoinWait`, as in @trunkline/backend. */
 const REJOIN_WAIT_MS = 10_000;
 
 /**

@@ -31,7 +31,7 @@ export class Presence {
     if (refused) throw new CloseError(REFUSED, refused);
   }
 
-  /** Call it when a page sends a message or reconnects. A page that is about to create the room must not run out of time. @param {Session} session */
+  /** Restarts a page's wait for a missing room, which that page may be about to create. Call it on a message or a reconnect. @param {Session} session */
   noteActivity(session) {
     if (this.#waiting.has(session)) this.#awaitCreate(session);
   }

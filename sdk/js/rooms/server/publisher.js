@@ -45,7 +45,7 @@ export class Publisher {
     this.#source = source;
   }
 
-  /** Call it in the handler that has made the change. @param {Change} change */
+  /** Sends a change to the pages once it is committed. Call it in the handler that has made the change. @param {Change} change */
   add(change) {
     void this.#room.committed().then((isStored) => {
       if (!isStored) return; // the room has left, and its pages will ask the next backend

@@ -27,7 +27,7 @@ const runs = new AsyncLocalStorage();
 /** @type {WeakMap<object, Surroundings>} */
 const adopted = new WeakMap();
 
-/** Lets a room's object, or one of its events, find its runs. @param {object} member @param {Surroundings} surroundings */
+/** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
 
 /** Returns the run in which the code uses a room's object or one of its events. @param {object} member */

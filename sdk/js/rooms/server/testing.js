@@ -142,7 +142,7 @@ export class TestGame {
 
   /** @param {TestApp} app @param {Release} release @param {number} timeout */
   constructor(app, release, timeout) {
-    /** The kit below, for kinds with plain handlers. @type {TestApp} */
+    /** The underlying test app of @trunkline/backend/testing, for kinds with plain handlers. @type {TestApp} */
     this.app = app;
     /** The exceptions of the typed rooms so far. */
     this.failures = release.failures;

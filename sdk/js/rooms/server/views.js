@@ -7,7 +7,7 @@ import { diff } from "../shared/patch.js";
  * @typedef {(user: User, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer
  */
 
-/** From this many patches on, the whole view may be smaller. */
+/** From this many patches on, a page gets the whole view instead, if that is smaller. */
 const MANY_PATCHES = 100;
 
 /** The views of one moment. A view that is the same for everyone, such as a lobby's, is computed and compared only once. */
