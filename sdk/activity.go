@@ -12,7 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// tickWindow is the minimum length of a tickMeter's window. sdk/js/backend/room/activity.js is the twin of this file.
+// tickWindow is the minimum length of each window in which a tickMeter counts ticks. sdk/js/backend/room/activity.js is the twin of
+// this file.
 const tickWindow = 2 * time.Second
 
 // roomActivity measures a room's ticks, and counts the failures that the room survives. The node asks for both when an operator
@@ -101,7 +102,7 @@ func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 
 func wholeMicros(d time.Duration) uint64 { return uint64(max(d.Microseconds(), 0)) }
 
-// reportActivity answers the node's tunnel.AskActivity.
+// reportActivity answers tunnel.AskActivity, with which the node asks for a room's ticks and failures when an operator inspects it.
 func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {
 	answer := tunnel.Measured{Room: id, Epoch: epoch}
 	if r := att.b.findRoom(id, epoch); r != nil {

@@ -93,7 +93,7 @@ func (r *Room) callAlarm(info AlarmInfo) error {
 	return err
 }
 
-// alarmedRoom is what an alarm needs of its room.
+// alarmedRoom lets a roomAlarm run Handlers.Alarm, and release the room if that fails.
 type alarmedRoom interface {
 	callAlarm(AlarmInfo) error
 	releaseAfterPanic(wire.Handler)
@@ -250,7 +250,7 @@ func (a *roomAlarm) isDue() bool {
 	return a.current.Time != 0 && a.handlers().Alarm != nil && a.left() <= 0
 }
 
-// committed is called after each commit.
+// committed notes after each commit which alarm the store has. It reports a changed time to the node, and sets the timer again.
 func (a *roomAlarm) committed(alarm store.Alarm) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -315,7 +315,8 @@ func (a *roomAlarm) schedule() {
 	}
 }
 
-// update runs on the room's worker after the alarm has changed or become due.
+// update asks for the commit of an alarm that has changed or become due, and runs Handlers.Alarm if the alarm is ready. It runs on the
+// room's worker.
 func (a *roomAlarm) update() {
 	st := a.stored
 	a.mu.Lock()

@@ -244,7 +244,8 @@ func (att *attachment) Acked(channel uint32, seq uint64) {
 	}
 }
 
-// Repeat queues a resend. The room's worker performs it, because the resend may wait for the tunnel.
+// Repeat queues the resend of a session's messages from seq on. The room's worker performs it, because the resend may wait for the
+// tunnel.
 func (att *attachment) Repeat(channel uint32, seq uint64) {
 	if in := att.inputs[channel]; in != nil {
 		att.enqueue(in.session.room, event{kind: evRepeat, session: in.session, channel: channel, seq: seq}, nil)
@@ -411,7 +412,7 @@ func (att *attachment) AlarmRefused(id wire.RoomID, epoch wire.Epoch, reason str
 	}
 }
 
-// PostAnswered passes the result of a try to the room that has made it.
+// PostAnswered passes the result of a batch of posts to the room that has sent the batch.
 func (att *attachment) PostAnswered(try tunnel.PostTry, result wire.PostResult) {
 	if r := att.b.findRoom(try.Room, try.Epoch); r != nil {
 		r.postSender.answered(try.ID, result)
@@ -454,7 +455,7 @@ func (att *attachment) Traced(f tunnel.Trace) {
 	}
 }
 
-// takeTrace returns the trace that the node has sent ahead of a room, or a new one.
+// takeTrace returns the crash trace that the node has set up for a room before its load, or a new one that is turned off.
 func (att *attachment) takeTrace(id wire.RoomID, epoch wire.Epoch) *roomTrace {
 	t := att.traces[id]
 	delete(att.traces, id)

@@ -20,7 +20,7 @@ import (
 const (
 	// measureTimeout is the timeout of each HTTP request that measures the latency to a region.
 	measureTimeout = 3 * time.Second
-	// measureGrace is how much longer than the node that listed it a region may take to answer.
+	// A region counts only if it answers at most measureGrace more slowly than the node that has listed the regions.
 	measureGrace = 200 * time.Millisecond
 	// firstMeasureTimeout is the longest time for which the measurement delays the first join.
 	firstMeasureTimeout = 2 * time.Second

@@ -16,18 +16,19 @@ import (
 
 const (
 	samplesPerKind = 8
-	// The search for a sample ends after maxSampleReads rooms, or after maxSampleTime.
+	// The search for a sample of the stored rooms ends after maxSampleReads rooms, or after maxSampleTime.
 	maxSampleReads = 500
 	maxSampleTime  = 5 * time.Second
 )
 
-// checkResult is the outcome and the body of a tunnel.Checked.
+// checkResult is the backend's answer to one check of a rollout. It travels to the node in a tunnel.Checked.
 type checkResult struct {
 	outcome wire.CheckOutcome
 	body    []byte
 }
 
-// answerCheck runs on the tunnel's reader.
+// answerCheck carries out a rollout's check, and sends the result to the node. It commits a room that runs here, and tests any other
+// on a copy. It runs on the tunnel's reader, so it only starts the slow work.
 func (att *attachment) answerCheck(q tunnel.AskCheck) {
 	answer := func(result checkResult) {
 		att.tun.SendNotice(tunnel.Checked{Room: q.Room, Number: q.Number, Outcome: result.outcome, Body: result.body})

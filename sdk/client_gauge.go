@@ -21,7 +21,7 @@ type probeResult struct {
 	rtt   time.Duration
 }
 
-// gaugeKey identifies the clients that reach a node in the same way.
+// gaugeKey decides which clients share a nodeGauge: those that reach the same node with the same TLS settings and dialer.
 type gaugeKey struct {
 	target nodeTarget
 	tls    *tls.Config    // ClientConfig.TLS
@@ -29,7 +29,7 @@ type gaugeKey struct {
 	dialer *dial.Dialer   // nil unless the client has its own Dial, and therefore shares no gauge
 }
 
-// nodeGauge probes one node for all clients of the process.
+// nodeGauge probes whether one node is ready and how far away it is. The clients of a process share it, and so share its probes.
 type nodeGauge struct {
 	users int // the number of gaugeSets that use the gauge, which stays in sharedGauges while it is positive; guarded by sharedGauges.mu
 
@@ -55,7 +55,7 @@ type gaugeSet struct {
 	used   map[gaugeKey]*nodeGauge // each counts this set among its users until release; nil before the first
 }
 
-// read returns a recent result for each target.
+// read returns a recent probe result for each target node. It probes the nodes concurrently.
 func (s *gaugeSet) read(ctx context.Context, targets []nodeTarget) []probeResult {
 	results := make([]probeResult, len(targets))
 	var probes sync.WaitGroup

@@ -251,7 +251,8 @@ func (j *joiner) handshake(conn *connection, token string) error {
 	return fmt.Errorf("read handshake reply: got %v frame, want %v", f.Type, wire.Connected)
 }
 
-// refusedBy records a failed handshake, and returns its error.
+// refusedBy handles a failed handshake, and returns the error to report. Later dials avoid the node if another might accept the client.
+// A learned address that may belong to another cluster is forgotten, and its refusal does not stop the client.
 func (j *joiner) refusedBy(d dial.Result[dial.Transport], err error) error {
 	if mayWorkElsewhere(err) {
 		j.nodes.Avoid(d.Remote)

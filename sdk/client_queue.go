@@ -156,7 +156,7 @@ func (q *sendQueue) resendFrom(seq uint64) bool {
 	return true
 }
 
-// flush waits until the messages added so far are completed.
+// flush waits until the messages added so far are completed, which means acknowledged or reported lost.
 func (q *sendQueue) flush(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() {
 		q.mu.Lock()
@@ -207,14 +207,14 @@ func (q *sendQueue) announce() uint64 {
 	return q.announced
 }
 
-// isAnnounced reports whether the queue still keeps the messages that a new connection expects.
+// isAnnounced reports whether the queue still keeps the messages that announce has promised to a new connection.
 func (q *sendQueue) isAnnounced() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.announced != 0
 }
 
-// withdraw undoes announce.
+// withdraw undoes announce, so the queue no longer keeps acknowledged messages for a new connection.
 func (q *sendQueue) withdraw() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -260,7 +260,7 @@ func (q *sendQueue) detach() {
 	q.nextUnsent = 0
 }
 
-// stop gives up all messages, and returns the number of those that were not completed.
+// stop gives up all messages, and returns how many of them were neither acknowledged nor reported lost.
 func (q *sendQueue) stop() (lost int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -139,7 +139,7 @@ func (c *Client) measureRegions(ctx context.Context, conn *connection) (stop fun
 	})
 }
 
-// recordDisconnect prepares the next search after conn has ended with err. It returns err if the client must stop instead.
+// recordDisconnect logs that conn has ended with err, and sets the backoff for the reconnect. It returns err if the client must stop.
 func (c *Client) recordDisconnect(ctx context.Context, conn *connection, err error) error {
 	if ctx.Err() != nil {
 		return err

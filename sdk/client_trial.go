@@ -27,13 +27,13 @@ type movableAnswer struct {
 	movable bool
 }
 
-// nextQuestion returns a heartbeat that asks whether the session is movable.
+// nextQuestion returns a numbered heartbeat that asks the node whether the session could continue at another node without loss.
 func (conn *connection) nextQuestion() *wire.Frame {
 	conn.questions++
 	return &wire.Frame{Type: wire.Heartbeat, Seq: conn.questions, Size: wire.Movable}
 }
 
-// passAnswer hands the reply to a question to askMovable. Only the reader calls it.
+// passAnswer hands the node's reply to a heartbeat of nextQuestion over to askMovable. Only the connection's reader calls it.
 func (conn *connection) passAnswer(f *wire.Frame) {
 	if f.Seq == 0 {
 		return
@@ -71,7 +71,8 @@ func (conn *connection) askMovable(ctx context.Context, out *outbox) bool {
 	}
 }
 
-// heartbeatAck returns the reply to a node's heartbeat, which acknowledges the messages up to seq unless a trial runs.
+// heartbeatAck returns the reply to a node's heartbeat, which acknowledges the messages up to seq. While the client tests a second
+// connection, the reply acknowledges nothing, so that the backend keeps the messages that the new node will ask for.
 func (conn *connection) heartbeatAck(seq uint64) *wire.Frame {
 	if conn.delaysAcks.Load() {
 		seq = 0
@@ -79,8 +80,8 @@ func (conn *connection) heartbeatAck(seq uint64) *wire.Frame {
 	return &wire.Frame{Type: wire.HeartbeatAck, Seq: seq}
 }
 
-// trial tests a second connection while the first one works. If anything goes wrong, the first connection simply continues.
-// The goroutine of the nearerFinder owns the trial.
+// trial tests a client's second connection, to a nearer node, while the first one works. If anything goes wrong, the first connection
+// simply continues. The goroutine of the nearerFinder owns the trial.
 type trial struct {
 	join    *joiner
 	queue   *sendQueue

@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// registrant supplies the state of the running backend for a registration.
+// registrant tells the connector which rooms the backend has kept and what its load is, for the registration at a node.
 type registrant interface {
 	keptRooms() []tunnel.KeptRoom
 	loadReport() tunnel.Load
@@ -56,7 +56,7 @@ type registered struct {
 	remote netip.AddrPort // the IP address and port that answered the dial of addr
 }
 
-// configure derives the other fields from cfg.
+// configure derives the connector's dialer, registration and other fields from c.cfg.
 func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 	cfg := c.cfg
 	c.secret = newSecretSearch(cfg.Secret, secrets)
@@ -160,7 +160,8 @@ func addrOf(d dial.Result[net.Conn]) nodeAddr {
 	return nodeAddr{origin: d.Origin}
 }
 
-// refusedBy records a failed registration, and returns its error.
+// refusedBy handles a failed registration, and returns the error to report. It usually makes later dials avoid the node. A permanent
+// rejection at a learned address only makes the backend forget that address.
 func (c *connector) refusedBy(d dial.Result[net.Conn], err error) error {
 	if !errors.Is(err, tunnel.ErrNoProbes) {
 		c.nodes.Avoid(d.Remote)

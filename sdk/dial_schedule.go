@@ -14,7 +14,7 @@ import (
 // maxUrgentBackoff replaces redial.MaxDelay while a backend has rooms, because their clients are waiting.
 const maxUrgentBackoff = 500 * time.Millisecond
 
-// dialSchedule is a backend's schedule of dials, and their timeout.
+// dialSchedule decides which address a backend dials next, after what delay, and with what timeout.
 type dialSchedule struct {
 	*redial.Schedule
 	// timeout doubles after each failed round, up to dialTimeout, in case the network or DNS is slow.

@@ -10,7 +10,7 @@ type excuse struct {
 	granted     bool        // the last handler has failed, and is excused; the room's worker owns it
 }
 
-// reset must precede each handler.
+// reset forgets the previous handler's interruption and excuse. It must precede each handler.
 func (e *excuse) reset() {
 	e.interrupted.Store(false)
 	e.granted = false

@@ -41,7 +41,7 @@ func (e *expiry) start(onDue func()) {
 	e.timer = time.AfterFunc(e.limit(), onDue)
 }
 
-// stop leaves the room's release to the application.
+// stop ends the idle timer, and so leaves the room's release to the application.
 func (e *expiry) stop() {
 	stopTimer(e.timer)
 	e.timer = nil
@@ -49,7 +49,7 @@ func (e *expiry) stop() {
 
 func (e *expiry) limit() time.Duration { return cmp.Or(e.releaseAfter, idleRelease) }
 
-// markNew records that the store lacks the room.
+// markNew records that the store lacks the room. The room then counts as unwanted until it accepts a caller.
 func (e *expiry) markNew() {
 	wasUnwanted := e.unwanted.Swap(true)
 	e.stays.Store(!wasUnwanted)
@@ -60,7 +60,8 @@ func (e *expiry) leavesAtOnce() bool { return e.unwanted.Load() && !e.stays.Load
 // markWanted records that the room has accepted a caller.
 func (e *expiry) markWanted() { e.unwanted.Store(false) }
 
-// joined records that the room has accepted a session, whose Leave handler may release it.
+// joined records that the room has accepted a session. Without BackendConfig.ReleaseAfter, that ends the idle timer, because the
+// session's Leave handler may release the room.
 func (e *expiry) joined() {
 	e.markWanted()
 	if e.releaseAfter == 0 {

@@ -58,7 +58,7 @@ type caughtPanic struct {
 	stack []byte
 }
 
-// failingRoom is what failures needs of its room.
+// failingRoom lets failures call the room's Handlers.Error.
 type failingRoom interface {
 	callError(Failure) Recovery
 }
@@ -72,7 +72,7 @@ type failures struct {
 	continued loglimit.Limiter // for the failures after which the room goes on
 }
 
-// catch runs one of the application's handlers.
+// catch runs one of the application's handlers, and returns its panic or nil. Either way, it marks the room as changed.
 func (fl *failures) catch(handler wire.Handler, run func()) (p *caughtPanic) {
 	defer func() {
 		value := recover()
@@ -132,7 +132,8 @@ func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) 
 	return err
 }
 
-// ask calls Handlers.Error. It waits for the lease without worker.awaitLease, which could commit the failed handler's partial changes.
+// ask lets Handlers.Error decide whether the room goes on after a failure. It waits for the lease without worker.awaitLease, which could
+// commit the failed handler's partial changes.
 func (fl *failures) ask(f Failure) Recovery {
 	if fl.handlers().Error == nil || fl.stored != nil { // without a store, a reload loses the room's state, so Error still decides
 		fl.excuse.consider()
@@ -151,7 +152,7 @@ func (fl *failures) ask(f Failure) Recovery {
 		f.Session.delayClose()
 	}
 	recovery := Reload
-	// The call counts as a use of the room only if the failed handler does.
+	// The call of Handlers.Error keeps the room from being idle only if a call of the failed handler does.
 	p := fl.catch(failed, func() { recovery = fl.room.callError(f) })
 	if p != nil {
 		p.log(fl.roomEnv, "Error")

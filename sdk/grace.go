@@ -19,7 +19,8 @@ func checkGrace(grace time.Duration) error {
 	return nil
 }
 
-// backendGrace is the grace period that a backend asks for. It outlives the tunnels, and is safe for concurrent use.
+// backendGrace chooses the grace period that a backend asks its node for: BackendConfig.Grace, or what the round trip requires. It
+// outlives the tunnels, and is safe for concurrent use.
 type backendGrace struct {
 	configured time.Duration // BackendConfig.Grace, or 0 for the node's; never changes
 	log        *slog.Logger

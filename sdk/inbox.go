@@ -99,7 +99,7 @@ func (in *inbox) trim() {
 	}
 }
 
-// take returns the queued events. If there are none, the worker must leave the room.
+// take removes and returns the queued events. If there are none, the room becomes idle, and its worker must stop taking events.
 func (in *inbox) take() (b batch, ok bool) {
 	in.running = len(in.events) > 0
 	if in.running {

@@ -28,13 +28,13 @@ var errNoName = errors.New("the room's kind depends on its name, which is unknow
 // Kind returns the room's key in Handlers.Kinds, or "" if the room uses the handlers outside Kinds.
 func (r *Room) Kind() string { return cmp.Or(r.kind.Load(), unselected).name }
 
-// kind is one set of handlers. It never changes.
+// kind holds the name and the handlers of one kind of rooms. It never changes.
 type kind struct {
 	name string // empty for the handlers beside Handlers.Kinds
 	Handlers
 }
 
-// unselected is the kind of a room before its first handler.
+// unselected stands in for a room's kind until one is selected. It has no handlers.
 var unselected = new(kind)
 
 // kinds holds a backend's sets of handlers. It never changes.

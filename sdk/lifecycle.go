@@ -20,7 +20,7 @@ const (
 	phaseGone                   // the room was evicted, and only Gone may still run
 )
 
-// loader is the cause for which a backend loads a room.
+// loader says what has made a backend load a room: a client, a request, a post, a wake or a move.
 type loader uint8
 
 const (

@@ -26,8 +26,8 @@ func (l *lostMessages) add(seq uint64) {
 	l.seqs = append(l.seqs, seq)
 }
 
-// takeDue returns the notices that must precede the acknowledgement of message acked. A new channel, which changes binds, gets all
-// notices again, because the previous connection may have lost them.
+// takeDue returns the lost messages whose notices must precede the acknowledgement of message acked. binds changes with each new channel
+// of the session. A new channel gets all notices again, because the previous connection may have lost them.
 func (l *lostMessages) takeDue(acked, binds uint64) []uint64 {
 	if l.binds != binds {
 		l.reported = 0

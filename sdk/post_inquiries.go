@@ -15,16 +15,17 @@ import (
 // This file has the part of a postSender that answers `trunkline rooms why` and `trunkline rooms give-up`.
 // sdk/js/backend/posts/inquiries.js is its twin.
 
-// slowTry is the age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results.
+// slowTry is the age from which an unanswered batch of posts counts as stuck. A room that has just been loaded waits that long for its
+// first results before it answers an operator.
 const slowTry = time.Second
 
-// inquiry is an operator's question or give-up, which arrives as a wake of the room. It never changes.
+// inquiry is an operator's request to list a room's waiting posts, or to give some up. It arrives as a wake, and never changes.
 type inquiry struct {
 	giveUp wire.GiveUp // zero for a mere question
 	asked  time.Time
 }
 
-// parseInquiry returns nil for an ordinary wake.
+// parseInquiry returns the operator's inquiry in the head of a wake, or nil for an ordinary wake.
 func parseInquiry(head *wire.RequestHead) *inquiry {
 	giveUp, ok := wire.ParseWaitingHead(head)
 	if !ok {
@@ -33,7 +34,7 @@ func parseInquiry(head *wire.RequestHead) *inquiry {
 	return &inquiry{giveUp, time.Now()}
 }
 
-// addInquiry runs on the tunnel's reader, with s.mu held.
+// addInquiry queues an operator's inquiry for the room's worker to answer. It runs on the tunnel's reader, with s.mu held.
 func (s *postSender) addInquiry(q *request) {
 	s.inquiries = append(s.inquiries, q)
 	s.scheduleUpdate()
@@ -75,7 +76,7 @@ func (s *postSender) answerInquiries(isLeaving bool) {
 
 func (try openTry) isSlow() bool { return time.Until(try.deadline) <= tryTimeout-slowTry }
 
-// hasYoungTry reports whether an open try is not slow yet and follows no failure, so that its result may be about to arrive.
+// hasYoungTry reports whether the answer to a batch may be about to arrive: the batch is younger than slowTry, and follows no failure.
 func (s *postSender) hasYoungTry() bool {
 	for _, try := range s.tries {
 		if try.queue.pause == 0 && !try.isSlow() {

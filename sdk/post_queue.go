@@ -16,13 +16,15 @@ import (
 const (
 	// The pause after a failed try doubles between these limits.
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
-	// unknownKindWait is the age up to which a post waits for a backend that declares its target's kind, unless its sender retries.
+	// A post whose target is refused for its unknown kind is sent again until it is unknownKindWait old. This limit does not apply if the
+	// sender asks for retries.
 	unknownKindWait = 10 * time.Minute
 	// turnTime is how long the remaining posts are tried after an earlier post was given up, even if they have grown too old behind it.
 	turnTime = 10 * time.Minute
 )
 
-// postQueue holds a room's committed posts to one target, and decides what follows from the result of each try. It has no clock and no I/O.
+// postQueue holds a room's committed posts to one target, and decides what follows from the result of each try. A try is one sending of
+// a batch of those posts. The queue has no clock and no I/O.
 type postQueue struct {
 	epoch  wire.Epoch  // the room's; never changes
 	target wire.RoomID // never changes
@@ -41,7 +43,7 @@ type postQueue struct {
 	turnEnds    time.Time     // until then, no post is given up for its age
 }
 
-// isReady reports whether a try may start, once the change resumeAfter is committed.
+// isReady reports whether the queue may send its next batch. The caller must also check that the change q.resumeAfter is committed.
 func (q *postQueue) isReady(now time.Time) bool { return q.awaitsTry() && !now.Before(q.notBefore) }
 
 func (q *postQueue) awaitsTry() bool {
@@ -170,7 +172,7 @@ func (q *postQueue) retry(tried int, reason PostReason, problem string, now time
 	}
 }
 
-// giveUp ends the pause, and makes the next failed try give up the posts up to a counter.
+// giveUp carries out an operator's command. It ends the pause, and makes the next failed try give up the posts up to the counter upTo.
 func (q *postQueue) giveUp(upTo uint64) {
 	if upTo > q.givenUpTo {
 		q.givenUpTo = upTo

@@ -16,7 +16,7 @@ import (
 // senders would otherwise keep the room from serving anyone.
 const targetRest = 4 * time.Second
 
-// receivingRoom is what a postReceiver needs of its room.
+// receivingRoom has the methods of Room with which a postReceiver runs Handlers.Post, and releases the room if that fails.
 type receivingRoom interface {
 	mayBlockKind() bool
 	callPost(Post) error
@@ -35,7 +35,7 @@ type postReceiver struct {
 	senders posts.Senders
 }
 
-// incomingBatch is the body of a request from another room.
+// incomingBatch holds the posts that another room has sent in one request, and the answer to those that are handled so far.
 type incomingBatch struct {
 	wire.PostBatch
 	client clientKey       // stands for the sender in traces; never changes

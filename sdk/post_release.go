@@ -17,7 +17,8 @@ func (s *postSender) start() {
 	s.lockAndSchedule()
 }
 
-// finishTries lets a released room send its posts and await the results before its last commit. It stops early once mayStay is false.
+// finishTries lets a released room send its posts and await the results before its last commit. It stops early if the room can no longer
+// commit or is deleted, if a caller or an alarm waits for the room, or if the backend stops.
 func (s *postSender) finishTries() {
 	if s.stored == nil || len(s.committed.Posts) == 0 && !s.unsaved() || s.deletion.isAsked() {
 		return

@@ -16,7 +16,7 @@ import (
 const (
 	// maxOpenTries limits one room's batches in flight.
 	maxOpenTries = 64
-	// tryTimeout exceeds the time within which the node answers.
+	// tryTimeout is how long a room waits for the answer to a batch of posts. It exceeds the time within which the node answers.
 	tryTimeout = 35 * time.Second
 	// lastTriesTime is how long a room that leaves waits for the targets of its posts.
 	lastTriesTime = 5 * time.Second
@@ -27,7 +27,7 @@ var (
 	resultTunnelLost = wire.PostResult{Code: wire.CodeUndelivered, Body: []byte("the tunnel has ended before the answer")}
 )
 
-// postingRoom is what a postSender needs of its room.
+// postingRoom has the methods of Room with which a postSender runs Handlers.PostFailed, releases the room, and looks for callers.
 type postingRoom interface {
 	callPostFailed(PostFailure)
 	releaseAfterPanic(wire.Handler)
@@ -102,7 +102,7 @@ func (s *postSender) answered(try uint64, result wire.PostResult) {
 	s.scheduleUpdate()
 }
 
-// recordCommit is called after each commit, with what the store then has.
+// recordCommit notes after each commit which posts the store has, and schedules an update, because only those may be sent.
 func (s *postSender) recordCommit(stored store.Outbox) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +135,8 @@ func (s *postSender) hurry() (hasPosts bool) {
 	return hasPosts
 }
 
-// update runs after the outbox has changed, a commit or a try has ended, or the timer has fired.
+// update advances an active room's posts: it processes the answers, sends the next batches, answers operators and reports a failed post.
+// It runs after the outbox has changed, a commit or a try has ended, or the timer has fired.
 func (s *postSender) update() {
 	s.mu.Lock()
 	s.posted = false
@@ -367,7 +368,8 @@ func (s *postSender) sendLast() {
 	s.stored.RewriteTombstone()
 }
 
-// nextTry returns the earliest result of at for the queues, if the last try of each has failed. Otherwise it returns now.
+// nextTry returns when the room next has posts to send. That is now, unless the last try of every queue has failed. Then it is the
+// earliest time that the function at returns for a queue.
 func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.Time {
 	if !s.lastTunnel().tun.SupportsPosts() {
 		return now.Add(maxPostPause)

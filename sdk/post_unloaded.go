@@ -13,7 +13,7 @@ import (
 // This file has the part of a postReceiver that answers for a room which does not load. Only the target knows which posts it has handled,
 // so a bare refusal would leave their sender in doubt.
 
-// bodyWait is how long such a room waits for the batches whose requests are open.
+// bodyWait is how long a room that does not load waits for the bodies of the batches that are still arriving.
 const bodyWait = time.Second
 
 // answerUnloaded answers the waiting batches from the stored list of senders. refusal is nil for a room that may still load, whose new

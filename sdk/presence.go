@@ -11,7 +11,7 @@ import (
 // resumeTime is how long a node gets to reopen a session on the backend's new tunnel before the session counts as disconnected.
 const resumeTime = time.Second
 
-// presence is what the handlers know of a session's connection. Any goroutine may read it.
+// presence holds the values behind Session.Connected and Session.HadGap. Any goroutine may read it.
 type presence struct {
 	connected atomic.Bool // from Join or Reconnect until Disconnect or Leave; only the room's worker changes it
 	gapDue    atomic.Bool // the client may have had a gap that Reconnect has not been told of
@@ -35,7 +35,8 @@ func (s *Session) setConnected(connected bool) bool {
 	return changed
 }
 
-// disconnect and reconnect run on the room's worker, for a session that has joined.
+// disconnect marks the session as disconnected, and calls Handlers.Disconnect if it was connected. Like reconnect, it runs on the room's
+// worker, for a session that has joined.
 func (s *Session) disconnect() {
 	changed := s.setConnected(false)
 	if changed {
@@ -55,7 +56,8 @@ func (s *Session) reconnect() {
 	}
 }
 
-// handleSilence runs on the room's worker when the client has stopped answering on a channel, or answers again.
+// handleSilence calls Handlers.Disconnect when the client has stopped answering on its current channel, and Handlers.Reconnect when it
+// answers again. It runs on the room's worker.
 func (s *Session) handleSilence(att *attachment, channel uint32, silent bool) {
 	s.room.mu.Lock()
 	current := s.isCurrent(att) && s.joined

@@ -14,13 +14,14 @@ type backendRegion struct {
 	configured bool   // name is BackendConfig.Region, and never changes
 	name       string // empty if the node has not reported a region
 
-	// The tunnel whose node has given the region.
+	// These describe the tunnel to the node whose region the backend has adopted.
 	remote    netip.AddrPort     // invalid before the first one
 	roundTrip time.Duration      // 0 until it is measured
 	source    *tunnel.Attachment // nil once it has ended
 }
 
-// apply sets the region of a registration at remote. roundTrip is the distance to that node, or 0 if it is unknown.
+// apply decides whether a registration at the node remote adopts that node's region, or states the backend's present one. roundTrip is the
+// distance to that node, or 0 if it is unknown.
 func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, roundTrip time.Duration) {
 	switch {
 	case r.configured:
@@ -37,12 +38,12 @@ func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, r
 	}
 }
 
-// take records a tunnel whose registration has asked for the node's region.
+// take adopts the region of a new tunnel's node, after the registration has asked for that.
 func (r *backendRegion) take(a *tunnel.Attachment, remote netip.AddrPort) {
 	*r = backendRegion{name: a.NodeRegion(), remote: remote, source: a}
 }
 
-// release drops the reference to a tunnel that has ended.
+// release drops the reference to a tunnel that has ended, and keeps its shortest round trip for the comparison with later nodes.
 func (r *backendRegion) release(a *tunnel.Attachment) {
 	if r.source == a {
 		r.roundTrip = a.LeastRTT()
@@ -50,7 +51,7 @@ func (r *backendRegion) release(a *tunnel.Attachment) {
 	}
 }
 
-// distance returns the round trip to the node that has given the region, or 0.
+// distance returns the round trip to the node whose region the backend has adopted, or 0.
 func (r *backendRegion) distance() time.Duration {
 	if r.source != nil {
 		return r.source.LeastRTT()

@@ -63,7 +63,7 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 	return x
 }
 
-// run returns the outcome, and the first handler that has failed or 0.
+// run takes the room's copy through Load, its ticks, Save and Gone. It returns the outcome, and the first failed handler or 0.
 func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
 	x.await(x.load)
 
@@ -160,7 +160,7 @@ func (x *rehearsal) end() {
 	}
 }
 
-// noteFailure replaces Handlers.Error, so that no failure is hidden.
+// noteFailure replaces Handlers.Error in the copy, so that each failure of a handler fails the rehearsal.
 func (x *rehearsal) noteFailure(_ *Room, f Failure) Recovery {
 	x.fail(handlerNumber(f.Handler), errPanic)
 	return Reload
@@ -187,7 +187,7 @@ func (x *rehearsal) fail(handler wire.Handler, err error) {
 	}
 }
 
-// addLoop is a stepping.Driver.
+// addLoop is a stepping.Driver. It collects the copy's calls of Room.Every, whose ticks the rehearsal then runs itself.
 func (x *rehearsal) addLoop(_ any, loop stepping.Loop) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

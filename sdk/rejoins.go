@@ -41,7 +41,7 @@ func (j *rejoins) expect(stored store.State) {
 	}
 }
 
-// start is called when the room is accepted.
+// start begins a loaded room's wait for its players, which lasts at most for wait. It is called when the room is accepted.
 func (j *rejoins) start(loaded bool, wait time.Duration) {
 	j.done = !loaded || !j.enabled
 	if j.done {
@@ -51,7 +51,7 @@ func (j *rejoins) start(loaded bool, wait time.Duration) {
 	j.check()
 }
 
-// joined is called after a client's Join handler.
+// joined removes a client's player from the missing ones after its Join handler. The last player's return ends the wait.
 func (j *rejoins) joined(client clientKey) {
 	if len(j.missing) > 0 {
 		delete(j.missing, playerOf(client))
@@ -68,7 +68,7 @@ func (j *rejoins) check() {
 // post queues an evRejoined, so that the joins that are already in the inbox run before the handler.
 func (j *rejoins) post() { j.worker.post(event{kind: evRejoined}) }
 
-// finish handles an evRejoined, and reports whether the handler must run now.
+// finish ends the wait for the players at an evRejoined, and reports whether Handlers.Rejoined must run now.
 func (j *rejoins) finish() (due bool) {
 	if j.done {
 		return false

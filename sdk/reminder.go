@@ -15,7 +15,7 @@ const (
 	// pinTimeout and pinRefusedPause are the times until an unanswered or a refused PinReminder is repeated.
 	pinTimeout      = 2 * time.Second
 	pinRefusedPause = 30 * time.Second
-	// reportDelay lets the changes of an alarm share an AlarmReport.
+	// reportDelay is how long a room waits before it reports its alarm's time, so that several changes share one AlarmReport.
 	reportDelay = 250 * time.Millisecond
 	// restTimeout is how long a shutdown waits for the rooms that restRooms has released.
 	restTimeout = time.Second
@@ -113,7 +113,8 @@ func (m *reminder) refused(reason string) {
 	}
 }
 
-// await blocks until the node has answered, or returns ErrGone if the room leaves first. It takes m.mu.
+// await asks for a reminder, and blocks until the node has pinned or refused it. It returns ErrGone if the room leaves first. It takes
+// m.mu.
 func (m *reminder) await() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -55,7 +55,8 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 	}
 }
 
-// tryNearer lets the seeker make a round, and registers at the node that it finds. Unless keepOld is true, the old tunnel must end.
+// tryNearer runs one round of the seeker's probes, and registers at the nearer node that it finds, if any. Unless keepOld is true, the old
+// tunnel must end.
 func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, retry *dialSchedule) (next *registered, keepOld bool) {
 	node, found := s.round(ctx)
 	if !found {
@@ -126,7 +127,8 @@ func hadNoEffect(err error) bool {
 	return ok && refusal.Code == wire.CodeRestart
 }
 
-// prepareReplacement must be called before the next tunnel is registered. That registration ends this tunnel, unless the node refuses it.
+// prepareReplacement makes this tunnel refuse new requests, and gives the open ones requestTime to finish. It must be called before the
+// next tunnel is registered, because that registration ends this tunnel, unless the node refuses it.
 //
 // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the
 // backend ignores its grants from the moment it sends the registration.

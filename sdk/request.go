@@ -352,7 +352,8 @@ func (q *request) awaitCommit() bool {
 	}
 }
 
-// commitDetached runs on the worker for awaitCommit. It sends an error to done if the room can never commit again.
+// commitDetached asks for an immediate commit of a detached handler's changes, and runs on the worker for awaitCommit. It sends nil to
+// done after the commit, or an error if the room can never commit again.
 func (q *request) commitDetached(done chan<- error) {
 	r := q.room
 	if r.stored.HasUnsavedDo() || r.deletion.isAsked() {

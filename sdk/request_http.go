@@ -57,7 +57,7 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 	return req.WithContext(context.WithValue(ctx, requestHeadKey{}, head))
 }
 
-// requestContext is the context of a request.
+// requestContext is a request in the role of the context.Context of its http.Request.
 type requestContext request
 
 // placeholderServer makes httputil.ReverseProxy abort a response that its server has cut off. Without a server in the context,

@@ -47,9 +47,9 @@ func (att *attachment) isStopping() bool {
 	return att.stopAt.Load() != nil || att.b.messagesStopped.Load()
 }
 
-// interrupt ends the requests that need no time to finish, or all requests, and reports whether none remains. The node repeats
-// a GET whose response has not begun, and the client reopens an event stream. Unless cut is set, the requests that have begun
-// count as ended, but continue for as long as their tunnel.
+// interrupt ends a room's requests that need no time to finish, and reports whether no request remains. Those are a GET whose response has
+// not begun, which the node repeats, and an event stream, which the client reopens. If all is set, no request gets time. Unless cut is set,
+// the requests that have begun only count as ended, and continue for as long as their tunnel.
 func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

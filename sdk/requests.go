@@ -174,8 +174,8 @@ func (q *request) closedByNode(code wire.Code, reason []byte) {
 	q.att.tun.CloseChannel(q.channel)
 }
 
-// begin reports whether the request's handler may run. Otherwise the request has ended, or waits for the end of its room or
-// tunnel, because the node would repeat it on this backend.
+// begin marks a waiting request as begun, and reports whether its handler may run. It returns false if the request has ended, the room is
+// leaving or the backend stops. Such a request stays open until its room or tunnel ends, because the node would repeat it on this backend.
 func (rs *roomRequests) begin(q *request) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

@@ -16,7 +16,8 @@ const maxBufferedResponse = 64 << 20
 
 var errResponseTooBig = errors.New("the response exceeds 64 MiB; use sdk.Detach to stream it")
 
-// droppedHeaders are removed because the framing is the node's job. WriteHeader restores Trailer if trailers can follow.
+// droppedHeaders are removed from a handler's response, because the framing is the node's job. WriteHeader restores Trailer if trailers
+// can follow.
 var droppedHeaders = map[string]bool{"Transfer-Encoding": true, "Trailer": true}
 
 // responseWriter behaves like the http.ResponseWriter of net/http's server. It buffers everything until streaming is set.

@@ -118,7 +118,7 @@ func (env *roomEnv) reportUnsaved() {
 
 func (env *roomEnv) hasLease() bool { return env.b.lease.Held() }
 
-// regainLease is like worker.awaitLease, but neither acknowledges nor commits meanwhile.
+// regainLease blocks until the backend has a lease or the room leaves. Unlike worker.awaitLease, it neither acknowledges nor commits.
 func (env *roomEnv) regainLease() {
 	defer env.beginStall(&stallLease)()
 	env.b.lease.Wait(env.life.ctx.Done())

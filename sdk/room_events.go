@@ -146,7 +146,7 @@ func (r *Room) callTimer(handler wire.Handler, f func()) {
 // callError runs Handlers.Error, which must be set.
 func (r *Room) callError(f Failure) Recovery { return r.handlers().Error(r, f) }
 
-// callSave runs Handlers.Save. A room without a store stays, even after a panic.
+// callSave runs Handlers.Save, and records a failure of a stored room. A room without a store is not given up, even after a panic.
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
 	err = r.failures.callWithoutRecovery(wire.HandlerSave, func() (err error) {
@@ -172,7 +172,8 @@ func (r *Room) callSave() (content []byte, err error) {
 	return content, err
 }
 
-// reportUnsavable is called when the room has been abandoned because it cannot be saved.
+// reportUnsavable tells the node that Handlers.Save is the cause of the room's end, and keeps the failure for the reloaded room's search.
+// It is called when the room has been abandoned because it cannot be saved.
 func (r *Room) reportUnsavable() {
 	r.trace.reportFailure(wire.HandlerSave)
 	r.unsavable.gaveUp()

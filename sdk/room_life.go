@@ -131,7 +131,7 @@ func (r *Room) Release() error {
 	return nil
 }
 
-// releaseInOrder leaves the release to the room's worker. The caller holds r.mu.
+// releaseInOrder ends the room's active phase, and queues the release behind its waiting events. The caller holds r.mu.
 func (r *Room) releaseInOrder() {
 	r.life.leave(phaseSaving)
 	r.worker.postLocked(event{kind: evRelease, att: r.att})

@@ -36,7 +36,7 @@ func nameOf(id wire.RoomID, text string) string {
 	return text
 }
 
-// get returns the room's name, or "". Until the name is settled, it returns the offered name.
+// get returns the room's name, or "". Until the name is settled, it returns the first name that a caller has brought.
 func (n *roomName) get() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

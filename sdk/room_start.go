@@ -51,7 +51,7 @@ func (r *Room) checkLoader() {
 	}
 }
 
-// isNew reports whether the store lacks the room, and gets it only once the room has accepted a caller.
+// isNew reports whether the room is not in the store and has accepted no caller yet. Such a room is stored only once it accepts one.
 func (r *Room) isNew() bool {
 	return r.stored != nil && r.expiry.unwanted.Load() && r.stored.Saved() == nil
 }

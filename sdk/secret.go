@@ -75,13 +75,13 @@ func newSecretSearch(text Secret, readings secretReadings) secretSearch {
 	return secretSearch{text: text, left: slices.Concat(readings[1:], readings[:1])}
 }
 
-// apply puts the current reading into a registration.
+// apply puts the reading of the secret that is being tried into a registration. Only the last reading may create an app.
 func (s *secretSearch) apply(reg *tunnel.Registration) {
 	reg.Secret = s.left[0]
 	reg.ExistingApp = len(s.left) > 1
 }
 
-// advance moves to the next reading if a node has rejected the current one, and reports whether it did so.
+// advance moves to the secret's next reading if the node knows no app for the current one, and reports whether it did so.
 func (s *secretSearch) advance(err error) bool {
 	if code, ok := errors.AsType[*tunnel.CodeError](err); !ok || code.Code != wire.CodeUnknownApp || len(s.left) == 1 {
 		return false

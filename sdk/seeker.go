@@ -66,14 +66,15 @@ type seeker struct {
 	postponed   loglimit.Limiter        // for the warning that requests prevent a move
 }
 
-// start plans the first round.
+// start schedules the first round of probes, and chooses how long a node must be ready before the backend moves there.
 func (s *seeker) start() {
 	s.timer = time.NewTimer(homing.FirstDelay())
 	s.wait = homing.DrawWait(s.returnWait)
 	s.postponed.Interval = postponedLogInterval
 }
 
-// stop must be called when the tunnel has ended.
+// stop ends the search for a nearer node, and must be called when the tunnel has ended. It tells returnWait whether the backend has moved
+// or has lost the tunnel.
 func (s *seeker) stop() {
 	s.timer.Stop()
 	s.region.release(s.old.tun)

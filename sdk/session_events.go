@@ -284,7 +284,8 @@ func (s *Session) withhold(e *event, payload []byte) {
 	}
 }
 
-// handleWithheld handles the withheld messages if the event end means that the client has left for good.
+// handleWithheld passes the messages that arrived after StopMessages to Handlers.Message after all, if the closing event end means that
+// the client has left for good. Nobody would resend them.
 func (s *Session) handleWithheld(end *event) {
 	if len(s.withheld) == 0 || end.mayResume {
 		return

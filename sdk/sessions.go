@@ -42,7 +42,7 @@ func (ss *roomSessions) remove(s *Session) (removed bool) {
 	return true
 }
 
-// dropAll is called when the room is gone.
+// dropAll forgets all sessions of a room that is gone, and subtracts them from the backend's total.
 func (ss *roomSessions) dropAll() {
 	ss.total.Add(-int64(len(ss.open)))
 	ss.open = nil

@@ -49,7 +49,7 @@ type stalls struct {
 	log      stallLog
 }
 
-// stall is the time in which a room has at least one wait.
+// stall records a period in which the SDK blocks a room without a break: its start, its causes, and what the node was told of it.
 type stall struct {
 	since  time.Time     // the start of the first wait
 	causes []*stallCause // oldest first
@@ -57,8 +57,8 @@ type stall struct {
 	toldOn *attachment   // the tunnel that knows of told, or nil
 }
 
-// cause returns the cause to report: the oldest one with the same reason as the newest. The wait for one commit thus does not hide why the
-// room needs that commit.
+// cause returns the cause to report: the oldest one with the same reason as the newest. If a room waits for a commit in the course of a
+// longer wait, the report thus names the longer wait, which says why the room needs the commit.
 func (st *stall) cause() *stallCause {
 	reason := st.causes[len(st.causes)-1].reason
 	return st.causes[slices.IndexFunc(st.causes, func(c *stallCause) bool { return c.reason == reason })]

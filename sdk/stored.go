@@ -58,7 +58,7 @@ func (c committedRoom) Committed(state *store.State) {
 	c.room.postSender.recordCommit(state.Outbox)
 }
 
-// roomContent implements commit.Content.
+// roomContent implements commit.Content: it collects a room's bytes, name, alarm, posts and players for a checkpoint.
 type roomContent struct{ room *Room }
 
 func (c roomContent) DeferAcks() {
@@ -100,12 +100,12 @@ func (c roomContent) Clients() map[clientKey]bool {
 	return clients
 }
 
-// sender implements commit.Message.Sender.
+// sender implements commit.Message.Sender, which tells package commit whether a message's client uses UDP.
 type sender struct{ session *Session }
 
 func (s sender) UsesUDP() bool { return s.session.Info().Transport == "udp" }
 
-// message describes e for commit.Commits.Pause.
+// message returns the client and the size of a message event, for commit.Commits.Pause. Any other event gives the zero value.
 func (e *event) message() commit.Message {
 	if e.kind != evData {
 		return commit.Message{}

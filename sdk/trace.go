@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// A room stops announcing its calls once the announcements have taken 1/traceShare of the trace's duration.
+	// A room stops announcing its handlers' calls to the node once that has taken 1/traceShare of the trace's duration.
 	traceShare = 60
 	// minTraceCost is the minimum that an announcement is charged, which limits the number of announced calls in a trace.
 	minTraceCost = 500 * time.Microsecond
@@ -102,7 +102,8 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	}
 }
 
-// weigh reports whether a call must be announced at any cost, and whether the allowance covers it. It ends a trace whose time has passed.
+// weigh reports whether a handler's call must be announced to the node at any cost, and whether the trace has time left for an optional
+// announcement. It ends a trace whose time has passed.
 func (t *roomTrace) weigh(handler wire.Handler, from clientKey, index uint64) (isEssential, isAffordable bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

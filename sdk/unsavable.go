@@ -77,7 +77,7 @@ func (u *unsavableSearch) start() {
 	}
 }
 
-// watches reports whether the room must pass an event to watch.
+// watches reports whether the search is running and e may be what makes Save fail. The room must then pass e to watch.
 func (u *unsavableSearch) watches(e *event) bool {
 	if !u.searches || u.cause != nil || u.life.age() >= unsavableSearchTime {
 		return false
@@ -85,7 +85,7 @@ func (u *unsavableSearch) watches(e *event) bool {
 	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest || e.kind == evPost
 }
 
-// watch lets handle run an event between two checkpoints.
+// watch calls handle between two checkpoints. It records the event as the cause if Save works before the event, and fails after it.
 func (u *unsavableSearch) watch(e *event, handle func()) {
 	u.timeInbox()
 	u.stored.Changed(commit.Plain) // an earlier checkpoint would not show that Save works now
@@ -140,7 +140,8 @@ func (u *unsavableSearch) saveFailed() {
 	}
 }
 
-// gaveUp is called when the room has been abandoned because it cannot be saved.
+// gaveUp is called when the room has been abandoned because it cannot be saved. It makes the reloaded room skip the event that is the
+// cause, if one was found, and makes the backend remember the failure.
 func (u *unsavableSearch) gaveUp() {
 	if u.cause != nil {
 		u.skip(u.cause)

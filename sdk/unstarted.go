@@ -17,13 +17,14 @@ import (
 // a new room, and a process may take minutes to start. Any other backend returns an error from NewRoom or Load.
 
 const (
-	// verdictTimeout exceeds the time that a node may take for the move.
+	// verdictTimeout limits a room's wait for the node to move it or to say that it stays. It exceeds the time that a node may take.
 	verdictTimeout = 40 * time.Second
 	// noteTTL is how long a backend keeps the note of a room that does not arrive.
 	noteTTL = time.Minute
 )
 
-// startNote is what a room takes along to its next backend. It travels as a line of JSON, followed by the data.
+// startNote tells a room's next backend which backends have already tried the room, and how long it has waited. It travels as a line of
+// JSON, followed by the data.
 type startNote struct {
 	Name   []byte        // of the room, or empty
 	Tried  wire.Backends // the backends that have had the room
@@ -187,7 +188,7 @@ func (s *lateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
 	return r.life.ctx.Err() != nil
 }
 
-// visit records that a backend gives the room up now.
+// visit adds a backend that gives the room up now to the note, together with the time that the room has waited there.
 func (n *startNote) visit(backend wire.BackendID, hasFailed bool) {
 	n.Tried = append(n.Tried, backend)
 	if hasFailed {

@@ -214,7 +214,7 @@ func (u *upload) fail(err error) {
 	chans.Wake(u.changed)
 }
 
-// uploadAcks plans one Ack for each quarter of wire.RequestWindow.
+// uploadAcks decides when the node gets an Ack for an upload: each time the handler has read a quarter of wire.RequestWindow.
 type uploadAcks struct {
 	seq     uint64 // of the last message
 	cost    int    // of the messages after the last planned Ack

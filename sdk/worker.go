@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// dispatcher is what a worker needs of its room.
+// dispatcher is the room to which a worker passes each event.
 type dispatcher interface {
 	dispatch(e *event, payload []byte)
 	isNew() bool
@@ -123,7 +123,8 @@ func (w *worker) prepare(next *event) {
 	w.awaitLease()
 }
 
-// beginTask records in the trace that a function starts which no client has caused. It reports whether the room may still run the function.
+// beginTask announces a function that no client has caused to the room's crash trace, as a call of Do. It reports whether the room is
+// still active, and so may run the function.
 func (w *worker) beginTask() (active bool) {
 	w.trace.begin(wire.HandlerDo, clientKey{}, 0)
 	return w.inPhase(phaseActive)

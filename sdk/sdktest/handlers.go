@@ -32,7 +32,7 @@ func (b *backend) handlersOf(r *sdk.Room) sdk.Handlers {
 	return b.handlers.Kinds[r.Kind()]
 }
 
-// savesRooms reports whether any of the handlers is Save.
+// savesRooms reports whether h or one of its kinds has a Save handler.
 func savesRooms(h sdk.Handlers) bool {
 	return h.Save != nil || slices.ContainsFunc(slices.Collect(maps.Values(h.Kinds)), savesRooms)
 }

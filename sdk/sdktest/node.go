@@ -22,7 +22,7 @@ import (
 
 const pollInterval = 5 * time.Millisecond
 
-// ports is a part of the node's --ports-file.
+// ports has the addresses on which the test's node listens, as read from its --ports-file.
 type ports struct{ Client, Tunnel, TCP, Admin []string }
 
 // awaitNoTunnel returns when the node has noticed the end of all tunnels of an app.

@@ -52,7 +52,7 @@ func (a *App) Tick(room string, n int) (ticks int) {
 	return ticks
 }
 
-// gameLoop is a call of Room.Every under Config.ManualTicks.
+// gameLoop is a call of Room.Every under Config.ManualTicks, whose ticks only App.Tick runs.
 type gameLoop struct {
 	stepping.Loop
 	waited time.Duration // the room's time since the loop was last due; only gameLoops.tick uses it
@@ -74,7 +74,7 @@ func (loops gameLoops) tick() {
 	}
 }
 
-// takeOverLoop is the backend's stepping.Driver.
+// takeOverLoop is the backend's stepping.Driver. It records each new call of Room.Every, so that App.Tick can run its ticks.
 func (b *backend) takeOverLoop(room any, loop stepping.Loop) {
 	r := room.(*sdk.Room)
 	b.journal.update(func() { b.loops[r] = append(b.loops[r], &gameLoop{Loop: loop}) })

@@ -10,7 +10,7 @@ import (
 // This file encodes Request.Caller and Request.Time. They form a table, which is the response of an extra request at the start of
 // the list. An SDK of version 0.3.0 takes that for the oldest key, and so drops it before any request that it describes.
 
-// callerRowSize covers the caller and the time.
+// callerRowSize is the encoded size of one request's Caller and Time.
 const callerRowSize = 8 + 4
 
 // callersKey is the key of the extra request.

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// tombstoneContent distinguishes a deleted room from one without a commit.
+// tombstoneContent is the content of the record that a deletion leaves. It distinguishes a deleted room from one without a commit.
 const tombstoneContent = "deleted"
 
 var errDeleted = errors.New("the room was deleted; open it again")
@@ -28,7 +28,7 @@ func (r Remains) with(content []byte) State {
 	return State{Content: content, Requests: r.Requests, Outbox: r.Outbox, Senders: r.Senders, Kind: r.Kind}
 }
 
-// deletion is the progress of [Writer.Delete].
+// deletion records how far [Writer.Delete] has got, so that another call can continue after an error.
 type deletion struct {
 	started   bool
 	committed bool     // the tombstone is in the store

@@ -41,7 +41,7 @@ const (
 	// silentAfter is how long a connection must have kept a statement waiting in vain to count as dead. It is below the time after
 	// which a backend gives up a check of its store.
 	silentAfter = 5 * time.Second
-	// discardTimeout ends the ping with which a driver may hand out an idle connection.
+	// discardTimeout limits discardIdle's wait for each idle connection, because a driver may ping a connection before it hands it out.
 	discardTimeout = 10 * time.Millisecond
 )
 

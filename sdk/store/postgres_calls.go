@@ -17,13 +17,14 @@ const (
 	// callsSQL makes the prefix a column, so that the planner looks up whole keys and never scans a prefix.
 	callsSQL = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
 		AS c (number int, op text, folder text, name text, other text, start int, size int)`
-	// lookupsSQL negates the number of a read whose file has more than $3 bytes.
+	// lookupsSQL runs reads and listings. For a file of more than $3 bytes, it returns only the negated number of the call.
 	lookupsSQL = `WITH "Calls" AS (` + callsSQL + `)
 		SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
 		FROM "Calls" c JOIN {table} f USING (prefix, folder, name) WHERE c.op = 'read'
 		UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
 		FROM "Calls" c JOIN {table} f USING (prefix, folder) WHERE c.op = 'list'` + onPrimarySQL
-	// writesSQL may have a limit for its waits in $3, and has the content of all new files in $4. It returns a row for each new file.
+	// writesSQL runs creates and deletes. $3 is an optional lock timeout, and $4 has the content of all new files. The result has a row for
+	// each new file.
 	writesSQL = `WITH "Calls" AS (` + callsSQL + `
 			WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), current_setting('lock_timeout')), true) <> ''),
 		"Deleted" AS (DELETE FROM {table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
@@ -31,7 +32,8 @@ const (
 		SELECT prefix, folder, name, substring($4::bytea FROM start + 1 FOR size) FROM "Calls" WHERE op = 'create'
 		ON CONFLICT (prefix, folder, name) DO NOTHING
 		RETURNING (SELECT int4send(c.number) || coalesce({peek}, '') FROM "Calls" c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`
-	// peekSQL runs after its row's insert, but in the snapshot from the statement's start. Only xmax shows a deletion since then.
+	// peekSQL reads a second file for a create. It runs after the create's insert, but in the snapshot from the statement's start, so only
+	// the column xmax shows whether that file was deleted since.
 	peekSQL = `(SELECT f.data FROM {table} f WHERE (f.prefix, f.folder, f.name) = (created.prefix, created.folder, c.other) AND f.xmax = '0')`
 )
 
@@ -53,7 +55,7 @@ var (
 	errBadAnswer = errors.New("the database has answered a call that was not made; check its driver and proxy")
 )
 
-// call is one call of a method of Postgres.
+// call describes one Create, Read, List or Delete of a Postgres bucket, so that several can share a statement.
 type call struct {
 	op, folder, name string
 	data             []byte // of a new file
@@ -62,7 +64,7 @@ type call struct {
 
 func (c call) writes() bool { return c.op == opCreate || c.op == opDelete }
 
-// answer is the result of a call.
+// answer holds the values or the error that the database has returned for one call.
 type answer struct {
 	values   [][]byte // the names of a listing, the file of a read, or what a successful create has peeked at
 	tooLarge bool     // a read must be repeated in a statement of its own

@@ -20,7 +20,7 @@ type statementQueue struct {
 	lastTook    atomic.Int64 // the duration of the last statement that has succeeded
 }
 
-// queueKey includes the size, because a program may change its pool's limit.
+// queueKey identifies the statementQueue of a pool. It includes the pool's size, because a program may change that limit.
 type queueKey struct {
 	db   *sql.DB
 	size int

@@ -44,9 +44,9 @@ type Sender struct {
 }
 
 const (
-	// outboxSize covers the last counter and the length of the name.
+	// outboxSize is the encoded size of an outbox's last counter and of the length of its name.
 	outboxSize = 8 + 1
-	// senderSize covers the room, the number, the arrival and the outcome.
+	// senderSize is the encoded size of a Sender: its room, number, arrival and outcome.
 	senderSize = 8 + 16 + 8 + 1
 )
 

@@ -49,9 +49,9 @@ const (
 	magicSections = "TRS2"
 	kindSeal      = 1
 	kindState     = 2
-	// headerSize covers the magic, the kind, the epoch and the base.
+	// headerSize is the size of a record's header: the magic, the kind, the epoch and the base.
 	headerSize = 4 + 1 + 8 + 8
-	// messageSize covers the client ID, the number and the length of the user ID.
+	// messageSize is the encoded size of a Message without its user ID: the client ID, the number and the user ID's length.
 	messageSize = 16 + 8 + 2
 	maxRecord   = 64 << 20
 )

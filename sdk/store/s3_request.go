@@ -25,8 +25,8 @@ import (
 
 const (
 	defaultDeadline = 10 * time.Second
-	// responseTimeout leaves time for a second attempt if a connection has died silently. It grows with each attempt, and
-	// by uploadPerByte, because the kernel may still be sending the body.
+	// responseTimeout limits the wait for a response, and leaves time for a second attempt if a connection has died silently. It grows with
+	// each attempt, and by uploadPerByte for each byte of the body, because the kernel may still be sending the body.
 	responseTimeout = 4 * time.Second
 	uploadPerByte   = 10 * time.Microsecond
 	// The pauses between attempts add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key.

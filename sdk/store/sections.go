@@ -58,11 +58,11 @@ const (
 )
 
 const (
-	// alarmSize covers the time and the retries.
+	// alarmSize is the encoded size of an Alarm: its time and its retries.
 	alarmSize = 8 + 1
-	// requestSize covers the hashes, the status and the length of the response.
+	// requestSize is the encoded size of a Request without its response: the hashes, the status and the response's length.
 	requestSize = 16 + 16 + 2 + 4
-	// sectionHeaderSize covers the tag and the length.
+	// sectionHeaderSize is the encoded size of a section's tag and length.
 	sectionHeaderSize = 1 + 4
 )
 

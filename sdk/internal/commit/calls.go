@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// callKind is a method of store.Bucket.
+// callKind says which method of store.Bucket a call uses: Create, Read, List or Delete.
 type callKind int
 
 const (
@@ -19,7 +19,8 @@ const (
 	callKinds
 )
 
-// isAnswer reports whether the bucket has served a call that returned err. An existing file for Create and a missing one for Read count.
+// isAnswer reports whether the result err shows that the bucket works. Besides success, that is true for a Create that finds an existing
+// file, and for a Read that finds none.
 func (k callKind) isAnswer(err error) bool {
 	return err == nil || k == callCreate && errors.Is(err, fs.ErrExist) || k == callRead && errors.Is(err, fs.ErrNotExist)
 }

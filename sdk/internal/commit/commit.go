@@ -140,7 +140,7 @@ const (
 	WaitLead                // a client has sent too much that is not committed
 )
 
-// Status is what a Committer must know of its room's life.
+// Status tells a Committer whether its room is active, gone, being deleted or still without an accepted caller.
 type Status struct {
 	Active   bool // the room is loaded, and has not begun to leave
 	Gone     bool // the room was evicted
@@ -148,7 +148,7 @@ type Status struct {
 	Unwanted bool // the room has accepted no one, so it needs no first commit
 }
 
-// Room is a room as its Committer sees it.
+// Room is the interface through which a Committer asks its room for its status, wakes it, and reports the results of commits.
 type Room interface {
 	Status() Status
 	// HasTicks reports whether the room has a game loop. Unlike Status, it is called for each message, and takes no lock.
@@ -174,8 +174,8 @@ type Room interface {
 
 // Content supplies the parts of a checkpoint.
 type Content interface {
-	// DeferAcks passes the acknowledgements of the handled messages to After, and the open calls of sdk.Room.Committed to Confirm, so
-	// that the checkpoint confirms them.
+	// DeferAcks makes the acknowledgements of the handled messages wait for this checkpoint's commit, by passing them to After. It passes
+	// the open calls of sdk.Room.Committed to Confirm in the same way.
 	DeferAcks()
 	// Save returns the application's bytes. The room may go on changing them.
 	Save() ([]byte, error)

@@ -137,7 +137,7 @@ func New(cfg Config) *Committer {
 	}
 }
 
-// Purpose says why a room is opened.
+// Purpose says whether a room is opened in the store for its creation, for waiting clients or for a wake.
 type Purpose uint8
 
 const (

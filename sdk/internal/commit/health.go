@@ -60,7 +60,8 @@ func (h *storeHealth) get() Health {
 	return Failed
 }
 
-// setDoubt begins or ends the wait of doubtAfter.
+// setDoubt(true) marks the start of a check that the node has requested of an idle backend. The health becomes Degraded if
+// setDoubt(false) does not follow within doubtAfter.
 func (h *storeHealth) setDoubt(doubts bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -15,7 +15,7 @@ const (
 	MaxKeptResponse  = 16 << 10
 	maxKeys          = 4096
 	maxKeptResponses = 256 << 10
-	// promptRetry is the age up to which a key is recent.
+	// promptRetry is the age up to which an idempotency key counts as recent. Recent keys outlive their room's deletion.
 	promptRetry = 10 * time.Minute
 	// dropsPerKey is how many keys may be dropped for each new one. It exceeds one, so that a list beyond its limit shrinks again.
 	dropsPerKey = 2

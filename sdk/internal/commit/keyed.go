@@ -23,7 +23,7 @@ func (k *keyedRequests) find(key [16]byte) *store.Request {
 	return nil
 }
 
-// list moves the n oldest added requests to the listed ones, and drops what no longer fits.
+// list moves the n oldest requests of k.added to k.listed, which commits store, and drops the keys and responses that no longer fit.
 func (k *keyedRequests) list(n int) {
 	if n > 0 {
 		k.listed = addKeys(k.listed, k.added[:n])
@@ -46,5 +46,5 @@ func (k *keyedRequests) recent() (recent []store.Request) {
 	return recent
 }
 
-// forgetOld keeps only the recent keys. Nothing may have been added.
+// forgetOld keeps only the keys that outlive the room's deletion. k.added must be empty.
 func (k *keyedRequests) forgetOld() { k.listed = k.recent() }

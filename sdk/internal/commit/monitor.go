@@ -66,12 +66,12 @@ type StoreMonitor struct {
 	checkFile string // owned by Run; checks share a file until one has deleted it, so that a failing store does not fill up
 }
 
-// checkCall is a call of a check that waits for its result.
+// checkCall describes a bucket call that a check of the store has made, and whose result is still outstanding.
 type checkCall struct {
 	kind  callKind
 	start time.Time
-	// progressAt is when a room's call has last succeeded that shows the store to be working through its queue. Such a call is of the
-	// same kind as the check's, or has begun earlier, and so was ahead in the queue for a connection.
+	// progressAt is the last time that a room's call has shown the store to be working through its queue. A successful call shows that if
+	// it is of the same kind as the check's, or has begun earlier, and so was ahead in the queue for a connection.
 	progressAt time.Time
 }
 

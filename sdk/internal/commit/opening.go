@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// openingBucket is the store.Bucket with which a room is opened. It avoids two sequential calls, each of which is a round trip to a
-// distant store. It is not safe for concurrent use.
+// openingBucket is the store.Bucket with which a room is opened. It saves two round trips to a distant store: it checks the store's ID
+// during a listing, and can answer a listing from memory. It is not safe for concurrent use.
 type openingBucket struct {
 	*cleaner
 	// confirm, unless it is nil, checks the store's ID concurrently with each listing.

@@ -77,7 +77,8 @@ func (s *commitSchedule) ticked(late time.Duration) {
 // left records the end of a session. Nobody would resend its messages after a crash.
 func (s *commitSchedule) left(client ClientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
 
-// lead returns the size of a client's uncommitted messages with one more of the given size. It returns 0 if that one would be alone.
+// lead returns how many uncommitted bytes a client would have after one more message of the given size. It returns 0 if the client has no
+// uncommitted message so far.
 func (s *commitSchedule) lead(client ClientKey, size int) int {
 	earlier := s.committing[client] + s.unsaved[client]
 	if earlier == 0 {
@@ -102,7 +103,7 @@ func (s *commitSchedule) started(now time.Time) {
 	}
 }
 
-// clear forgets the reasons for a commit.
+// clear forgets the changes and the waiting clients that have made a commit due.
 func (s *commitSchedule) clear() {
 	s.urgent = false
 	s.awaited = false

@@ -156,7 +156,7 @@ func sameRoom(a, b *store.State) bool {
 		slices.Equal(a.Connected, b.Connected) && (a.Connected == nil) == (b.Connected == nil)
 }
 
-// recordCommit is called when a commit has succeeded.
+// recordCommit marks the changes of a successful commit as saved. If the commit has written a state, the room remembers that state.
 func (st *storedRoom) recordCommit(c *commit) {
 	if c.writes {
 		st.committed = c.state

@@ -11,13 +11,13 @@ import (
 
 // sdk/js/backend/network/nodes.js has the same rules.
 const (
-	// headStart is how long a configured address is dialed alone.
+	// headStart is how long a configured address is dialed before the learned nodes are tried too.
 	headStart = 250 * time.Millisecond
-	// avoidWait is how long a connection to an avoided node waits for a better one.
+	// avoidWait is how long a dial that has reached an avoided node waits for a connection to another node. See Nodes.Avoid.
 	avoidWait = 500 * time.Millisecond
 	// searchStagger is the time after which a search also dials its next address.
 	searchStagger = 150 * time.Millisecond
-	// avoidedStagger replaces searchStagger before the first avoided address.
+	// avoidedStagger replaces searchStagger before a search dials the first address that was passed to Nodes.Avoid.
 	avoidedStagger = time.Second
 	searchTimeout  = 3 * time.Second
 	// unclaimedTimeout is how long a search keeps a connection that no dial takes. A node closes a silent connection after 5 seconds.
@@ -30,7 +30,7 @@ type Endpoint interface {
 	Close() error
 }
 
-// Result is the result of a dial.
+// Result has the connection or the error of a dial, and says which address has answered and how fast.
 type Result[T Endpoint] struct {
 	Conn T // open if Err is nil
 	Err  error
@@ -98,7 +98,7 @@ func (n *Nodes[T]) Forget(addr netip.AddrPort) {
 	n.avoided = without(n.avoided, addr)
 }
 
-// Avoid makes later dials prefer other nodes.
+// Avoid makes later dials prefer other nodes to the learned address addr, until Accepted is called.
 func (n *Nodes[T]) Avoid(addr netip.AddrPort) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -107,7 +107,7 @@ func (n *Nodes[T]) Avoid(addr netip.AddrPort) {
 	}
 }
 
-// Accepted records that a node has accepted the SDK.
+// Accepted records that a node has accepted the SDK. It cancels the search for a learned node, and no node is avoided any more.
 func (n *Nodes[T]) Accepted() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -217,8 +217,8 @@ func (n *Nodes[T]) awaitSearch(ctx context.Context, reachedAvoided bool) (d Resu
 	return d, ok
 }
 
-// beginWait returns how long a dial waits for the search. Only one dial waits for each search. No dial waits after a connection has
-// merely broken, when no node is avoided and no connection of a search was missed.
+// beginWait returns how long a dial waits for the search to connect to a learned node. Only one dial waits for each search. The wait is 0
+// after a connection has merely broken: no node is avoided then, and no search has found a connection that no dial took.
 func (n *Nodes[T]) beginWait(reachedAvoided bool) (wait time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

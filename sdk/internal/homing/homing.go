@@ -19,10 +19,10 @@ const (
 	// Interval is the time between two rounds of probes, and the timeout of a probe.
 	Interval = 2 * time.Second
 
-	// A node must have been ready for steadyTime and a random part of spread, so that SDKs do not return all at once.
+	// An SDK returns to a node once it has been ready for steadyTime and a random part of spread, so that SDKs do not return all at once.
 	steadyTime = 7 * time.Second
 	spread     = 4 * time.Second
-	// Each setback doubles steadyTime, up to maxSteadyTime.
+	// Each setback, which is a return to a nearer node that fails or does not last, doubles steadyTime, up to maxSteadyTime.
 	maxSteadyTime = 32 * steadyTime
 	// LastingTime is how long the connection after a return must last. If it ends sooner, that counts as a setback.
 	LastingTime = 2 * time.Minute
@@ -31,7 +31,8 @@ const (
 // Nearer reports whether the round trip a is so much shorter than b that a move is worthwhile.
 func Nearer(a, b time.Duration) bool { return b-a > max(Near, b/5) }
 
-// FirstDelay returns the time from a connection's start to its first round. It is random, because SDKs lose a node together.
+// FirstDelay returns the time from a connection's start to its first round of probes. It is random, because many SDKs lose a node at the
+// same moment.
 func FirstDelay() time.Duration { return Interval/2 + rand.N(Interval) }
 
 // NewWait returns the wait that keeps an SDK from following a node that flaps. The SDK keeps it across its connections.

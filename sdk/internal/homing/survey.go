@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// samples is the number of probes whose shortest round trip counts, so that slow answers do not make a node look far.
+	// A node's distance is the shortest round trip among this number of probes, so that slow answers do not make the node look far.
 	samples = 8
-	// enoughSamples is the number of probes after which a node that has always been ready is plainly far.
+	// enoughSamples is the number of probes that IsPlainlyFar requires before it calls a node far.
 	enoughSamples = 3
 	// A node that is no nearer, or not ready, is probed again after a fraction of the time that it has been in that state. A busy node
 	// looks far too, so the first pauses are short.

@@ -60,12 +60,13 @@ func (l *Senders) Check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool,
 	return false, wire.PostHandled
 }
 
-// Record makes a post its sender's last one.
+// Record stores a post's number and outcome as the last of its sender, so that Check recognizes a duplicate.
 func (l *Senders) Record(sender wire.RoomID, post *wire.BatchedPost, outcome wire.PostOutcome, now time.Time) {
 	l.renew(store.Sender{Room: sender, Last: post.Number, Outcome: outcome}, post, now)
 }
 
-// Expect keeps the sender of a post in the list, because the post will be sent again. Otherwise the horizon could pass that post meanwhile.
+// Expect keeps the sender of a post in the list, because the post will be sent again. If the sender were forgotten meanwhile, Check could
+// refuse that post as too old.
 func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Time) {
 	entry := store.Sender{Room: sender, Last: wire.PostNumber{Epoch: post.Number.Epoch, Counter: post.Number.Counter - 1}}
 	if i := l.index(sender); i >= 0 {
@@ -75,7 +76,7 @@ func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Ti
 }
 
 // renew moves a sender's entry to the end of the list. If the sender's clock is ahead, the post's own time counts as the arrival, so that
-// the horizon will cover the post.
+// Check refuses a duplicate as too old once the sender is forgotten.
 func (l *Senders) renew(entry store.Sender, post *wire.BatchedPost, now time.Time) {
 	if l.shared {
 		l.list = slices.Clone(l.list)
