@@ -41,7 +41,7 @@ type roomCreator struct {
 	lobbies *lobbyStore
 }
 
-// newRoom is the row that one try has committed.
+// newRoom is the row that one try of a create has committed, with the room's app.
 type newRoom struct {
 	placement.Placed
 	app wire.AppID

@@ -24,7 +24,7 @@ const (
 var (
 	errRefused  = api.RefusedError{Code: wire.CodeTryLater}
 	errNoTunnel = errors.New("backend has no tunnel")
-	// errEnded and errSilent mean that the backend may have received the create.
+	// errEnded and errSilent are the failures of a try that the backend may have received, but has not answered.
 	errEnded  = fmt.Errorf("%w any more", errNoTunnel)
 	errSilent = api.RefusedError{Code: wire.CodeTryLater, Reason: "The app's backend has not answered in time. Try again later, or see the backend's log."}
 )
@@ -98,8 +98,8 @@ func (f *createFailures) add(backend wire.BackendID, err error) error {
 	return nil
 }
 
-// addAgent records an agent's refusal, and returns what add should return. Only a leader below placement.CreatorsLevel chooses the same
-// agent twice.
+// addAgent records an agent's refusal. It returns nil if the create should try another backend, or the create's error once too many
+// agents have refused or one has refused twice. Only a leader below placement.CreatorsLevel chooses the same agent twice.
 func (f *createFailures) addAgent(agent wire.BackendID) error {
 	if slices.Contains(f.refusedBy, agent) {
 		return f.cause

@@ -28,7 +28,8 @@ func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 }
 
 // Strands reports whether a room's clients get no answers on this node until it is back in its cluster, because its lease has expired.
-// If peerIsRenewed is set, a backend that has lost its tunnel here has probably registered at a peer, which this node cannot learn.
+// With peerIsRenewed, it also reports true if the room's backend has lost its tunnel here. That backend has probably registered at a peer,
+// which this node cannot learn.
 func (r *Router) Strands(app wire.AppID, id wire.RoomID, peerIsRenewed bool) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	hasLeft := row.Placed() && row.Node == r.env.Node && r.owner.Tunnel(row.Backend) == nil

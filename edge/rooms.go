@@ -14,7 +14,7 @@ import (
 
 // This file has the Router's methods that the node's APIs call for single rooms. Each delegates to the part that has the state.
 
-// ReasonOtherStore explains why a room waits although its app has backends.
+// ReasonOtherStore says that a room waits because none of its app's backends has the room's store.
 const ReasonOtherStore = room.ReasonOtherStore
 
 // CheckBan returns an [api.BanError] if the user is banned from the app.

@@ -76,14 +76,14 @@ type Deps struct {
 	StartTargets owner.StartTargets
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *memory.Budget
-	// Slots, if set, lets only a few held clients continue at a time.
+	// Slots, if set, limits how many clients continue at once after they have waited for a backend.
 	Slots *overload.Slots
 }
 
-// ProcessReport is the argument of Deps.OnProcess.
+// ProcessReport is what an agent has reported about a room's process. Deps.OnProcess receives it.
 type ProcessReport = owner.ProcessReport
 
-// Hold is the argument of Deps.OnHold.
+// Hold describes the start or the end of a room's wait for its backend. Deps.OnHold receives it.
 type Hold = room.Hold
 
 // Router is the data plane of one node. It implements api.Rooms and is safe for concurrent use.

@@ -154,10 +154,11 @@ func (c *changedBackends) take() map[wire.BackendID]wire.AppID {
 	return apps
 }
 
-// waitCheckInterval is shorter than room.WaitNoticeDelay, so that a wait seen by only one check reaches no client.
+// waitCheckInterval is the period of watchWaits. It is below room.WaitNoticeDelay, so a wait seen by only one check reaches no client.
 const waitCheckInterval = 250 * time.Millisecond
 
-// watchWaits finds the waits that begin without an event: a backend falls silent, or this node's lease expires.
+// watchWaits tells rooms and peers why rooms wait. It polls, because some waits begin without an event: a backend falls silent, or this
+// node's lease expires.
 func (r *Router) watchWaits(ctx context.Context) {
 	for hadLease := true; chans.Sleep(ctx, waitCheckInterval); {
 		r.env.CallWithRecover(func() { r.owner.ReportWaits(r.bridge.AnnounceWait) })

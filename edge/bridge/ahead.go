@@ -46,7 +46,8 @@ func (a *linksAhead) backendChanged(entry *placement.Backend) {
 
 func (a *linksAhead) peersChanged() { a.isOutdated.Store(true) }
 
-// sweep opens each backend's link to its owner node, and to the nodes at which it may attach next.
+// sweep opens the link that each live backend needs at its owner node. Up to maxStandbyPeers, it also opens that link to all peers in
+// other regions, where the backend may attach next.
 func (a *linksAhead) sweep() {
 	wasOutdated := a.isOutdated.Swap(false)
 	if !wasOutdated && time.Since(a.openedAt) < aheadInterval {

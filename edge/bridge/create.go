@@ -101,8 +101,8 @@ func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 	t.Create(rr.id, rr.epoch, *q.creator, q.payload, rr.replyToCreate)
 }
 
-// trackCreate reports whether the room's row may belong to a new room. It tracks the create if the row is pending. A firm row is tracked
-// by owner.Creations instead.
+// trackCreate reports whether a peer may create the room: its row is pending and no other create of it is tracked, or the cluster is at
+// placement.FinalCreateLevel. It tracks only the create of a pending row, and leaves a firm row to owner.Creations.
 func (b *Bridge) trackCreate(key room.Key, c *remoteCreate) bool {
 	if !b.rooms.Row(key).Pending {
 		return b.env.Table.Level() >= placement.FinalCreateLevel

@@ -36,7 +36,7 @@ type gatedFlow struct {
 }
 
 func (f *gatedFlow) Receive(batch []byte) error {
-	// A paused app also queues behind other flows, because one of them may precede this flow to the same backend.
+	// Frames also queue behind other flows' postponed events, which may concern the same backend, unless the app needs no quorum.
 	mayOvertake := !f.later.active.Load() || f.queued.Load() == 0 && f.permit.Exempt()
 	switch {
 	case f.failed.Load():

@@ -27,7 +27,8 @@ func (rr *remoteRoom) Resume() {
 	rr.in.flushSoon()
 }
 
-// RoomDrained completes a call of Drain, once the room's earlier messages have been forwarded.
+// RoomDrained handles the peer's confirmation that it has paused a moving room's messages. That completes a call of Drain, once the room's
+// earlier messages have been forwarded.
 func (in *Inbound) RoomDrained(id wire.RoomID, epoch wire.Epoch) {
 	in.mu.Lock()
 	rr := in.rooms[id]

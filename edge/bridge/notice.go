@@ -65,7 +65,7 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	b.peersChanged.Broadcast()
 }
 
-// AwaitPeers waits until no peer is missing, and returns false after the timeout. It checks again after each change of the
+// AwaitPeers waits until missing is false for every peer, and returns false after the timeout. It checks again after each change of the
 // peers, and after each call of OnNotice.
 func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool {
 	return chans.WaitUntil(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
@@ -125,7 +125,7 @@ func decodeInFlight(b []byte) (app wire.AppID, backend wire.BackendID, report []
 	return wire.AppID(b[1:]), wire.BackendID(binary.BigEndian.Uint64(b[33:])), report, true
 }
 
-// noticeCrash precedes a part of a crashes.Report. It needs placement.CrashesLevel.
+// noticeCrash is the kind of a notice that carries a part of a crashes.Report. It needs placement.CrashesLevel.
 const noticeCrash byte = 5
 
 // AnnounceCrash implements owner.Remote.

@@ -414,7 +414,7 @@ func (out *Outbound) Writable() {
 	}
 }
 
-// awaitLink requests that Resumed update the flow's rooms. It reports whether the link is still disconnected.
+// awaitLink makes Resumed wake the flow's blocked clients when the link reconnects. It reports whether the link is still disconnected.
 func (out *Outbound) awaitLink() bool {
 	out.hasBlockedClients.Store(true)
 	return !out.flow.Connected() // check again, because Resumed may have run before the flag was set

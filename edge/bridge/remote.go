@@ -351,7 +351,7 @@ func (s *remoteSession) Pause() {
 	s.parent.in.flushSoon()
 }
 
-// mayBeNumbered reports whether the backend's next tunnel may start with a Sequence frame.
+// mayBeNumbered reports whether the backend may number its messages to the session on its next tunnel, so that the session can resume.
 func (s *remoteSession) mayBeNumbered() bool {
 	in := s.parent.in
 	entry, _ := in.env.LiveBackend(in.target.Backend)

@@ -69,7 +69,8 @@ func (b *Bridge) AnnounceStalls() {
 	}
 }
 
-// nextStalls returns the entries for the flow's peer, given the stalls of all the backend's rooms.
+// nextStalls returns the entries of the peer's next "stalls" notice: the rooms that have recovered since the last call, and the flow's
+// rooms that are in stalls.
 func (in *Inbound) nextStalls(stalls map[wire.RoomID]room.Stall) (news []roomStall) {
 	for _, old := range in.announcedStalls {
 		if stalls[old.room].Epoch != old.epoch {
@@ -139,7 +140,7 @@ type announcedWait struct {
 	at     time.Time
 }
 
-// setBackend records the backend's reason, and reports whether its rooms need an Update.
+// setBackend records why all rooms of the backend wait, and reports whether that has changed, so that they need an Update.
 func (w *announcedWaits) setBackend(reason wire.WaitReason, now time.Time) (changed bool) {
 	previous := w.backend.Swap(&announcedWait{reason, now})
 	return previous == nil || previous.reason != reason

@@ -54,7 +54,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 	}
 }
 
-// replaceConn continues the main lane on nc.
+// replaceConn resumes a stalled link's main lane on the new connection nc, after it has dropped the link's silent connections.
 func (s *stream) replaceConn(ctx context.Context, nc net.Conn) error {
 	s.link.dropSilentConnections()
 	err := s.dial(ctx, func(context.Context, wire.LeaseID) (net.Conn, error) { return nc, nil })

@@ -51,7 +51,7 @@ type connState struct {
 	readDone chans.Signal // signaled when reading has become nil
 }
 
-// everConnected reports whether the stream has had a connection, so that the peer must know it.
+// everConnected reports whether the stream has ever had a connection. If so, its next hello asks the peer to resume it.
 func (cs *connState) everConnected() bool { return !cs.upSince.IsZero() }
 
 // install makes c the current connection. The caller signals changed once it has released the lock.

@@ -107,7 +107,7 @@ func (l *link) await(s *stream, p position) bool {
 	return true
 }
 
-// isEnding reports whether the link's lanes may close before they have delivered everything.
+// isEnding reports whether the link has ended or the node shuts down. A closed lane may then have left items undelivered.
 func (l *link) isEnding() bool { return l.s.links.ctx.Err() != nil || l.s.endError() != nil }
 
 // handleItems handles the complete items in b and returns their total size. It stops after an itemAfter, and returns the position in
@@ -152,7 +152,7 @@ func parseItemHeader(b []byte) (kind byte, n int, err error) {
 	return 0, 0, fmt.Errorf("%w: invalid item header (kind %d, length %d)", errProtocol, kind, n)
 }
 
-// mayReceive reports whether an item of the given kind belongs on s, and at this end.
+// mayReceive reports whether the peer may send an item of the given kind on s. That depends on the lane, and on which end has dialed.
 func mayReceive(s *stream, kind byte) bool {
 	switch {
 	case kind == itemFrames:
@@ -273,8 +273,8 @@ func (l *link) flushReceiversLocked() {
 	}
 }
 
-// turn is a mutex made of a channel with a capacity of 1. A reader may hold it while it waits for the node's lease, and goroutines
-// blocked on a sync.Mutex would then stop the fake clock of tests.
+// turn is a mutex made of a channel with a capacity of 1. It replaces sync.Mutex because a link's reader may hold it while it waits for
+// the node's lease, and goroutines blocked on a sync.Mutex would then stop the fake clock of tests.
 type turn chan struct{}
 
 func (t turn) take()    { t <- struct{}{} }

@@ -22,7 +22,7 @@ type lane struct {
 	awaited uint64 // the offset on the main lane that its next frames are known to follow
 }
 
-// lanes is the sending side of a link. Each end chooses the lanes for its own direction.
+// lanes spreads a link's outgoing frames over its streams, and keeps each strand in order. Each end does so for its own direction.
 type lanes struct {
 	link *link
 	// several is set while frames are spread over more than one lane.
@@ -85,7 +85,8 @@ func (ls *lanes) queueInOrder(f *Flow, kind byte, body []byte) error {
 	return err
 }
 
-// gather makes the main lane wait for the frames that f has sent on other lanes. The caller must then raise f.floor or ls.floor.
+// gather makes the peer handle the main lane's next items only after the frames that f has sent on other lanes. The caller must then
+// raise f.floor or ls.floor, so that later frames on those lanes wait for the main lane.
 func (ls *lanes) gather(f *Flow) {
 	ends := map[laneID]uint64{}
 	for _, st := range f.strands {
@@ -117,7 +118,7 @@ func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	return st
 }
 
-// raiseWeight makes an active strand busy or heavy. Only a review lowers a weight.
+// raiseWeight marks an active strand as busy or heavy, and asks for the lane that it then needs. Only lanes.review lowers a weight.
 func (ls *lanes) raiseWeight(st *strand, weight int) {
 	if st.weight == quietWeight {
 		ls.pool.busy++
@@ -170,7 +171,7 @@ func (ls *lanes) balance() {
 	}
 }
 
-// setSpreading starts or stops the use of extra lanes. All later frames follow all earlier ones.
+// setSpreading starts or stops the use of extra lanes. The peer handles all frames queued before the change ahead of any later one.
 func (ls *lanes) setSpreading(on bool) {
 	if on == ls.spreading {
 		return

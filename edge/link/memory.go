@@ -33,7 +33,8 @@ func (m *ringMemory) close() { _ = m.account.Close() }
 // excess returns by how much the unacknowledged bytes exceed the allowance.
 func (m *ringMemory) excess() int { return int(m.unacked.Load() - m.allowance.Load()) }
 
-// review adapts the allowance to the budget's usage. While few bytes are unacknowledged, it returns early to avoid the budget's lock.
+// review lowers the limit on the link's unacknowledged bytes to scarceAllowance while half of the budget is in use, and otherwise
+// restores it. While few bytes are unacknowledged, it returns early to avoid the budget's lock.
 func (m *ringMemory) review() {
 	if m.unacked.Load() < scarceAllowance {
 		return

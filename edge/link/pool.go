@@ -94,7 +94,7 @@ func (ls *lanes) log(message string) {
 	main.links.deps.Log.Info(message, "peer", uint64(main.peer), "link", main.number, "rtt", ls.roundTrip.Round(time.Millisecond))
 }
 
-// review forgets idle strands, and retires the lanes that have been unneeded for a while.
+// review runs periodically. It deactivates idle strands, divides the lanes anew, and retires those that have been unneeded for a while.
 func (ls *lanes) review() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

@@ -58,7 +58,8 @@ func (s *stream) heartbeatInterval() time.Duration {
 
 func (c *Config) quietSilence() time.Duration { return 3 * c.Quiet }
 
-// silence returns how long the peer may send nothing. Even on a quiet link, it must acknowledge a notice soon.
+// silence returns the stream's read timeout. The longer timeout of a link without flows applies only while all bytes are acknowledged,
+// because the peer must acknowledge a notice soon.
 func (s *stream) silence() time.Duration {
 	if s.isQuiet() && s.out.unacked.Load() == 0 {
 		return s.links.cfg.quietSilence()

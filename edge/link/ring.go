@@ -66,8 +66,8 @@ func (r *ring) write(p []byte) {
 	}
 }
 
-// takePing reports, once, that the sampled write has been sent. The caller then sends a ping, which makes the peer
-// acknowledge immediately. This keeps AckDelay out of the measured latency.
+// takePing reports, once, that the write whose latency is being measured has been sent. The caller then sends a ping, which makes the
+// peer acknowledge immediately. This keeps AckDelay out of the measured latency.
 func (r *ring) takePing(sent uint64) bool {
 	if r.sampleStart.IsZero() || r.pinged || sent < r.sampleEnd {
 		return false

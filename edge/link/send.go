@@ -124,8 +124,8 @@ func (f *Flow) Pending() int {
 	return n
 }
 
-// backlog returns what Flow.Pending reports. With several lanes, one lane's unsent bytes must not pause the rooms on the other lanes.
-// Each room's credit already limits its unsent bytes, so the link then only watches its memory.
+// backlog returns the byte count by which Flow.Pending pauses senders. With several lanes, it counts only the bytes above the link's
+// memory allowance: one lane's unsent bytes must not pause the rooms on other lanes, and each room's credit already limits its own.
 func (l *link) backlog() int {
 	if l.lanes.several.Load() {
 		return max(l.memory.excess(), 0)

@@ -22,7 +22,8 @@ const (
 	ackExcuse = 8 << 10
 )
 
-// lag measures a stream's delay with two recent positions: how long toSend takes to be sent, and how long toAck takes to be acknowledged.
+// lag decides whether a stream is too far behind to take unreliable frames. It marks two recent positions, and measures how long toSend
+// takes to be sent and how long toAck takes to be acknowledged.
 type lag struct {
 	toSend, toAck landmark // each moves to the stream's end once it is passed in time; zero before the first check
 	received      uint64   // the number of bytes that the stream had received at toAck.at

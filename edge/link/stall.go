@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// stallCheck is the interval at which the dialer of a long line looks for a stall.
+// stallCheck is how often the dialer of a link with a long round trip checks whether acknowledgements have stopped.
 const stallCheck = 200 * time.Millisecond
 
 // A stallWatch looks for another network path when a link to a distant node stalls, long before Config.Silence has passed. The old
@@ -76,7 +76,8 @@ func (ls *lanes) waitsOnALongLine() (roundTrip time.Duration, isWaiting bool) {
 	return ls.roundTrip, isWaiting && ls.isLong()
 }
 
-// dropSilentConnections makes all lanes dial again on the main lane's next path, unless the old path has answered meanwhile.
+// dropSilentConnections closes the connections of all lanes, so that they reconnect on the new network path. It does nothing if the peer
+// has been heard on the old path meanwhile.
 func (l *link) dropSilentConnections() {
 	if l.heard.Load() {
 		return

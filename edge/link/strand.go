@@ -60,7 +60,7 @@ const (
 	idleReviews = 3
 )
 
-// The weights of strands.
+// A strand adds its weight to its lane's load, by which the sender finds the least used lane.
 const (
 	quietWeight = 1
 	// busyWeight is also the number of quiet strands that need one lane together.
@@ -69,7 +69,8 @@ const (
 	heavyWeight = 1000 * busyWeight
 )
 
-// strand is the sender's state of one strand. It is active while it has a lane. The lock of the link's lanes guards it.
+// strand records which lane carries a strand's frames, and how much the strand has sent recently. It is active while it has a lane.
+// The lock of the link's lanes guards it.
 type strand struct {
 	last   position // the end of its latest frames
 	lane   *lane    // the lane for its next frames

@@ -244,7 +244,8 @@ func (s *stream) finishedSending() bool {
 	return c == nil || c.endSent && !s.writing && c.base.Pending() == 0
 }
 
-// expireOrphan ends an accepted stream that has been disconnected for Config.Orphan, and a stranded lane.
+// expireOrphan ends an accepted stream that has been disconnected for Config.Orphan. It also ends an extra lane that fails to reconnect
+// although the main lane works.
 func (s *stream) expireOrphan() {
 	connected, since := s.isConnected()
 	if !connected && (!s.outgoing && time.Since(since) > s.links.cfg.Orphan || s.isStranded(since)) {

@@ -30,7 +30,7 @@ type stripes struct {
 	sent   int      // bytes in this turn
 	bulk   position // the end of the latest frames of a bulk transfer
 
-	// These count since the last review, while the strand is heavy.
+	// These fields measure the strand's traffic since the last review, and only while the strand is heavy.
 	small, large int    // bytes, by the size of their frames
 	channels     uint64 // a bit for each channel with small frames; channels may share a bit
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// activityTimeout is how long a backend may take for its answer, beyond the round trip. An operator waits for that long.
+// activityTimeout is how long Owner.Activity waits for the backend's answer, beyond the round trip. An operator waits meanwhile.
 const activityTimeout = 500 * time.Millisecond
 
 // activityQuestions asks one tunnel's backend what it has measured in a room. It keeps nothing between two questions, and is safe for
@@ -34,7 +34,7 @@ type activityQuestion struct {
 func (o *Owner) Activity(ctx context.Context, key room.Key) *wire.Activity {
 	row := o.rooms.Row(key)
 	t := o.Tunnel(row.Backend)
-	// A proxy's rooms run in another server, about which it knows nothing.
+	// A backend that is a proxy cannot measure its rooms, because they run in another server.
 	if t == nil || t.Conn.Features()&(wire.FeatureActivity|wire.FeatureProxy) != wire.FeatureActivity || t.Conn.IsQuiet() {
 		return nil
 	}

@@ -21,7 +21,7 @@ const (
 	targetProbeTimeout = 2 * time.Second
 	// arrivalTimeout is how long a move waits for the target to load the room.
 	arrivalTimeout = 10 * time.Second
-	// arrivalTTL exceeds the duration of a move.
+	// arrivalTTL is how long the target's node remembers that a room is moving to it. It exceeds the duration of a move.
 	arrivalTTL = time.Minute
 )
 

@@ -32,7 +32,8 @@ type byAcks struct {
 	departed *departedMessages // shared with the backend, so that they outlast the tunnel; nil until Tunnel.bind
 }
 
-// suspectTurn is a session's state in byAcks. The room's lock guards it, except for the Isolation.
+// suspectTurn holds a session's turn to send a message that may have crashed earlier backends, or its wait for that turn. The room's
+// lock guards it, except for the Isolation.
 type suspectTurn struct {
 	room.Isolation           // holds the tunnel's turn while a suspect message is in flight
 	wait           *turnWait // nil until a suspect message has waited on the current tunnel
@@ -75,7 +76,7 @@ func (x *byAcks) awaitTurn(turn *suspectTurn, seq uint64) <-chan struct{} {
 	}
 }
 
-// noteDeparture keeps the unacknowledged messages of a session that closes, because its client may resend them.
+// noteDeparture remembers a closing session's unacknowledged range for the tunnel's report, because its client may resend the messages.
 func (x *byAcks) noteDeparture(f room.InFlight) {
 	earlier := x.departed.Take(f.Sender)
 	x.departed.Add(f.Sender, merge(earlier, f), departedTTL)

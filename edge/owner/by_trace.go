@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxRenewalGap is longer than the time between two frames from a backend that is running normally.
+// maxRenewalGap is the longest silence of a healthy backend. If a tunnel ends after a longer one, its backend counts as blocked.
 const maxRenewalGap = 600 * time.Millisecond
 
 // byTrace identifies a room that crashes its backends, from the calls that one tunnel's backend reports. It applies the rules of package
@@ -46,7 +46,8 @@ func (x *byTrace) lookup(id wire.RoomID) crashes.Case { return x.reports.caseOf(
 
 func (x *byTrace) send(f tunnel.Trace) { x.conn.Conn.SendTrace(f) }
 
-// A clearance says what may be sent to a room's backend. Its zero value allows everything.
+// A clearance says whether a frame that can load a room is sent, postponed or refused, given the crashes that the room may have caused.
+// Its zero value allows everything.
 type clearance struct {
 	refusal      string    // if set, the reason for which nothing may be sent
 	tryAt        time.Time // if set, the frame must wait until then
@@ -99,7 +100,8 @@ func (x *byTrace) addWaiting(id wire.RoomID) {
 	x.trace.AddWaiting(id)
 }
 
-// startTrace tells the backend to trace a room. It does so once per epoch, and again if isTry says that the suspect call is tried now.
+// startTrace tells the backend to report each handler call of a room. It does so once per epoch, and again if isTry says that the call
+// which is suspected of a crash is about to run.
 func (x *byTrace) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -145,7 +147,8 @@ func (x *byTrace) callIn(f tunnel.Trace) crashes.Call {
 	return c
 }
 
-// answerAsk lets a room continue that asks for permission. An older node told the room to ask, before the backend attached to this node.
+// answerAsk answers TraceGoOn to a room that waits for permission to continue. A room asks only if an older node told it to, before the
+// backend attached to this node.
 func (x *byTrace) answerAsk(f tunnel.Trace) {
 	x.send(tunnel.Trace{Kind: wire.TraceGoOn, Room: f.Room, Epoch: f.Epoch})
 	x.conn.Conn.Flush()
@@ -168,8 +171,8 @@ func (x *byTrace) started(f tunnel.Trace) {
 	}
 }
 
-// probeAfterStart probes whether the backend has survived the start of a suspect call's try. The backend's own heartbeats are too rare
-// to show that.
+// probeAfterStart probes the backend shortly after a call that is suspected of a crash has started, to learn whether the backend has
+// survived. The backend's own heartbeats are too rare to show that.
 func (x *byTrace) probeAfterStart(ctx context.Context) {
 	if !chans.Sleep(ctx, crashes.Sudden) {
 		return
@@ -179,7 +182,7 @@ func (x *byTrace) probeAfterStart(ctx context.Context) {
 	}
 }
 
-// ended records the end of a room's running call. If that clears a suspect call, it tells all nodes.
+// ended records that a room's running handler call has ended. If that clears the call of causing crashes, it tells all nodes.
 func (x *byTrace) ended(id wire.RoomID) {
 	x.mu.Lock()
 	x.heardAt = time.Now()
@@ -196,7 +199,7 @@ func (x *byTrace) ended(id wire.RoomID) {
 	}
 }
 
-// heard records a heartbeat.
+// heard records that the backend is alive now, so that judgeCrash can tell a blocked backend from a crashed one.
 func (x *byTrace) heard() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -209,7 +212,7 @@ func (x *byTrace) sweep() {
 	x.trace.Sweep(func(id wire.RoomID) bool { return x.conn.row(id).Backend != x.conn.Backend })
 }
 
-// report tells all nodes how the tunnel has ended.
+// report tells all nodes that the tunnel has ended and, unless the end was orderly, which rooms may have caused it.
 func (x *byTrace) report(orderly bool) {
 	c := x.conn
 	header := crashes.Header{App: c.process.App, Backend: c.Backend, Gen: c.Gen, Version: crashes.VersionHash(c.Version), Orderly: orderly}

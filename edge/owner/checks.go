@@ -16,7 +16,7 @@ const checkTTL = 15 * time.Minute
 
 var errNoTunnel = errors.New("the backend has no tunnel; check 'trunkline backends' and retry")
 
-// A CheckQuestion is one check that an operator asks of a backend. An equal question waits for the same answer.
+// A CheckQuestion asks a backend to check its rooms for an operator's rollout. Callers with an equal question wait for the same answer.
 type CheckQuestion struct {
 	Check wire.Check
 	Room  wire.RoomID

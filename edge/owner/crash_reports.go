@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// crashReports connects this node's byTrace finders to the crashes.Log of every node. Its fields are constant, and it is safe for
-// concurrent use, also under a room's lock.
+// crashReports publishes what this node's tunnels have learned about rooms that crash backends, to the crashes.Log of every node. Its
+// fields are constant, and it is safe for concurrent use, also under a room's lock.
 type crashReports struct {
 	env  *env.Env
 	deps *Deps
@@ -30,7 +30,7 @@ func (cr *crashReports) publish(report crashes.Report) {
 	}
 }
 
-// publishRecord publishes a change of a room's record that no crash has caused. Such a change takes effect at once.
+// publishRecord sends all nodes a change of a room's crash record that no crash has caused. Such a change takes effect at once.
 func (cr *crashReports) publishRecord(app wire.AppID, record crashes.Record) {
 	cr.publish(crashes.Report{Header: crashes.Header{App: app}, Records: []crashes.Record{record}})
 }

@@ -31,7 +31,7 @@ type assignment struct {
 	epoch wire.Epoch
 }
 
-// creation records the events of one create. The commit and the backend's answer may be noticed in either order.
+// creation records whether a new room's row is committed, and whether its backend has accepted it. Either may be noticed first.
 type creation struct {
 	gen       wire.Gen  // of the tunnel; this node may not see another tunnel of the backend accept the room
 	since     time.Time // the time of the first event

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// failureRepeatInterval is how long a failure is not reported again. A room that fails to load keeps its epoch, and tries again for
-// each client and request.
+// failureRepeatInterval is the least time between two proposals for the same failure of a handler. A room that fails to load keeps its
+// epoch, and would otherwise cause one for each client and request.
 const failureRepeatInterval = 10 * time.Second
 
 // failureReports commits the failures of handlers that one tunnel's backend reports. It is safe for concurrent use.

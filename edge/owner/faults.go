@@ -11,9 +11,10 @@ import (
 
 const (
 	maxFaults = 100_000
-	// loadFaultTTL only serves to free the entry of a room that nobody asks for any more. A successful load ends the fault at once.
+	// loadFaultTTL is when the Fault of a failed load expires if nobody asks for the room again. A successful load ends it at once.
 	loadFaultTTL = 24 * time.Hour
-	// commitFaultTTL exceeds a backend's longest pause between two tries to commit. The backend reports each rejection, but no success.
+	// commitFaultTTL is when the Fault of a rejected commit expires, since the backend reports no success. It exceeds a backend's longest
+	// pause between two tries to commit.
 	commitFaultTTL = 10 * time.Second
 )
 

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// fetchTimeout is longer than the SDKs ever wait, so that the caller gets the SDK's own error, which names both rooms.
+	// fetchTimeout limits a fetch on the node. The SDKs give up earlier, so the caller gets the SDK's own error, which names both rooms.
 	fetchTimeout = 65 * time.Second
-	// maxOpenFetches limits the cost of one tunnel's fetches. Each costs its request, its response, and fetchCost for its goroutine.
+	// maxOpenFetches limits the bytes of one tunnel's open fetches. Each counts its request, its response, and fetchCost for its goroutine.
 	maxOpenFetches = 64 << 20
 	fetchCost      = 8 << 10
 
@@ -43,7 +43,8 @@ type relayedFetch struct {
 	cost    int                 // guarded by fetchRelay.mu
 }
 
-// Fetch handles one frame. It ignores the rest of a fetch that it has refused or answered.
+// Fetch collects one part of a room's HTTP request, and starts the request once it is complete, or aborts it. It ignores the rest of
+// a fetch that it has refused or answered.
 func (r *fetchRelay) Fetch(part tunnel.FetchPart) {
 	if part.Kind == wire.FetchBegin {
 		r.begin(part)
@@ -133,7 +134,7 @@ func (r *fetchRelay) find(id uint64) *relayedFetch {
 	return r.open[id]
 }
 
-// reserve adds to the cost of a fetch, unless the tunnel would exceed its limit.
+// reserve charges size bytes to a fetch, unless the tunnel's fetches would then exceed maxOpenFetches.
 func (r *fetchRelay) reserve(fetch *relayedFetch, size int) (reserved bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -29,7 +29,7 @@ type graceKeeper struct {
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease, or nil
 }
 
-// tunnelEnded decides what becomes of a backend whose tunnel t has ended.
+// tunnelEnded starts the grace period of t's backend, or marks the backend as gone if it will not return or has lost its rooms.
 func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool) {
 	b := t.backend
 	if g.env.Stopped() || !b.isCurrent(t.Gen) {
@@ -71,10 +71,10 @@ func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration) 
 	})
 }
 
-// noteOutage records that this node has no lease.
+// noteOutage records that this node has no lease, which lengthens the grace periods that start within outageGrace.
 func (g *graceKeeper) noteOutage(now time.Time) { g.withoutLeaseAt.Store(&now) }
 
-// afterOutage returns the part of outageGrace that has yet to pass.
+// afterOutage returns the time to add to a grace period: what is left of outageGrace since this node last had no lease.
 func (g *graceKeeper) afterOutage(now time.Time) time.Duration {
 	if at := g.withoutLeaseAt.Load(); at != nil {
 		return max(outageGrace-now.Sub(*at), 0)

@@ -41,7 +41,8 @@ type Handover struct {
 	ProbesStore bool `json:",omitempty"`
 	// Tried lists the backends that have failed to load or commit the room.
 	Tried []wire.BackendID `json:",omitempty"`
-	// Unproven means that the row was confirmed only for the transfer. Any client can invent a room ID, so a refusal removes the row.
+	// Unproven means that no backend has ever loaded the room, and its row was confirmed only for the transfer. Any client can invent a
+	// room ID, so a refusal removes the row.
 	Unproven bool `json:",omitempty"`
 	// ReturnTo is the backend that gets the room back if To refuses it, or 0.
 	ReturnTo wire.BackendID `json:",omitempty"`
@@ -104,7 +105,7 @@ func (mv *mover) sendHandover(h *HostedRoom) {
 	}
 }
 
-// handovers keeps the lists of rooms that have moved to this node's backends. It is safe for concurrent use.
+// handovers keeps each client's last handled message for the rooms that have moved to this node's backends. It is safe for concurrent use.
 type handovers struct {
 	mu       sync.Mutex
 	rooms    env.Expiring[room.Key, keptHandover] // guarded by mu; at most one list for each room

@@ -48,8 +48,9 @@ const (
 	sessionClosed
 )
 
-// HostedSession is the owner node's state of one session or request. It implements room.Channel. Its methods require the room's lock,
-// unless they say otherwise. That lock also guards each field whose comment gives no other rule.
+// HostedSession forwards the messages of one session or request between its client, on any node, and the backend's tunnel. It implements
+// room.Channel. Its methods require the room's lock, unless they say otherwise. That lock also guards each field whose comment gives no
+// other rule.
 type HostedSession struct {
 	// These fields are constant after HostedRoom.Add.
 	info   *tunnel.Session // each Open updates the value

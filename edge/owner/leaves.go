@@ -218,7 +218,7 @@ func (q *Leaves) sweep() {
 			q.MarkUnsent(p, nil) // the link may end before it delivers the notifications
 		}
 		q.Send(p, nil)
-		// A backend that tracks users instead of sessions may return with those users, even after it is gone.
+		// Keep the notifications for a gone backend if it tracks users instead of sessions, because it may return with those users.
 		useful := live || !q.protocolOf(p).Traits().Sessions && i < maxLedgers
 		q.filter(p, nil, func(lv *Leave) bool { return useful && now.Sub(lv.Since) < leaveTTL })
 	}

@@ -41,7 +41,7 @@ const (
 	refusedRate      = tunnel.ReasonRate
 	refusedDraining  = "draining"
 	refusedNoLease   = "no_lease"
-	// refusedEmptyCluster is the reason that a backend gets while mayAwaitRestore is true.
+	// refusedEmptyCluster rejects a returning backend while the cluster may await its restore. This reason lets a native backend retry.
 	refusedEmptyCluster = "cluster_has_no_apps"
 )
 

@@ -18,7 +18,8 @@ import (
 // reasonLoadFailed is what the sender of a post learns instead of the refusal that clients get.
 const reasonLoadFailed = "The room's load handler has failed; see the backend's log"
 
-// loadState is what the node knows about the load of a room on one tunnel, in one epoch. The lock of its roomStates guards it.
+// loadState records how far a room's load on one tunnel has got in one epoch, and which kind of caller has started it. The lock of its
+// roomStates guards it.
 type loadState struct {
 	phase loadPhase
 	// wasByID means that a caller by ID has started a load. It outlasts the refusal, because the Open of a second such caller may
@@ -42,7 +43,7 @@ type roomLoads struct {
 	rooms roomStates[loadState]
 }
 
-// opened records the Open of a caller.
+// opened records that a caller's Open has started a load, by name or by ID, unless the room is already loading or loaded.
 func (l *roomLoads) opened(id wire.RoomID, epoch wire.Epoch, caller *tunnel.Session) {
 	l.rooms.update(id, epoch, func(s *loadState) {
 		switch {

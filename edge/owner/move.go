@@ -90,7 +90,7 @@ func (mv *mover) sweep() {
 	mv.failures.sweep()
 }
 
-// move is the state of a hosted room while it moves. New sessions wait during the whole move.
+// move records how far a hosted room's move to another backend has got, and its outcome. New sessions wait during the whole move.
 type move struct {
 	// These fields are constant once beginMove and drain have set them, under the room's lock.
 	tunnel     *Tunnel           // of the backend that the room leaves; never nil
@@ -214,7 +214,7 @@ func (q MoveRequest) waitsForRequests(source *Tunnel) bool {
 	return source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn))
 }
 
-// requestWait is what a move knew when it began to wait for requests. It never changes.
+// requestWait records the room's tunnel and row when a move began to wait for requests, for checkAfterWait. It never changes.
 type requestWait struct {
 	source *Tunnel // of the backend that had the room; never nil
 	began  time.Time
@@ -259,7 +259,7 @@ func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, id wire.Roo
 	return requests.resume
 }
 
-// start stops opening sessions, and asks the room's peers to pause their messages.
+// start checks that the room can move, and begins the move: new sessions wait, and the room's peers are asked to pause their messages.
 func (mv *mover) start(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom, m *move, err error) {
 	err = errRowChanged
 	mv.rooms.Update(q.Key, func(r *room.Room) {
@@ -326,7 +326,8 @@ func (mv *mover) run(h *HostedRoom, m *move, steps func() error) error {
 	return fmt.Errorf("the room was saved, but any backend may load it: %w", err)
 }
 
-// awaitPeers waits for the last messages from other nodes. A stored room needs none of them, because its clients resend.
+// awaitPeers waits for the last messages from other nodes, and cancels the move if they are late. A forced move of a room with a store
+// goes on without them, because its clients resend.
 func (mv *mover) awaitPeers(ctx context.Context, h *HostedRoom, m *move) {
 	if !m.forced || m.tunnel.store == 0 {
 		for _, peerIsDone := range m.drained {
@@ -509,7 +510,7 @@ func (h *HostedRoom) endMove() {
 	}
 }
 
-// releaseForMove handles the backend's release of a moving room.
+// releaseForMove handles the backend's release of a moving room. It closes the open requests as unhandled, and freezes the room.
 func (h *HostedRoom) releaseForMove() {
 	h.returnRequests(&h.move.tunnel.backendConn)
 	h.freezeForTransfer()

@@ -28,9 +28,9 @@ const (
 	maxTriedBackends = 4
 	triedTTL         = time.Minute
 	maxTriedRooms    = 100_000
-	// versionWait lets a client's required version reach the row, before the room goes to a backend of another version.
+	// versionWait delays the choice of a backend with another version, so that a client's version requirement can reach the row first.
 	versionWait = 500 * time.Millisecond
-	// failureMoveTimeout exceeds the sum of the timeouts for all tries.
+	// failureMoveTimeout limits a whole move after a failure. It exceeds the sum of the timeouts for all tries.
 	failureMoveTimeout = 30 * time.Second
 	// maxHandlerFailures is the number of failures in a row after which a room tries another backend.
 	maxHandlerFailures = 3

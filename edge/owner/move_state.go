@@ -49,7 +49,7 @@ func (s moveState) next(event moveEvent) moveState {
 // pausesMessages reports whether the messages of open sessions must wait.
 func (s moveState) pausesMessages() bool { return s != moveDraining && s != moveEnded }
 
-// awaitsBackend reports whether the backend's release, its failure to save and its handled messages belong to the move.
+// awaitsBackend reports whether the move waits for the backend to give up the room, so that the backend's answers belong to the move.
 func (s moveState) awaitsBackend() bool { return s == moveSaving || s == moveForcing }
 
 // isDecided reports whether the move can no longer be canceled.

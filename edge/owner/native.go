@@ -23,7 +23,7 @@ func (n *native) Traits() Traits {
 	return Traits{Acks: true, Sessions: true, Epochs: true, Heartbeats: true, Grace: n.env.Config.Grace}
 }
 
-// RefusesTakeover is always false, because the incarnation proves that both tunnels belong to one process.
+// RefusesTakeover is always false: a new tunnel replaces the old one, because the incarnation proves that both belong to one process.
 func (*native) RefusesTakeover(context.Context, Process, func() bool) bool { return false }
 
 func (*native) Drive(t *Tunnel, _ Process, _ bool) Driver        { return nativeTunnel{t} }

@@ -22,7 +22,7 @@ type playerRegions struct {
 	changed map[*HostedRoom]struct{} // guarded by mu; the rooms whose players have come or gone since they were counted; may be nil
 }
 
-// noteSession is called when a session has come or gone.
+// noteSession has the next sweep count a room's players again, after s has come or gone. Requests do not count.
 func (p *playerRegions) noteSession(s *HostedSession) {
 	if !s.info.Kind.IsRequest() {
 		p.noteChange(s.hosted)

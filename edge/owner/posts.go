@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// postTimeout is below the time after which the SDKs repeat a try.
+	// postTimeout limits the delivery of one batch of posts. It ends before the sender's SDK repeats the batch.
 	postTimeout = 30 * time.Second
-	// maxOpenPosts limits the cost of one tunnel's open batches. Each costs its size and postCost, which stands for its goroutine.
+	// maxOpenPosts limits the bytes of one tunnel's open batches. Each counts its size, and postCost for its goroutine.
 	maxOpenPosts = 32 << 20
 	postCost     = 8 << 10
 )

@@ -7,9 +7,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file applies the clearances of byTrace to a hosted room: a session opens, waits until its suspect call is tried, or is closed.
+// This file protects a backend from a handler call that has crashed others. As byTrace decides, a session of the room opens, waits until
+// the suspect call may run again, or is closed.
 
-// A probation is the timer with which a room's suspect call waits for its try on one tunnel. The room's lock guards it.
+// A probation is the timer that delays a handler call which is suspected of crashing backends, on one tunnel. The room's lock guards it.
 type probation struct {
 	timer *time.Timer // nil unless a session waits
 }
@@ -30,7 +31,7 @@ func (p *probation) start(tryAt time.Time, update func(func()), end func()) {
 	p.timer = timer
 }
 
-// stop must be called when the hosted room leaves its tunnel.
+// stop cancels the timer. It must be called when the hosted room leaves its tunnel.
 func (p *probation) stop() {
 	if p.timer != nil {
 		p.timer.Stop()
@@ -38,7 +39,8 @@ func (p *probation) stop() {
 	}
 }
 
-// passCrashCheck reports whether the session may be open on its room's tunnel. If not, it waits or has been closed.
+// passCrashCheck reports whether the room's record of crashes lets the session open on its tunnel. If not, it has closed the session, or
+// the session waits for the end of the room's probation.
 func (s *HostedSession) passCrashCheck() bool {
 	h := s.hosted
 	c := h.tunnel.byTrace.clearToLoad(h.room.ID, h.epoch, s.info)

@@ -13,7 +13,7 @@ import (
 // instead of taking that node's region.
 
 const (
-	// nearHandshake is the longest TLS handshake that proves a backend to be near this node.
+	// nearHandshake is the time within which a backend must finish its TLS handshake to count as being in this node's region.
 	nearHandshake = 25 * time.Millisecond
 	// rememberedRegions is the least number of backends whose region a node remembers.
 	rememberedRegions = 4096

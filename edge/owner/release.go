@@ -60,7 +60,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// startOnceConfirmed calls start when the creation of a room has a result. An earlier release would make that creation fail.
+// startOnceConfirmed releases a new room once its pending row is confirmed. An earlier release would make the room's creation fail.
 func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	c := rl.conn
 	rl.rows.proposeOnce(proposal{command: "release", key: c.key(id), epoch: epoch}, func(ctx context.Context) error {
@@ -190,7 +190,7 @@ func (rl *releaser) reserveVersion(ctx context.Context, id wire.RoomID, epoch wi
 	}
 }
 
-// RoomDeleted notes that the room which the backend releases next is deleted.
+// RoomDeleted records that the backend has deleted the room, so that the release which follows also clears the room's home.
 func (rl *releaser) RoomDeleted(id wire.RoomID, epoch wire.Epoch) {
 	if rl.conn.isAssigned(id, epoch) {
 		rl.deleted.update(id, epoch, func(*struct{}) {})

@@ -44,7 +44,8 @@ const (
 	pinPropose                // the caller must commit the pin, call endPin, and close pinning
 )
 
-// beginPin decides on a PinReminder. isPinned reports whether the table has a pinned reminder for the room.
+// beginPin decides whether a backend's PinReminder is ignored, answered at once or committed first. isPinned reports whether the table has
+// a pinned reminder for the room.
 func (a *alarmState) beginPin(isPinned bool) pinStep {
 	a.rest = nil
 	switch {
@@ -115,21 +116,21 @@ func (r *reminders) commitPin(ctx context.Context, id wire.RoomID, epoch wire.Ep
 	}
 }
 
-// AlarmReport remembers the time for ReportedAlarm.
+// AlarmReport records the alarm time that a room has committed, which Owner.ReportedAlarm returns.
 func (r *reminders) AlarmReport(id wire.RoomID, epoch wire.Epoch, at int64) {
 	if r.conn.isAssigned(id, epoch) {
 		r.alarms.update(id, epoch, func(a *alarmState) { a.reported = &at })
 	}
 }
 
-// AlarmRetry remembers the time for the AlarmRest that follows.
+// AlarmRetry records when a room must be loaded to retry its posts or its alarm. The AlarmRest that follows includes that time.
 func (r *reminders) AlarmRetry(id wire.RoomID, epoch wire.Epoch, at int64) {
 	if r.conn.isAssigned(id, epoch) {
 		r.alarms.update(id, epoch, func(a *alarmState) { a.retry = at })
 	}
 }
 
-// AlarmRest remembers the times for the release that follows.
+// AlarmRest records when a room must be loaded again. The release that follows sets the room's reminder accordingly.
 func (r *reminders) AlarmRest(id wire.RoomID, epoch wire.Epoch, at int64) {
 	if r.conn.isAssigned(id, epoch) {
 		r.alarms.update(id, epoch, func(a *alarmState) {

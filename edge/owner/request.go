@@ -23,8 +23,8 @@ func (requestClient) ResendToBackend(uint64)   {}
 func (requestClient) Gap()                     {}
 func (requestClient) Sequence(_, _ uint64)     {}
 
-// mayOpenExchange reports whether a session with a RequestHead can be opened on its room's tunnel. If not, it waits or has been
-// closed.
+// mayOpenExchange reports whether a request or an upgrade can be opened on its room's tunnel now. It closes one that the backend does not
+// support. A request waits while the backend stops, while requests are paused, or for a load that a caller by ID has started.
 func (s *HostedSession) mayOpenExchange() bool {
 	h := s.hosted
 	if s.info.Kind == tunnel.Wake && !tunnel.SupportsAlarms(h.tunnel.Conn) {
@@ -91,7 +91,8 @@ func (s *HostedSession) isFiniteRequest() bool {
 	return s.state == sessionOpen && s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake && !isEndless
 }
 
-// responseProgress is what the node has seen of a response. Only the tunnel's reader changes it, and anyone may read it.
+// responseProgress records whether a response has begun, and whether it is an endless stream. Only the tunnel's reader changes it, and
+// anyone may read it.
 type responseProgress struct {
 	begun   atomic.Bool // the final response head has been forwarded; never cleared
 	endless atomic.Bool // that head announces a stream without an end; set before begun

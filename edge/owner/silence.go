@@ -141,13 +141,13 @@ type debugWait struct {
 	stopped atomic.Bool   // the backend has been silent since that heartbeat
 }
 
-// heard records a heartbeat at an index of the table.
+// heard ends the silence at a heartbeat. It keeps the table's index, by which isReplaced recognizes backends that attach later.
 func (d *debugWait) heard(index uint64) {
 	d.heardAt.Store(index)
 	d.stopped.Store(false)
 }
 
-// noteSilence reports whether the silence has just begun.
+// noteSilence marks the backend as silent, and reports whether it was not marked yet.
 func (d *debugWait) noteSilence() (isNew bool) { return !d.stopped.Swap(true) }
 
 // isStopped reports whether the node is waiting for the backend.

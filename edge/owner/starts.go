@@ -14,7 +14,8 @@ const (
 	noteOverhead = 16 << 10
 )
 
-// startReports reads what one tunnel's agent says about the starts of its rooms. Only the tunnel's reader may call noticed.
+// startReports handles an agent's notices about its rooms' processes. It moves a room whose process has failed to start, and passes a
+// later success on to the agents that failed. Only the tunnel's reader may call noticed.
 type startReports struct {
 	// These fields are constant.
 	tunnel *Tunnel
@@ -23,7 +24,7 @@ type startReports struct {
 	isProven  atomic.Bool  // the backend has started a room, and no room that failed on it has since started elsewhere
 	noteBytes atomic.Int64 // the bytes charged for the notes of the backend's moving rooms
 
-	// An agent sends one note at a time.
+	// These fields collect the parts of a note. One buffer is enough, because an agent sends one note at a time.
 	note     []byte // what has arrived so far, or nil
 	noteRoom wire.RoomID
 }

@@ -14,7 +14,7 @@ const (
 	// longPause and shortPause limit how long new requests wait for requests that are not quick, regardless of the stop time.
 	longPause  = 10 * time.Second
 	shortPause = 3 * time.Second
-	// pollWait lets a long poll deliver a response that is on its way.
+	// pollWait is how long a stop waits for a long poll, so that a response which is on its way still arrives.
 	pollWait = 250 * time.Millisecond
 )
 
@@ -52,7 +52,7 @@ func (r openRequest) hasWholeTime() bool {
 	return r.kind == unrepeatable || r.isEarly && r.kind != longPoll
 }
 
-// stopStep is what a stop does next. The request with the highest step decides.
+// stopStep says whether a stop proceeds, or waits and pauses or serves new requests. The highest step that any request needs applies.
 type stopStep int
 
 const (

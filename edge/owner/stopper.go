@@ -57,7 +57,7 @@ type stopper struct {
 	gap           backoff.Pause // follows a pause that has delayed requests in vain; belongs to the goroutine that has set pausing
 }
 
-// requests returns a waiter for a stop that begins now.
+// requests returns a waiter for the tunnel's requests, for which the stop begins now.
 func (s *stopper) requests() requestWaiter {
 	return requestWaiter{rooms: s.rooms, pauses: &s.requestPauses, lastSerial: s.lastSerial()}
 }
@@ -194,7 +194,7 @@ func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) boo
 	return true
 }
 
-// widenGap refuses the next pauses of requests for twice as long as the last time.
+// widenGap makes PauseRequests fail for a while, which doubles with each call from minPauseGap up to maxPauseGap.
 func (s *stopper) widenGap(now time.Time) { s.gap.StartNext(now, minPauseGap, maxPauseGap) }
 
 // Redirection says how a backend is sent to another node.

@@ -103,7 +103,7 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 	reason = tunnel.ReasonOf(t.Conn.Run(ctx, t))
 }
 
-// KeepsRoom reports whether a returning backend may continue a room that it has kept in the given epoch.
+// KeepsRoom reports whether a returning backend may continue a room that it has kept. The row must name it, with exactly that epoch.
 //
 // If the cluster has lost its table, the backend has a newer epoch than the row, and would ignore the node's frames as stale.
 // If the backend has reclaimed a free row, it has an older epoch, and would ignore a later move, which names the row's epoch.
@@ -114,7 +114,7 @@ func KeepsRoom(row placement.Row, id wire.BackendID, kept wire.Epoch) bool {
 // IsCurrent reports whether the backend's rooms use t.
 func (t *Tunnel) IsCurrent() bool { return t.owner.Tunnel(t.Backend) == t }
 
-// DeferLeaves starts or stops keeping the tunnel's leave notifications in Leaves.
+// DeferLeaves sets whether the backend's leave notifications wait in Leaves, instead of being sent on this tunnel.
 func (t *Tunnel) DeferLeaves(defers bool) { t.defersLeaves.Store(defers) }
 
 // Isolation returns the semaphore that serializes retries after a crash of the backend.
@@ -319,7 +319,7 @@ func (t *Tunnel) GraceAsked(asked time.Duration) { t.grace.Store(int64(t.backend
 // CurrentGrace returns how long the backend keeps its rooms after this tunnel has ended. It is safe for concurrent use.
 func (t *Tunnel) CurrentGrace() time.Duration { return time.Duration(t.grace.Load()) }
 
-// sweep is the tunnel's part in Owner.Sweep.
+// sweep lets the tunnel's parts free their stale state, and records the backend's store if the table lacks it. Owner.Sweep calls it.
 func (t *Tunnel) sweep() {
 	t.reminders.sweep()
 	t.releaser.sweep()
@@ -384,7 +384,8 @@ func (t *Tunnel) commitsRejected(id wire.RoomID, epoch wire.Epoch) {
 	t.owner.mover.commitsFailed(t, id, epoch)
 }
 
-// watchSilence decides when the tunnel of a silent backend stays open. It must precede Conn.Run.
+// watchSilence keeps the tunnel of a silent native backend open while its app serves without a quorum, or for Config.WaitForDebugger.
+// It must precede Conn.Run.
 func (t *Tunnel) watchSilence() {
 	if t.Conn.Kind() != tunnel.Native {
 		return

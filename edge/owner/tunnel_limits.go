@@ -12,7 +12,7 @@ import (
 // registerRate is the maximum number of registrations per second for one app. Each registration costs a commit.
 const registerRate = 100
 
-// tunnelLimits limits the tunnels of a node that have proved their app. It is safe for concurrent use.
+// tunnelLimits limits the number of a node's authenticated tunnels, and the rate at which they register. It is safe for concurrent use.
 type tunnelLimits struct {
 	config *env.Config // constant
 

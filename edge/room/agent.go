@@ -55,7 +55,7 @@ func (p *agentPeer) knownMode() wire.AgentMode {
 	return wire.AgentMode(p.mode.Load())
 }
 
-// meet prepares the session for the backend on which it is about to open.
+// meet records the backend on which the session is about to open. For a new backend, it takes the agent mode that the node remembers.
 func (p *agentPeer) meet(backend wire.BackendID) {
 	if p == nil {
 		return
@@ -132,7 +132,7 @@ func (p *agentPeer) interrupt() (ends bool) {
 	return verdict == delivery.End
 }
 
-// previousBackend is what a session knows about the backend that its room has left.
+// previousBackend says how a room has left its last backend, which decides whether the session's messages may be resent.
 type previousBackend struct {
 	live           bool // it has released the room
 	stoppedInOrder bool // it has announced its shutdown
@@ -149,7 +149,8 @@ func (p *agentPeer) forbidsResend(previous previousBackend) bool {
 // opensAsNew reports whether the next backend can treat the session as new. untouched means that no message has passed either way.
 func (p *agentPeer) opensAsNew(untouched bool) bool { return p != nil && untouched }
 
-// mustReconnect reports whether the next agent would close the session.
+// mustReconnect reports whether the next agent would close the session, because its mode is wire.AgentReconnects and a message has
+// already passed.
 func (p *agentPeer) mustReconnect(untouched bool) bool {
 	return p.knownMode() == wire.AgentReconnects && !untouched
 }

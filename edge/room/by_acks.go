@@ -146,7 +146,8 @@ func (l *InFlightLog) judge(app wire.AppID, s *tunnel.Session, unreported []cras
 	return lastSuspect, drop
 }
 
-// byAcks is one session's state in this search, on its client's node.
+// byAcks holds the backend crashes that only one session knows of, and the session's turn to send a suspect message. It lives on the
+// client's node.
 type byAcks struct {
 	unreported []crash   // the crashes that are missing from the InFlightLog, oldest first; guarded by the room's lock
 	turn       Isolation // holds the Isolator of the session's path while a suspect message is in flight; needs no lock

@@ -59,7 +59,7 @@ func without[T interface{ position() *int }](list []T, item T) []T {
 	return slices.Delete(list, last, last+1)
 }
 
-// prepareWait gives a the caller's wake channel, so that the caller's events interrupt the wait before the next try.
+// prepareWait sets a.wake to the caller's wake channel, so that the caller's events end a blocked message's wait for its next try.
 func (c *caller) prepareWait(a *SendState) {
 	if c.wake == nil {
 		c.wake = make(chan struct{}, 1)

@@ -11,7 +11,7 @@ import (
 
 // This file connects the log of package crashes to a node.
 
-// tableBackends implements crashes.Backends.
+// tableBackends answers a crashes.Log's questions about backends from this node's table. It implements crashes.Backends.
 type tableBackends struct{ env *env.Env }
 
 func (t tableBackends) Gen(id wire.BackendID) wire.Gen {

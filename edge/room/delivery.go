@@ -107,7 +107,7 @@ func (s *Session) isUntouched() bool {
 	return first == 1 && s.toClient.Delivered() == 0
 }
 
-// applyToBackend carries out a decision about the client's messages.
+// applyToBackend carries out a decision about the client's messages: it has them resent, reports them as lost, or closes the session.
 func (s *Session) applyToBackend(d delivery.Decision) {
 	switch {
 	case d.Action == delivery.Resend && s.usesSDK:
@@ -123,7 +123,7 @@ func (s *Session) applyToBackend(d delivery.Decision) {
 	}
 }
 
-// applyToClient carries out a decision about the backend's messages.
+// applyToClient carries out a decision about the backend's messages: it asks for a resend, reports a gap, or closes the session.
 func (s *Session) applyToClient(d delivery.Decision) {
 	switch d.Action {
 	case delivery.Resend:
@@ -225,7 +225,7 @@ func (s *Session) awaitResend() {
 // ResendToBackend resends the client's messages, starting at sequence number first.
 func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.Rewind(first)) }
 
-// OwnerChanged is called when the session opens on a peer that did not have its previous channel.
+// OwnerChanged records that the session opens on a peer that did not have its previous channel. The backend then reports any gap itself.
 func (s *Session) OwnerChanged() { s.toClient.OwnerChanged() }
 
 // ChannelReady is called when the session's channel to a peer starts to carry messages.
@@ -234,7 +234,8 @@ func (s *Session) ChannelReady() {
 	s.applyToClient(s.toClient.ChannelReady())
 }
 
-// Sequence is called with next, the number of the channel's next message. The backend can resend from first.
+// Sequence asks for a resend or reports a gap if the client has missed messages before next, the number of the channel's next message.
+// The backend can resend from first.
 func (s *Session) Sequence(next, first uint64) {
 	loss, then := s.toClient.Sequence(next, first)
 	s.applyToClient(loss)

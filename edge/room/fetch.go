@@ -56,7 +56,7 @@ func idempotenceOf(head *wire.RequestHead) delivery.Idempotence {
 	return delivery.Unsafe
 }
 
-// Join describes the fetch for the limits of its app. The caller must not change the result.
+// Join returns the fetch's join request, by which it counts against its app's limits. The caller must not change the result.
 func (f *Fetch) Join() *entrance.JoinRequest { return &f.join }
 
 // Fetch passes a request to its room, and repeats it for as long as its delivery.Request allows. It returns the room's response or the

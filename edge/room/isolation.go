@@ -12,7 +12,8 @@ const (
 	// suspectTimeout is the longest time that a suspect message occupies a backend's Isolator. It is longer than the node takes to close
 	// the tunnel of a backend that the message blocks. Otherwise other messages would follow, and be dropped together with the message.
 	suspectTimeout = tunnel.SilentBackendTimeout + 2500*time.Millisecond
-	// maxIsolation limits the total time of the turns, because each turn lasts until its message is committed.
+	// maxIsolation limits the total time for which an Isolator sends suspect messages one at a time. That is slow, because each turn lasts
+	// until its message is committed.
 	maxIsolation = 1500 * time.Millisecond
 	// isolationRest is the time without suspect messages after which an Isolator starts over.
 	isolationRest = 30 * time.Second

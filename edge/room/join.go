@@ -29,7 +29,7 @@ var (
 	}
 )
 
-// ReasonOtherStore explains why a room waits although its app has backends.
+// ReasonOtherStore is the refusal's reason if the app has backends, but none of them has the room's store.
 const ReasonOtherStore = "No backend has the room's store; correct the backends' store, or run 'trunkline apps adopt-store'"
 
 // newcomer is a caller that waits for a ready path.
@@ -79,7 +79,7 @@ func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to e
 	return q, nil
 }
 
-// checkJoin returns a refusal if the cluster is too old for q.
+// checkJoin refuses an HTTP request, or a join that names a backend version, while the cluster's feature level is too low for it.
 func (g *Registry) checkJoin(q *entrance.JoinRequest) *entrance.Refusal {
 	if q.BackendVersion != "" && g.env.Table.Level() < placement.VersionsLevel {
 		return &entrance.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}

@@ -92,7 +92,8 @@ func (l *Downlink) tooBig(payload []byte) bool {
 	return l.MaxMessage > 0 && len(payload) > l.MaxMessage
 }
 
-// SendState is the retry state of one message across calls to Room.CheckSend. It belongs to the goroutine that sends the message.
+// SendState says what a blocked message waits for and since when, or why it is refused, across calls to Room.CheckSend. It belongs to
+// the goroutine that sends the message.
 type SendState struct {
 	Since   time.Time         // when the message started waiting for space; zero while it waits for anything else
 	Refusal *entrance.Refusal // if not nil, the caller must close the session
@@ -273,7 +274,8 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 			a.Refusal = Refusal(wire.CodeRestart)
 		}
 
-		// A hold ends for many clients at once, so each waits for a slot. An isolated message does not, because its turn is timed.
+		// Many clients continue at once when their backend returns, so each waits for an overload slot. A suspect message does not,
+		// because its turn is timed.
 		if a.Since.IsZero() && !a.turn.isWaiting() {
 			s.room.env.Slots.Pass()
 		}

@@ -60,7 +60,7 @@ type holdState struct {
 	limit, grace time.Duration
 }
 
-// holdAction is the decision of CheckHold.
+// holdAction is the result of CheckHold: whether to close the waiting clients, and whether their wait has ended.
 type holdAction struct {
 	expire bool          // close the sessions and requests
 	ended  bool          // a hold is over
@@ -132,7 +132,7 @@ const (
 	reportEnd
 )
 
-// outageAction is the decision of Observe.
+// outageAction is the result of Observe: what to report to Registry.OnHold, and whether to tell the clients why they wait.
 type outageAction struct {
 	report pauseReport
 	hold   Hold // what to report, without the room and its sessions
@@ -171,7 +171,7 @@ func (o *outage) continuePause(state outageState, now time.Time) outageAction {
 	return outageAction{report: reportStart, hold: o.Describe(time.Time{}, state.epoch)}
 }
 
-// endPause runs once the sessions are served again or have all left.
+// endPause ends the pause once the sessions are served again or have all left, and returns the report of that end, if one is due.
 func (o *outage) endPause(state outageState, now time.Time) (action outageAction) {
 	if o.IsPaused() && o.servedBy != 0 {
 		end := o.Describe(now, state.epoch)
@@ -314,7 +314,8 @@ func (r *Room) expireHold() {
 	r.closeSessions(Refusal(wire.CodeNoBackend))
 }
 
-// observeOutage runs at the end of every Update.
+// observeOutage reports the start or end of the room's wait for a backend to Registry.OnHold, and tells the clients of a change.
+// It runs at the end of every Update.
 func (r *Room) observeOutage() {
 	action := r.outage.Observe(r.outageState(), time.Now())
 	if action.report != reportNothing {

@@ -17,7 +17,7 @@ import (
 // NoPostsReason accompanies wire.CodeNoRequests if a backend is too old to tell a post from a request.
 const NoPostsReason = "The room's backend is too old for posts; upgrade its SDK"
 
-// The pause doubles between the attempts of a post that no handler has seen.
+// minPostPause and maxPostPause bound the pause before the node repeats a post that no handler has seen. It doubles each time.
 const minPostPause, maxPostPause = 10 * time.Millisecond, 500 * time.Millisecond
 
 var refusalPostTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The room has not answered in time"}
@@ -44,7 +44,7 @@ func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
 	}}, nil
 }
 
-// Join describes the post for the limits of its app. The caller must not change the result.
+// Join returns the post's join request, by which it counts against its app's limits. The caller must not change the result.
 func (p *Post) Join() *entrance.JoinRequest { return &p.join }
 
 // Post passes a batch to its target, and returns the response or the reason why there is none. It repeats an attempt that no handler has
@@ -91,7 +91,7 @@ func ResultOf(why *entrance.Refusal) wire.PostResult {
 	return wire.PostResult{Code: why.Code, Body: []byte(wire.ClipReason(cmp.Or(why.Reason, why.Code.Reason())))}
 }
 
-// postEnd is the end of one attempt.
+// postEnd is the outcome of one attempt to pass a post: the target room's response, or a refusal.
 type postEnd struct {
 	response wire.PostResult
 	why      *entrance.Refusal // nil if there is a response

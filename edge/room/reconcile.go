@@ -90,7 +90,8 @@ func (r *Room) dropEnded(row Row) (stepped bool) {
 	return true
 }
 
-// pathLingers reports whether a path without clients stays open. A peer does not report that such a path is stale.
+// pathLingers reports whether a path without clients stays open for the next request. It compares the path's row with the table's,
+// because a peer does not report that such a path is stale.
 func (r *Room) pathLingers(row Row) bool {
 	return r.lingers && row.Assigns(r.row.Backend, r.row.Epoch) && row.Node == r.row.Node
 }

@@ -65,7 +65,7 @@ func (s *Session) clientKind() delivery.Client {
 	return delivery.Plain
 }
 
-// enter completes the join.
+// enter completes the join: it adds the session to its room, confirms the join to the client, and opens the session's channel.
 func (s *Session) enter() {
 	r := s.room
 	r.addSession(s)

@@ -23,7 +23,7 @@ import (
 // Timeout is how long a test waits for the server.
 const Timeout = 20 * time.Second
 
-// Bearer has the headers that a request needs on the shared host.
+// Bearer has the Host and Authorization lines of a raw HTTP request that authenticates with Token.
 const Bearer = "Host: x\r\nAuthorization: Bearer " + Token + "\r\n"
 
 // UpgradeHeaders make a request the upgrade of a WebSocket.
@@ -158,7 +158,7 @@ func (n *Node) Call(method, headers string) (*RawHTTP, *Session) {
 	return c, n.AwaitRequest()
 }
 
-// AwaitRequest returns the session of the next attempt, once that session has received its first message.
+// AwaitRequest waits until the next request and its first message have reached the fake router, and returns the request's Session.
 func (n *Node) AwaitRequest() *Session {
 	n.T.Helper()
 	s := testenv.Receive(n.T, n.Router.Sessions, "no client has joined")

@@ -65,7 +65,7 @@ type UnknownRate struct {
 // stops reading from a client while the client's message waits for a backend.
 const clientIdleTimeout = 45 * time.Second
 
-// minGrace keeps a backend's lease long enough for a renewal over a distant link.
+// minGrace is the lowest Config.Grace. A backend's lease is shorter than that, and must last for a renewal over a distant link.
 const minGrace = 500 * time.Millisecond
 
 // BackendLease returns the longest lease of a backend.

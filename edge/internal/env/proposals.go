@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// LogFailedProposal calls ReportProposal for a failed change of a room's row.
+// LogFailedProposal logs and counts a failed change of a room's row, as ReportProposal does.
 func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, err error) {
 	e.ReportProposal(command, app, err, "room", id.String())
 }
@@ -31,7 +31,7 @@ func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ..
 	}
 }
 
-// CountFailedProposal counts err for the alert, unless such errors also occur in a healthy cluster. It reports whether it counted err.
+// CountFailedProposal counts err in Stats.ProposalsFailed, unless a healthy cluster has such errors too. It reports whether it did.
 func (e *Env) CountFailedProposal(err error) bool {
 	if e.Stopped() || isOrdinary(err) {
 		return false

@@ -45,7 +45,7 @@ type Protocol struct {
 	backends map[wire.BackendID]*backend // guarded by mu; Sweep removes those that are gone
 }
 
-// backend is the state that outlives a backend's tunnels to this node.
+// backend remembers a legacy backend's last tunnel generation and its clients' last messages, across its tunnels to this node.
 type backend struct {
 	lastGen atomic.Uint32 // of the last tunnel to this node, or 0
 	senders senders       // has its own lock

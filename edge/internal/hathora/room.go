@@ -18,7 +18,7 @@ import (
 // backends stay silent until a client sends a message.
 const loadTimeout = time.Second
 
-// isolationTimeout is the longest time that a room waits for the isolation semaphore, after a backend has died while loading it.
+// isolationTimeout is how long a room waits for its turn to load alone, after a backend has died while loading it.
 const isolationTimeout = 3 * time.Second
 
 // roomLoad tracks a room that the backend is loading. The room's lock guards all fields.

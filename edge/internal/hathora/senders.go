@@ -28,7 +28,7 @@ type senderKey struct {
 	client wire.ClientID
 }
 
-// sender is a client of a backend, across its sessions. The room's lock guards the fields.
+// sender records the last message of one client that was forwarded to a backend, across its sessions. The room's lock guards the fields.
 type sender struct {
 	forwarded uint64 // sequence number of the last message that was written to a tunnel
 	sessions  int    // the number of sessions that have not been released

@@ -69,8 +69,8 @@ func (d *driver) Confirmed() {
 		time.Sleep(greetingPause)
 	}
 
-	// A backend that returns to the same node may have restarted. A backend that comes from another node probably has not, because
-	// that node would have marked it as gone.
+	// Assume that a backend which comes from another node still has its rooms, because that node would otherwise have marked it as gone.
+	// A backend that returns to the same node may have restarted.
 	gen := uint32(d.tunnel.Gen)
 	lastGen := d.backend.lastGen.Swap(gen)
 	if gen > lastGen+1 {
