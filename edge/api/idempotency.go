@@ -123,8 +123,8 @@ func (c *idempotencyCache) findOrAdd(consumer ratelimit.Consumer, key, request [
 	return create, true, nil
 }
 
-// evict removes one finished entry, and reports whether it found one. It takes the highest rank among the consumers of a random sample,
-// and removes the oldest entry whose consumer ranks at least as high.
+// evict removes one finished entry of a full cache, and reports whether it found one. It finds the consumer that uses the most of the cache
+// in a random sample, and removes the oldest entry whose consumer uses at least as much.
 func (c *idempotencyCache) evict() bool {
 	var highest ratelimit.Rank
 	sampled := 0

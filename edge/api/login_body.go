@@ -46,9 +46,9 @@ func parseLoginJSON(body []byte) (loginBody, error) {
 // valid form, so JSON, or a form within quotes, would otherwise be accepted as an unknown field.
 var mangledField = regexp.MustCompile(`(?i)[^\w.\[-](nickname|idToken|nonce|renewable)|(nickname|idToken|nonce|renewable)[^\w.\]-]`)
 
-// parseLoginForm ignores unknown fields and the case of names, as JSON does.
+// parseLoginForm parses a URL-encoded login body. Like the JSON parser, it ignores unknown fields and the case of names.
 func parseLoginForm(body string) (loginBody, error) {
-	// Some HTTP libraries percent-encode any text that they post.
+	// Accept percent-encoded JSON too, because some HTTP libraries encode any text that they post.
 	if text, _ := url.QueryUnescape(body); strings.HasPrefix(text, "{") && json.Valid([]byte(text)) {
 		return parseLoginJSON([]byte(text))
 	}

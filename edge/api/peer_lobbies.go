@@ -27,7 +27,7 @@ func WithPeerLobbies(local Rooms, fetch func(LobbyQuery) []Lobby) Rooms {
 	return &peerLobbies{Rooms: local, fetch: fetch}
 }
 
-// peerLobbies is the result of WithPeerLobbies. It is safe for concurrent use.
+// peerLobbies is a Rooms whose listings include the briefly cached lobbies of other nodes. It is safe for concurrent use.
 type peerLobbies struct {
 	Rooms                            // of this node; constant, like fetch
 	fetch   func(LobbyQuery) []Lobby // asks the other nodes

@@ -15,11 +15,11 @@ import (
 
 const (
 	maxNameLength = 128
-	// MinSecretLength is the number of base64 characters needed to encode 128 bits.
+	// MinSecretLength is the length of the shortest app secret that does not count as weak. In base64, it holds 128 bits.
 	MinSecretLength = 22
 	// maxSecretLength is the length in bytes of the longest secret that a backend can register with.
 	maxSecretLength = 1024
-	// maxBodyLimit is the largest size that the command line accepts.
+	// maxBodyLimit is the highest size limit for request bodies that an app can set, in bytes.
 	maxBodyLimit = 1 << 40
 )
 

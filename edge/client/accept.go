@@ -17,7 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file accepts connections. When the clients of a failed node arrive at once, they wait in the kernel until a slot is free.
+// This file accepts connections. When the clients of a failed node arrive at once, they wait in the kernel's accept queue until a handshake
+// slot (Deps.Slots) is free.
 
 const (
 	// maxKernelWait is the time in the kernel's accept queue after which the server takes the newest connections first. In order of
@@ -109,7 +110,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 	}
 }
 
-// newPrelude waits for a slot, and registers a new connection. During shutdown it closes nc and returns nil.
+// newPrelude waits for a handshake slot, and registers a new connection. During shutdown it closes nc and returns nil.
 func (s *Server) newPrelude(nc net.Conn) *prelude {
 	p := &prelude{srv: s, acceptedAt: time.Now()}
 	p.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.WriteTimeout))

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Ender is the Out of a plain WebSocket client.
+// Ender tells how a plain WebSocket client's connection has ended. The entrance.Out of such a client implements it.
 type Ender interface {
 	// Ending returns what the agent's server must learn about the end of the connection. Call it during Session.Leave.
 	Ending() (code wire.Code, reason string)

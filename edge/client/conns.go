@@ -20,7 +20,8 @@ type connSet struct {
 	stopping bool                  // set by stop, and never cleared
 }
 
-// add registers p, which takes over the connection of old. If old is nil, the connection is new. add returns false after stop.
+// add registers the prelude p, so that stop can close its connection. p replaces old, or has a new connection if old is nil. add returns
+// false after stop.
 func (s *connSet) add(p, old *prelude) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +50,8 @@ func (s *connSet) remove(p *prelude) {
 	delete(s.preludes, p)
 }
 
-// promote replaces p with its client c, and adds c to joined. It holds the lock throughout, so that a shutdown finds either p or c.
+// promote replaces the prelude p with its client c, which has joined a room, and adds c to joined. It holds the lock throughout, so that a
+// shutdown finds either p or c.
 func (s *connSet) promote(p *prelude, c *client, joined *timingWheel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +59,7 @@ func (s *connSet) promote(p *prelude, c *client, joined *timingWheel) {
 	joined.add(c)
 }
 
-// closed is called once for each connection that add has counted.
+// closed stops counting a connection, so that a shutdown no longer waits for it. Call it once for each connection that add has counted.
 func (s *connSet) closed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +87,7 @@ func (s *connSet) isStopping() bool {
 	return s.stopping
 }
 
-// lent returns the connections that serve HTTP requests. The field http of each result is set.
+// lent returns the connections that package request has borrowed to serve HTTP requests. The field http of each result is set.
 func (s *connSet) lent() (conns []*prelude) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

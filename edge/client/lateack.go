@@ -14,7 +14,7 @@ import (
 // This file delays an acknowledgement so that it travels with the next message to its client, which saves a write for each game input.
 
 const (
-	// An acknowledgement waits for at most ackSteps steps.
+	// A delayed acknowledgement is sent after at most ackSteps periods of ackStep, even if no message carries it.
 	ackStep  = 10 * time.Millisecond
 	ackSteps = 5
 	// Acknowledgements are sent at once when they cover ackBytes of messages, so that the client's buffer cannot fill up. Each message
@@ -23,7 +23,7 @@ const (
 	ackOverhead = 64
 )
 
-// lateAck is the state of a native client's delayed acknowledgements.
+// lateAck tracks which acknowledgements a native client has been sent and which it awaits, to decide whether the next one may wait.
 type lateAck struct {
 	written atomic.Uint64 // the last message whose acknowledgement has been flushed
 	awaited atomic.Uint64 // the last message that the client has named in a heartbeat
@@ -32,14 +32,14 @@ type lateAck struct {
 	queued  atomic.Bool   // the client is in the ackQueue
 }
 
-// noteMessage is called by the reader before it forwards message seq.
+// noteMessage updates the size bound of the messages whose acknowledgement is unsent. The reader calls it before it forwards message seq.
 func (a *lateAck) noteMessage(seq uint64, size int) {
 	if seq == a.written.Load()+1 || uint32(size) > a.largest.Load() {
 		a.largest.Store(uint32(size))
 	}
 }
 
-// noteFlush must precede each write to the client. acked is the sequence number in the last queued acknowledgement.
+// noteFlush records that the acknowledgements up to message acked are being sent, so none is due. It must precede each write to the client.
 func (a *lateAck) noteFlush(acked uint64) {
 	if a.written.Load() != acked {
 		a.written.Store(acked)
@@ -49,7 +49,8 @@ func (a *lateAck) noteFlush(acked uint64) {
 	}
 }
 
-// mayWait reports whether the acknowledgement of message seq may wait. It can overestimate the bytes, because no list of sizes is kept.
+// mayWait reports whether the acknowledgement of message seq may be delayed: the client awaits none, and the unacknowledged messages stay
+// below ackBytes. It can overestimate those bytes, because it counts each message with the size of the largest.
 func (a *lateAck) mayWait(seq uint64) bool {
 	written := a.written.Load()
 	return written >= a.awaited.Load() && seq-written < ackBytes/uint64(a.largest.Load()+ackOverhead)

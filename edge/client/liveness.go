@@ -17,7 +17,7 @@ const (
 	minChangeMicros = 2000
 )
 
-// The values of liveness.reader.
+// The values of liveness.reader, which tell the periodic sweep whether a client has sent anything.
 const (
 	readerSilent = iota // the reader has received nothing since the last sweep
 	readerActive        // the reader has received input since the last sweep, and is waiting for more
@@ -56,20 +56,21 @@ type liveness struct {
 	missedPings   uint8 // the sweeps in a row that have found the client silent; owned by the sweep
 }
 
-// noteBusy is called by the reader before it handles input or ends.
+// noteBusy records that the reader is about to handle input or to end. Meanwhile, the client gets no ping and does not count as silent.
 func (l *liveness) noteBusy() { l.reader.Store(readerBusy) }
 
-// noteWaiting is called by the reader before it waits for more input.
+// noteWaiting records that the reader has handled its input and is about to wait for more, so the next sweep counts the client as active.
 func (l *liveness) noteWaiting() { l.reader.Store(readerActive) }
 
-// noteInput is called for all input, because an answer may be waiting behind a long upload.
+// noteInput records that input has arrived while a ping is unanswered. The client is then not reported as silent, because its answer may be
+// waiting behind a long upload.
 func (l *liveness) noteInput() {
 	if l.awaitsPong() {
 		l.heard.Store(true)
 	}
 }
 
-// noteDatagram is called for input that bypasses the reader.
+// noteDatagram counts a datagram as activity of the client, although it bypasses the reader.
 func (l *liveness) noteDatagram() {
 	l.reader.CompareAndSwap(readerSilent, readerActive)
 	l.noteInput()
@@ -93,7 +94,8 @@ func (l *liveness) sweep(hasUnsent bool) livenessStep {
 	return doPing
 }
 
-// probe is called when the client's turn in the probeQueue has come.
+// probe decides what to do when the client's turn in the probeQueue has come: send a ping to measure the round trip, or report silence if
+// neither an answer to the last ping nor other input has arrived. While the reader is busy, it does neither.
 func (l *liveness) probe() livenessStep {
 	l.queueable.Store(true)
 	if l.reader.Load() == readerBusy {
@@ -109,14 +111,14 @@ func (l *liveness) probe() livenessStep {
 	return doReport
 }
 
-// notePing must precede each ping.
+// notePing records when a ping is sent, unless an earlier one is still unanswered. It must precede each ping.
 func (l *liveness) notePing(now time.Duration) {
 	l.heard.Store(false)
 	l.pingedAt.CompareAndSwap(0, int64(now))
 }
 
-// notePong takes a sample from the answer to a ping. It reports whether the sample has risen so much that the next one should follow
-// soon, even if the client is idle by then.
+// notePong measures the round trip from the answer to a ping, and passes a notable change to the observer. It reports whether the round
+// trip has risen so much that the next ping should follow soon, even if the client is idle by then.
 func (l *liveness) notePong(now time.Duration, to roundTripObserver) (measureAgain bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -156,7 +156,7 @@ func (n *native) resumes() bool                   { return n.hasFeature(wire.Fea
 func (n *native) observeControl(wsMessage) bool   { return false }
 func (n *native) defersClose() bool               { return false }
 
-// appendSignOfLife repeats the last acknowledgement.
+// appendSignOfLife appends the last acknowledgement again, which shows the client that the node is alive, and causes no reply.
 func (n *native) appendSignOfLife(b []byte) []byte {
 	return n.appendFrame(b, &wire.Frame{Type: wire.Ack, Seq: n.acked.Load()})
 }

@@ -36,7 +36,8 @@ type prelude struct {
 	http atomic.Pointer[request.Conn] // nil unless the connection serves requests; any goroutine may read it
 }
 
-// run calls serve and then cleans up. The connection must hold a handshake slot, which run releases.
+// run calls serve with the handshake's read deadline set, and then closes the connection unless serve has handed it over. The connection
+// must hold a handshake slot, which run releases.
 func (p *prelude) run(ctx context.Context, serve func(*prelude, context.Context)) {
 	defer p.srv.conns.Done()
 	defer p.finish()

@@ -14,9 +14,9 @@ const (
 	// probeStep is the time between two batches of pings, and probeDelaySteps is the number of steps that a client waits in the queue.
 	probeStep       = 125 * time.Millisecond
 	probeDelaySteps = 16
-	// probesPerStep bounds the cost of measuring. With more active clients, each is measured less often.
+	// probesPerStep is the largest number of pings in one batch. With more active clients, each round trip is measured less often.
 	probesPerStep = 250
-	// busyProbesPerStep applies instead while the node is busy, because a ping costs as much as a message and its reply.
+	// busyProbesPerStep replaces probesPerStep while the node is busy, because a ping costs as much as a message and its reply.
 	busyProbesPerStep = 10
 	// maxIdleProbes is the queue length at which the queue stops accepting idle clients.
 	maxIdleProbes = 200

@@ -19,7 +19,8 @@ const (
 	readAheadMargin = 64 << 10
 	// pongInterval is the time between unsolicited pongs.
 	pongInterval = time.Second
-	// answerDelay is the time between a native client's input and the sign of life. It limits the writes, and a shorter wait needs none.
+	// answerDelay is how long after a native client's input the node shows that it is alive, while the reader is blocked. The delay limits
+	// the writes, and a reader that resumes sooner causes none.
 	answerDelay = 500 * time.Millisecond
 )
 
@@ -72,8 +73,8 @@ func (c *client) Waiting() {
 	}
 }
 
-// newReadAhead answers the pings that the reader has already buffered. It moves an incomplete last frame to the queue, so
-// that the queue starts with a frame.
+// newReadAhead returns the readAhead of c, after answering the pings that the reader has already buffered. It moves an incomplete last
+// frame to the queue, so that the queue starts with a frame.
 func newReadAhead(c *client) *readAhead {
 	a := &readAhead{c: c, queue: c.rd.Sibling(), lastPong: time.Now()}
 	buffered := c.rd.Buffered()

@@ -34,7 +34,7 @@ type Measurement struct {
 	RTTChanged bool // whether the round trip differs much from the last one that was reported as changed, or from the join's
 }
 
-// minRTTChange keeps the jitter of fast connections from counting as a change.
+// minRTTChange is the smallest change of a round trip that sets Measurement.RTTChanged, so the jitter of fast connections does not.
 const minRTTChange = 20 * time.Millisecond
 
 // measured has the traffic totals that have already been passed to the recorder. The sweep and the reader share it.

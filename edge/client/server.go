@@ -28,7 +28,7 @@ type Server struct {
 	tcpTLS  *tls.Config   // for the TCP port; nil if TLS is disabled
 	sites   gateway.Sites // distinguishes the upgrades for rooms from other upgrades
 
-	// The sessions share these with the requests.
+	// Sessions and HTTP requests share the following admission check, limits and counters.
 	admitter  entrance.Admitter
 	apps      entrance.AppLimits  // has a place for each session and each open request
 	addresses *entrance.Addresses // has a place for each prelude.addr, and for each further open request

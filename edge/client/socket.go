@@ -63,7 +63,7 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain entrance.JoinRequest
 	return nil, f.Why
 }
 
-// run passes the upgrade to its room, as often as its state machine says.
+// run passes the upgrade to its room, and repeats failed attempts while delivery.Request allows that. It returns the accepted session.
 func (p *pendingSocket) run(join entrance.JoinRequest) (session entrance.Session, f *request.Failure) {
 	join.Request = p.head
 	f = p.upgrade.Run(p.watchClient, func(ctx context.Context, fate *delivery.Request) (f *request.Failure) {
@@ -246,7 +246,7 @@ func (o *socketOut) DeliverShared(m *memory.Shared, unreliable bool) {
 	}
 }
 
-// Waiting leaves the connection to watchClient until the client has joined.
+// Waiting is like client.Waiting, but does nothing until the client has joined, because watchClient has the connection until then.
 func (o *socketOut) Waiting() {
 	if o.hs == nil {
 		o.client.Waiting()

@@ -131,7 +131,7 @@ func (c *client) check(now time.Time) {
 	c.carryOut(step)
 }
 
-// probe is called by the probeQueue.
+// probe pings the client to measure its round trip, or reports that it has not answered the last ping. The probeQueue calls it.
 func (c *client) probe() {
 	defer c.closeOnPanic()
 	step := c.live.probe()
@@ -151,7 +151,7 @@ func (c *client) carryOut(step livenessStep) {
 	}
 }
 
-// handlePong is called by the reader for the answer to a ping.
+// handlePong measures the round trip from the answer to a ping, and queues another ping if it has risen sharply. The reader calls it.
 func (c *client) handlePong() {
 	measureAgain := c.live.notePong(time.Since(c.srv.created), c.session)
 	if measureAgain {
@@ -159,20 +159,20 @@ func (c *client) handlePong() {
 	}
 }
 
-// startMeasuring is called once the client has joined.
+// startMeasuring enables the pings that measure a joined client's round trip, if the settings allow them, and tries to queue the first.
 func (c *client) startMeasuring() {
 	c.live.queueable.Store(c.srv.cfg.MeasureRoundTrips && !c.live.keepAliveOnly)
 	c.measureIfCheap()
 }
 
-// measureSoon is called for each message in either direction.
+// measureSoon queues the client for a ping that measures its round trip, unless it is queued or gets no such pings. Each message calls it.
 func (c *client) measureSoon() {
 	if c.live.queueable.Load() {
 		c.srv.probes.add(c)
 	}
 }
 
-// measureIfCheap is like measureSoon, for a client that may be idle.
+// measureIfCheap is like measureSoon for a client that may be idle, and does nothing if maxIdleProbes clients are already queued.
 func (c *client) measureIfCheap() {
 	if c.srv.probes.length.Load() < maxIdleProbes {
 		c.measureSoon()

@@ -59,7 +59,7 @@ type nativeControl interface {
 	reportWait(wire.WaitReason) (queued bool)
 	// announceNodes sends the addresses of the cluster's nodes, if the client has asked for them and they have changed.
 	announceNodes()
-	// beforeFlush must precede each write of the queued frames.
+	// beforeFlush sends the queued datagrams, and notes that no delayed acknowledgement is left. It must precede each write of the frames.
 	beforeFlush()
 	// sendDatagram sends an unreliable message as a datagram, and returns false if it must use the stream instead. The caller holds the
 	// Writer's lock.

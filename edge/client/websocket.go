@@ -81,7 +81,8 @@ type webSocket struct {
 	decoder wsDecoder // owned by the reader; writers read only its field deflate
 }
 
-// observePong ignores the pongs that cannot answer a ping of the node. A native client's pings are frames of its own protocol.
+// observePong treats an empty pong as the answer to the node's ping. It ignores the pongs of a native client, whose pings are frames of its
+// own protocol.
 func (s *webSocket) observePong(payload []byte) {
 	if !s.c.transport.isNative() && len(payload) == 0 {
 		s.c.handlePong()

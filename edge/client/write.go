@@ -219,7 +219,8 @@ func (n *native) queueControl(f wire.Frame) {
 	n.c.queue(func(b []byte) []byte { return n.appendControl(b, f) })
 }
 
-// requestRepeat rewinds the reader even if the client is closed, because the reader may still have later messages.
+// requestRepeat asks the client to resend its messages from next on, and makes the reader expect that number. It does the latter even if
+// the client is closed, because the reader may still have later messages.
 func (n *native) requestRepeat(next uint64) {
 	n.repeatFrom.Store(next)
 	n.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})

@@ -216,7 +216,8 @@ func (a *Admitter) CheckSharedPath(claims *Claims) *Refusal {
 	return nil
 }
 
-// routesFor returns the rules of the app's routes. The app's own servers are exempt, because their secret could sign any token.
+// routesFor returns the rules that the app's routes impose on a client. It returns none for the app's own servers, because their secret
+// could sign any token.
 func (a *Admitter) routesFor(claims *Claims) hostroute.App {
 	if a.AppRoutes == nil || claims.Server {
 		return hostroute.App{}
@@ -241,7 +242,8 @@ func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal
 	return maxMessage, nil
 }
 
-// Admit applies the app's policy and routes to the verified claims of a client at one of the node's own entrances.
+// Admit checks a client's verified claims at one of the node's own entrances. It refuses an app that the node does not serve, and a token
+// for all rooms if the app's routes require tokens for a single room.
 func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) { return a.AdmitAt(nil, claims) }
 
 // AdmitAt is like Admit for a client that has come by a route, which may be nil. If one route of an app needs tokens for a single room,

@@ -26,7 +26,7 @@ func (l *AppLimits) ConsumerOf(q *JoinRequest) ratelimit.Consumer {
 	return ratelimit.AppConsumer(q.App, isListed).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
 }
 
-// Acquire returns the places of a session or a request, or else the reason for its refusal.
+// Acquire counts a session or a request against its app's limit, and that of all unlisted apps. At a limit, it returns the refusal's text.
 func (l *AppLimits) Acquire(app wire.AppID, consumer ratelimit.Consumer) (places AppPlaces, refusal string) {
 	places.ofApp = l.perApp.Acquire(app, l.PerApp, consumer.Within(ratelimit.App))
 	if !places.ofApp.Taken() {
@@ -43,7 +43,7 @@ func (l *AppLimits) Acquire(app wire.AppID, consumer ratelimit.Consumer) (places
 	return places, ""
 }
 
-// Release frees the result of Acquire.
+// Release stops counting the session or request for which Acquire has returned places.
 func (l *AppLimits) Release(app wire.AppID, places AppPlaces) {
 	l.unlisted.Release(struct{}{}, places.ofUnlisted)
 	l.perApp.Release(app, places.ofApp)

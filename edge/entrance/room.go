@@ -28,7 +28,7 @@ func RoomByID(id wire.RoomID) Room { return Room{id: id} }
 // ID returns the room's ID.
 func (r Room) ID() wire.RoomID { return r.id }
 
-// Name returns the value for JoinRequest.RoomName, which is empty if the caller has used the ID.
+// Name returns the room's name for JoinRequest.RoomName, or "" if the caller has used the ID.
 func (r Room) Name() string { return r.name }
 
 // RoomText returns the room's name or ID, whichever the caller has used.

@@ -54,7 +54,8 @@ type JoinRequest struct {
 
 	// Request is an encoded wire.RequestHead, or nil. The session keeps the slice.
 	Request []byte
-	// Fate is set together with Request. The router uses it until Attempt.Cancel or Session.Leave, or until an upgrade is answered.
+	// Fate is the state machine that decides whether a failed request is repeated, and is set together with Request. The router uses it
+	// until Attempt.Cancel or Session.Leave, or until an upgrade is answered.
 	Fate *delivery.Request
 	// RoomRules is the value of wire.JoinBody.RoomRules. It is read-only.
 	RoomRules []byte

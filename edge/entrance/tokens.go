@@ -13,7 +13,7 @@ type Tokens interface {
 	Verify(token []byte) (auth.Verified, error)
 }
 
-// TokenVerifier is the Authenticator of a node. Its fields never change.
+// TokenVerifier is the node's Authenticator, which turns a signed token into Claims or explains its rejection. Its fields never change.
 type TokenVerifier struct {
 	Tokens    Tokens       // never nil
 	CheckKeys func() error // fails while the node may lack a new signing key; never nil

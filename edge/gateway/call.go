@@ -18,7 +18,7 @@ import (
 
 const roomPath = "/room/"
 
-// LongVersion is the response to a required version that no backend can have.
+// LongVersion is the response with status 400 to a request whose required backend version exceeds wire.MaxVersionText.
 var LongVersion = &Problem{Status: http.StatusBadRequest, Code: "bad_backend_version", Message: "The backendVersion must be at most 64 bytes."}
 
 // Sites finds the requests that are meant for rooms.
@@ -47,7 +47,7 @@ func Target(r *http.Request) (path, query string) {
 	return path, query
 }
 
-// Find reports whether a request is meant for a room.
+// Find returns the site at which a request has arrived. ok means that the request is for a room: it matches an app's route, or /room/.
 func (s Sites) Find(host, path, query string) (site Site, ok bool) {
 	if s.Route != nil {
 		site.Route = s.Route(host, path, query)
@@ -102,7 +102,7 @@ type Call struct {
 	inNamedFrame  bool // a page of one of the route's frame ancestors opens the room in a frame
 }
 
-// Parse finds the room and the token of a request.
+// Parse validates the method and the target of a request, and finds its room, token, required backend version and home region.
 func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	c := Call{Site: site, From: from, request: r, sites: s, hasQuery: strings.Contains(r.RequestURI, "?")}
 	c.path, c.query = Target(r)
@@ -186,7 +186,7 @@ func isPlainPath(path string, allowDots bool) bool {
 	return err == nil && (allowDots || !hostroute.HasDotSegment(decoded))
 }
 
-// takeToken removes the token from the query, or else finds it in Authorization.
+// takeToken sets c.Token from the query parameter "token", which it removes, or else from the Authorization header.
 func (c *Call) takeToken() {
 	c.takeURLToken(func(string) bool { return true })
 	if !c.TokenInURL {
@@ -195,7 +195,7 @@ func (c *Call) takeToken() {
 	}
 }
 
-// takeURLToken removes the parameters "token" that are meant for the node, and takes the first.
+// takeURLToken removes the query parameters "token" that isForNode accepts, and stores the first of them in c.Token.
 func (c *Call) takeURLToken(isForNode func(token string) bool) {
 	if !strings.Contains(c.query, "token=") {
 		return

@@ -37,7 +37,7 @@ var (
 	cookieLine      = regexp.MustCompile(`(?im)^Cookie:.*`)
 )
 
-// ProblemOfLargeHead returns the response to the first http1.MaxHead bytes of a head that is longer.
+// ProblemOfLargeHead returns the error response for a request head above http1.MaxHead. start has the first MaxHead bytes of that head.
 func ProblemOfLargeHead(start []byte) *Problem {
 	return problemOfLargeHead(acceptsPageLine.Match(start), len(cookieLine.Find(start)))
 }

@@ -9,7 +9,7 @@ import (
 // This file decides which pages may show a room's host in a frame. Two checks are needed. The browser compares all ancestor pages with the
 // response's policy, but only after the request has had its effect. So the node also checks which page has sent the request.
 
-// These are the refusals of a frame at a route that names origins.
+// These are the error responses for a frame that may not show a room or has no login, on a route with --frame-ancestors.
 var (
 	foreignFrame = Forbidden("This page may not show the room in a frame. Its origin must be in the route's --frame-ancestors, " +
 		`and the browser must send that origin, so give the frame the attribute referrerpolicy="origin".`)

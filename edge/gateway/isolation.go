@@ -41,7 +41,8 @@ func nameOf(item string) string {
 	return strings.ToLower(strings.TrimSpace(name))
 }
 
-// withoutClearingCookies keeps the types of Clear-Site-Data that apply to one origin. Browsers clear cookies for a whole site.
+// withoutClearingCookies filters a Clear-Site-Data header down to the types that affect only one origin. It drops "cookies", because
+// browsers clear those for a whole site, and so for the hosts of other rooms.
 func withoutClearingCookies(types string) string {
 	kept := slices.DeleteFunc([]string{`"cache"`, `"storage"`, `"executionContexts"`}, func(each string) bool {
 		return !strings.Contains(types, each) && !strings.Contains(types, `"*"`)

@@ -22,7 +22,7 @@ const loginCookie = "__Host-trunkline"
 // maxCookieToken is the size of the largest token that fits into the cookie. Browsers store 4096 bytes of a cookie's name and value.
 const maxCookieToken = 4096 - len(loginCookie+"=")
 
-// These are the refusals of a browser at a room's host.
+// These are the error responses for a browser that is not logged in at a room's own host, or cannot log in there.
 var (
 	LoginEnded  = Unauthorized("Your login has ended. Open the room again with a new link.")
 	NotForARoom = Forbidden("Only a user's token for this one room logs a browser in. Issue the token with the claim room.")
@@ -36,8 +36,9 @@ var (
 	tooLargeForCookie = BadRequest(fmt.Sprintf("The token exceeds the %d bytes that fit into a cookie. Put less data in it.", maxCookieToken))
 )
 
-// takeLogin is the counterpart of takeToken for a room's host. There, the room's server may use a token parameter or an Authorization
-// header of its own, so takeLogin takes only tokens that are meant for the node.
+// takeLogin finds the token of a request to a room's own host: in the URL, else in Authorization, else in the login cookie. It skips values
+// in the first two that are no JWT for an app, because the room's server may have tokens of its own. If a browser follows a link with a
+// token, it sets c.LoginURL. It refuses a request without a token. Another origin can use the cookie only by a link or an allowed frame.
 func (c *Call) takeLogin() *Problem {
 	header := c.request.Header
 	page := visit{c.request, c.From.Secure}
@@ -81,8 +82,8 @@ func (c *Call) takeLogin() *Problem {
 	return nil
 }
 
-// hasTwoLogins reports whether a browser has both the ordinary and the partitioned login cookie. It keeps both after the route has lost its
-// frame ancestors, and the next link must then replace both.
+// hasTwoLogins reports whether a browser has both the ordinary login cookie and the partitioned one, which is for frames. A browser keeps
+// both after the route has stopped allowing frames, and the next login link must then replace both.
 func hasTwoLogins(header http.Header) bool {
 	return strings.Count(list(header, "Cookie"), loginCookie+"=") > 1
 }

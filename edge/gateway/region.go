@@ -24,7 +24,7 @@ func ParseRegion(value string) (string, error) {
 	return strings.Clone(region), wire.CheckRegion(region)
 }
 
-// AsksForRegion reports whether a preflight announces RegionHeader.
+// AsksForRegion reports whether a CORS preflight asks for permission to send RegionHeader.
 func AsksForRegion(preflight *http.Request) bool {
 	return httpguts.HeaderValuesContainsToken(preflight.Header["Access-Control-Request-Headers"], RegionHeader)
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 )
 
-// visit reads what a browser says about a request to a room's host. No page can forge Origin or a header that begins with Sec-.
+// visit is a request to a room's own host. Its methods tell from the browser's headers how the request was made, such as by a link or by a
+// foreign page. No page can forge Origin or a header that begins with Sec-.
 type visit struct {
 	*http.Request
 	secure bool // the node knows that the client uses TLS

@@ -47,7 +47,8 @@ func (l *windowLimiter) remove(conn *quic.Conn) {
 	delete(l.conns, conn)
 }
 
-// allowIncrease is quic.Config.AllowConnectionWindowIncrease, which must not call the methods of conn.
+// allowIncrease reports whether conn may grow its receive window, and if so counts it against grownWindowsPerAddr. As quic-go's callback
+// AllowConnectionWindowIncrease, it must not call the methods of conn.
 func (l *windowLimiter) allowIncrease(conn *quic.Conn, _ uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -154,8 +154,8 @@ func (b *body) invite() {
 	b.invited = true
 }
 
-// maxPause is how far a body that is read whole may fall behind minBodyRate. If memory is short, the memory budget evicts a large body
-// sooner.
+// maxPause returns how long a body that is read whole may lag behind minBodyRate before it times out. If memory is short, the memory budget
+// evicts a large body sooner.
 func (b *body) maxPause() time.Duration {
 	return max(b.request.srv.cfg.RequestTimeout, entrance.HandshakeTimeout)
 }

@@ -83,7 +83,8 @@ func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.Toke
 	return c.enterRoom(claims)
 }
 
-// enterAsBrowser is like enterRoom for a browser with a login cookie or a link. The node answers a link itself, so no room sees it.
+// enterAsBrowser is like enterRoom for a browser that has a login cookie, or follows a link with a token. For a link, it returns the
+// redirect that sets the cookie, so no room sees that request.
 func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
 	if p := checkBrowserClaims(&claims); p != nil {
 		return p
@@ -193,8 +194,8 @@ type places struct {
 	room ratelimit.Place    // in openRequests.perRoom
 }
 
-// acquireRoom counts the call against its room's limit. An upgrade needs no other place, because it counts against its address and its
-// app as any WebSocket does.
+// acquireRoom counts the call against its room's limit of open requests, and refuses it at that limit or after RefuseNew. An upgrade needs
+// no other count here, because it counts against its address and its app as any WebSocket does.
 func (c *call) acquireRoom() *gateway.Problem {
 	s := c.srv
 	if s.requests.refusing.Load() {
@@ -208,7 +209,7 @@ func (c *call) acquireRoom() *gateway.Problem {
 	return nil
 }
 
-// release frees the call's places. Later calls do nothing.
+// release stops counting the call against the limits of its address, app and room. Later calls do nothing.
 func (c *call) release() {
 	c.places.addr.release()
 	c.srv.deps.Apps.Release(c.join.App, c.places.app)
@@ -258,7 +259,8 @@ func (c *call) forward(attempt func() *Failure) *Failure {
 	}
 }
 
-// ended reports the end of an attempt to the state machine. why is nil if c.ctx has ended first.
+// ended returns the Failure of an attempt that has ended without a complete response, with the verdict on whether to repeat it. why is nil
+// if c.ctx has ended first.
 func (c *call) ended(why *entrance.Refusal) *Failure {
 	if why == nil {
 		return c.giveUp()
@@ -270,13 +272,13 @@ func (c *call) ended(why *entrance.Refusal) *Failure {
 	return &Failure{Why: why, verdict: verdict, problem: gateway.ProblemOf(code, why.Reason)}
 }
 
-// noChannel reports to the state machine that the room has refused an attempt.
+// noChannel returns the Failure of an attempt that the router has refused, with the verdict on whether to repeat it.
 func (c *call) noChannel(why *entrance.Refusal) *Failure {
 	verdict := c.fate.NoChannel(why.Code)
 	return c.explain(verdict, why)
 }
 
-// giveUp ends a call whose context has ended.
+// giveUp returns the Failure of a call whose context has ended, because the client has left or the node has stopped the call.
 func (c *call) giveUp() *Failure { return c.explain(c.fate.GiveUp(), refusalGone) }
 
 // explain builds the Failure for a verdict. If the call was stopped or its context has ended, that cause takes precedence over why.

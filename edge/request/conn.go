@@ -32,7 +32,8 @@ type Accepted struct {
 	Lender   Lender
 }
 
-// Lender is the party that has accepted a connection. Exactly one of its methods is called, except that Closed follows a failed TakeBack.
+// Lender has accepted a connection and lent it to the Server, which gives it back for an upgrade or reports its end. Exactly one of the
+// methods is called, except that Closed follows a failed TakeBack.
 type Lender interface {
 	// TakeBack resumes a connection whose next request is an upgrade. The connection's input is head, then rest, and then the stream.
 	// ctx is the context that was passed to NewConn. If TakeBack returns false, the connection is closed.
@@ -114,7 +115,7 @@ func (c *Conn) becomeIdle() {
 	c.readAhead.Store(false)
 }
 
-// SetReadDeadline replaces the HTTP server's idle timeout for the connections of a proxy.
+// SetReadDeadline sets the read deadline. On a proxy's connection, it replaces net/http's idle timeout with ProxyIdleTimeout.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	switch c.phase {
 	case becomingIdle:
@@ -261,8 +262,8 @@ type addrPlace struct {
 	addr netip.Addr // invalid if the request uses the place of its connection
 }
 
-// acquireAddr counts a request against its client's address. A connection's own place covers one request at a time, unless the
-// connection is a proxy's.
+// acquireAddr counts a request against the limit of its client's address, and refuses it at that limit. A direct connection already counts
+// once, which covers one request at a time.
 func (c *Conn) acquireAddr(client netip.Addr) (addrPlace, *gateway.Problem) {
 	s := c.srv
 	if s.deps.Addresses.IsExempt(client) {
@@ -297,7 +298,8 @@ type pace struct {
 	throttle entrance.Throttle // guarded by mu
 }
 
-// requestPace returns the pace for a new request.
+// requestPace returns the rate limiter for a new request, which is normally that of the connection. A request from a proxy in HTTP/2 gets
+// its own, and one from an exempt address gets nil.
 func (c *Conn) requestPace() *pace {
 	switch {
 	case c.srv.deps.Addresses.IsExempt(c.source):

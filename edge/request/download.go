@@ -75,7 +75,8 @@ func (d download) Write(part []byte) (int, error) {
 	return d.ResponseWriter.Write(part)
 }
 
-// awaitTurn lets fast downloads wait outside Go's run queue, where they would delay the messages of players.
+// awaitTurn waits for one of Deps.Slots and yields the CPU. Fast downloads thus wait outside Go's run queue, where they would delay the
+// messages of players.
 func (d download) awaitTurn() {
 	slots := d.conn.srv.deps.Slots
 	slot := slots.Take()

@@ -56,7 +56,8 @@ func (c *Conn) GoAway() {
 	}
 }
 
-// noteStarted is called once the HTTP/2 code knows the connection. An earlier Shutdown would miss it.
+// noteStarted arranges for a past or future GoAway to shut the server down. Call it once the HTTP/2 code knows the connection, because an
+// earlier Shutdown would miss that connection.
 func (h *http2Server) noteStarted() {
 	h.started.Do(func() {
 		context.AfterFunc(h.leaving, func() {

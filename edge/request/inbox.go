@@ -12,7 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxInbox exceeds the bytes that a backend can queue within wire.MaxWindow, or within wire.ResponseWindow in messages of one byte.
+// maxInbox is the number of queued response bytes above which the backend counts as breaking the protocol. It exceeds what a backend can
+// queue within wire.MaxWindow, or within wire.ResponseWindow in messages of one byte.
 const maxInbox = 8 * wire.ResponseWindow
 
 // RefusalBadResponse ends an attempt whose backend has broken the protocol. It is read-only.

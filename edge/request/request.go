@@ -122,14 +122,14 @@ func idempotenceOf(r *http.Request) delivery.Idempotence {
 	return delivery.Unsafe
 }
 
-// run passes the request to its room, as often as its state machine says.
+// run passes the request to its room under Config.RequestTimeout, and repeats failed attempts while delivery.Request allows that.
 func (r *request) run() *Failure {
 	r.timeout = time.AfterFunc(r.srv.cfg.RequestTimeout, r.expire)
 	defer r.timeout.Stop()
 	return r.forward(r.attempt)
 }
 
-// runWhole is like run, for a backend that takes no streamed request.
+// runWhole reads the rest of the body and then calls run, for a backend that takes no streamed request.
 func (r *request) runWhole() *Failure {
 	r.streams = false
 	p := r.body.readWhole()
@@ -310,8 +310,8 @@ func (r *request) abort() {
 	panic(http.ErrAbortHandler)
 }
 
-// abortWithoutStatus is like abort, but carries out decideOnConnection. net/http sends GOAWAY only when it tries to write a head,
-// so the stream is reset first, which drops that head.
+// abortWithoutStatus is like abort, but still lets net/http send the GOAWAY that decideOnConnection has asked for in HTTP/2. net/http does
+// that only when it tries to write a head, so the stream is reset first, which drops that head.
 func (r *request) abortWithoutStatus() {
 	if r.http.ProtoMajor == 2 {
 		controller := http.NewResponseController(r.w)

@@ -198,7 +198,8 @@ func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first
 	}
 }
 
-// writeBody writes nothing if part exceeds the announced length, so that the client cannot take a truncated body for a complete one.
+// writeBody writes part of the body to the client. If part exceeds the announced length, it writes nothing and returns false, so that the
+// client cannot take a truncated body for a complete one.
 func (s *response) writeBody(part []byte) (ok bool) {
 	if s.left != gateway.UnknownLength {
 		if int64(len(part)) > s.left {

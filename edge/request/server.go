@@ -134,7 +134,8 @@ const (
 )
 
 const (
-	// maxParsedHead exceeds http1.MaxHead, so that the handler can tell a long URL from large headers.
+	// maxParsedHead is net/http's size limit for a request head. It exceeds http1.MaxHead, so that the handler gets an oversized head, and
+	// can tell a long URL from large headers.
 	maxParsedHead = 64 << 10
 	// maxAPIBody caps the body size used to compute the read deadline of Deps.Handler, which enforces its own size limits.
 	maxAPIBody = 16 << 20

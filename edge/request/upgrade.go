@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 )
 
-// Upgrade is the call of a WebSocket that the room's backend has to accept. The caller has the connection, and makes each attempt.
+// Upgrade is a client's request for a WebSocket, which the room's backend has to accept. The caller has the connection, and makes each
+// attempt to reach that backend.
 type Upgrade struct{ call }
 
 // NewUpgrade returns the call for the upgrade r. The caller must call Close.
@@ -45,8 +46,8 @@ func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gatewa
 	return Admitted{Join: u.join, MaxMessage: u.maxMessage, Head: u.encodeHead(0, nil), Login: u.login}, nil
 }
 
-// Run calls attempt as often as the state machine says, within Config.RequestTimeout. An attempt returns nil if the backend has accepted
-// the upgrade, and otherwise the result of NoChannel, Declined or Ended. Meanwhile, watch must call cancel if the client leaves.
+// Run calls attempt, and repeats it while delivery.Request allows that, within Config.RequestTimeout. An attempt returns nil if the backend
+// has accepted the upgrade, and otherwise the result of NoChannel, Declined or Ended. watch must call cancel if the client leaves.
 func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(context.Context, *delivery.Request) *Failure) *Failure {
 	defer u.release()
 	timeout := time.AfterFunc(u.srv.cfg.RequestTimeout, u.timeOut)
@@ -67,7 +68,7 @@ func (u *Upgrade) Declined(why *entrance.Refusal) *Failure {
 // Ended describes an attempt that has ended without a response. why is nil if the attempt's context has ended first.
 func (u *Upgrade) Ended(why *entrance.Refusal) *Failure { return u.ended(why) }
 
-// Close frees the call's place and its context.
+// Close stops counting the upgrade against its room's limit, and cancels its context.
 func (u *Upgrade) Close() {
 	u.release()
 	u.cancel()

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// problemLargeHTTP2Trailers names http1.MaxHead. In HTTP/1.1, the lower limit of net/http applies first.
+// problemLargeHTTP2Trailers is the response to request trailers above http1.MaxHead. In HTTP/1.1, net/http's lower limit applies first.
 var problemLargeHTTP2Trailers = &gateway.Problem{
 	Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The trailers exceed the limit of 16 KiB.",
 }
@@ -149,7 +149,7 @@ func (u *upload) send(kind byte, content []byte) bool {
 	return u.channel.Send(u.ctx, message)
 }
 
-// awaitWindow waits until the window has space. It returns false if the attempt has ended.
+// awaitWindow waits until the backend has acknowledged enough of the body for more to be sent. It returns false if the attempt has ended.
 func (u *upload) awaitWindow() bool {
 	u.window.Acked(u.in.acked.Load())
 	for u.window.IsFull() {
@@ -162,7 +162,7 @@ func (u *upload) awaitWindow() bool {
 	return true
 }
 
-// awaitAck restarts the request's timer when the server has read more. It returns false if the attempt has ended.
+// awaitAck waits until the backend acknowledges more of the body, and restarts the request's timer. It returns false if the attempt ends.
 func (u *upload) awaitAck() bool {
 	arrived := chans.Wait(u.ctx, u.in.ackArrived)
 	if !arrived {
@@ -173,7 +173,7 @@ func (u *upload) awaitAck() bool {
 	return true
 }
 
-// stopOnPanic must be deferred directly.
+// stopOnPanic recovers and logs a panic of the upload, and ends the request with an internal error. It must be deferred directly.
 func (u *upload) stopOnPanic() {
 	if p := recover(); p != nil {
 		u.request.srv.deps.LogPanic(p)

@@ -13,7 +13,8 @@ import (
 const (
 	// maxHashed is the size of the largest file whose first request waits for a hash of its content.
 	maxHashed = 1 << 30
-	// maxRehashed is the size of the largest file that is hashed again for every request, as long as its stamp has not settled.
+	// maxRehashed is the size of the largest file that is hashed again for every request while its stamp is not settled, which means that
+	// its last change is within clockStep, or of unknown time.
 	maxRehashed = 32 << 20
 	maxETags    = 16384
 	// clockStep is the coarsest resolution of file timestamps. Within that time, a file can change again and keep its stamp.

@@ -21,7 +21,7 @@ const (
 	indexFile = "index.html"
 	// wellKnown is the one hidden folder that is meant for the public (RFC 8615).
 	wellKnown = "/.well-known/"
-	// maxLinks exceeds the number of symbolic links that os.Root follows for one name.
+	// maxLinks is the number of symbolic links after which leadsToHidden treats a name as hidden. os.Root follows fewer for one name.
 	maxLinks = 64
 )
 
@@ -161,7 +161,7 @@ type file struct {
 	info fs.FileInfo // from the time of opening
 }
 
-// content returns a reader with its own position.
+// content returns a new reader for the whole file, whose position is independent of other readers.
 func (f *file) content() *io.SectionReader { return io.NewSectionReader(f, 0, f.info.Size()) }
 
 // open is like openAny, but returns errForbidden if the name leads to a hidden file.

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// response is the writer of one request. Every answer of a Site calls WriteHeader exactly once.
+// response wraps the ResponseWriter of one request, to count its status and set its Content-Encoding. Every answer of a Site calls
+// WriteHeader exactly once.
 type response struct {
 	http.ResponseWriter
 	count    func(status int)

@@ -52,7 +52,7 @@ func (all rules) match(host, target string) (forPath, forFile overrides) {
 	return forPath, forFile
 }
 
-// addTo changes the headers if the rule matches the address.
+// addTo applies the rule's removals and additions to headers, if the rule matches address, which is a path with or without a host.
 func (r *rule) addTo(headers overrides, address string) {
 	groups := r.pattern.FindStringSubmatch(address)
 	if groups == nil {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxRuleLine leaves room for a long content security policy. Cloudflare Pages allows 2,000 characters.
+	// maxRuleLine is the size limit of a line in _headers. It fits a long content security policy, whereas Cloudflare Pages allows 2,000.
 	maxRuleLine = 16 << 10
 	// maxProblems is the number of bad lines that are reported for one file.
 	maxProblems = 20

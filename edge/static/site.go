@@ -35,7 +35,7 @@ import (
 type Config struct {
 	Dir string
 	// Match returns the unescaped path of a request within the site, or false if the request is for something else. The path is empty
-	// for a proxy's prefix without a slash. At a shared path, the site answers only if it has something for the request.
+	// for a proxy's prefix without a slash. isShared marks a path that the node uses too, where the site answers only if it has content.
 	Match func(*http.Request) (path string, isShared, ok bool)
 	// Count is called with the status of each response.
 	Count func(status int)

@@ -1,6 +1,7 @@
 package static
 
-// stampOf returns a stamp without a change time, which never settles. So each request hashes its file, up to the size maxRehashed.
+// stampOf returns a file's size and modification time. Without a ctime, the stamp may miss a change, so a file up to maxRehashed is hashed
+// again for the ETag of each request.
 func stampOf(f *file) (stamp, error) {
 	return stamp{size: f.info.Size(), modified: f.info.ModTime().UnixNano()}, nil
 }

@@ -12,7 +12,7 @@ const (
 	css        = "text/css; charset=utf-8"
 )
 
-// types replaces mime.TypeByExtension, whose answers depend on the machine.
+// types maps file extensions to media types. It replaces mime.TypeByExtension, whose answers depend on the machine.
 var types = map[string]string{
 	".html": html, ".htm": html, ".js": javaScript, ".mjs": javaScript, ".cjs": javaScript, ".css": css, ".wasm": "application/wasm",
 	".json": "application/json", ".map": "application/json", ".webmanifest": "application/manifest+json", ".xml": "application/xml",

@@ -15,7 +15,7 @@ const (
 	unityFolder = "Build"
 	// fallbackSuffix ends the names of a build with "Decompression Fallback", whose loader can decompress them too, though slowly.
 	fallbackSuffix = ".unityweb"
-	// maxMarkerEnd is the offset by which the marker in such a file has ended. In gzip, the marker follows the file's name.
+	// maxMarkerEnd is how many leading bytes of a file hasUnityMarker searches. In gzip, Unity's marker follows the file's name.
 	maxMarkerEnd = 512
 )
 

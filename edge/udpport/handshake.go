@@ -36,7 +36,7 @@ var offeredSuites = []ciphersuite.ID{
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// isLate reports whether a record's number is too high for a handshake. The number follows the 16 bits of the epoch.
+// isLate reports whether a DTLS record's sequence number has reached maxHandshakeRecords. The number follows the 16 bits of the epoch.
 func isLate(record []byte) bool {
 	return binary.BigEndian.Uint64(record[epochOffset:])<<16>>16 >= maxHandshakeRecords
 }

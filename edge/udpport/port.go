@@ -16,8 +16,8 @@ import (
 // Native is the ALPN name of the native protocol.
 const Native = "trunkline/1"
 
-// NativeShared is Native for a client that reads every record of a packet. Only such a client gets several records in one packet,
-// because a client that reads once each time its socket is readable would leave the others waiting in its DTLS library.
+// NativeShared is the ALPN name with which a native client states that it reads every DTLS record of a packet. Only such a client gets
+// several records in one packet, because one that reads once each time its socket is readable would leave the others in its DTLS library.
 const NativeShared = "trunkline/1+shared"
 
 // Config holds the mode and limits of a Port.

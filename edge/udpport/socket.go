@@ -14,7 +14,7 @@ import (
 const (
 	// batchSize is the maximum number of packets in one system call.
 	batchSize = 64
-	// readBufferSize exceeds the size of any valid packet.
+	// readBufferSize is the size of the buffer for one received packet, and exceeds that of any valid packet.
 	readBufferSize = 2048
 	// maxSharedPacket is the size up to which datagrams share a packet. It fits the smallest MTU of IPv6.
 	maxSharedPacket = 1200
