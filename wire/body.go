@@ -55,7 +55,7 @@ func (b *RegisterBody) Append(dst []byte) []byte {
 	return appendField(dst, b.Version)
 }
 
-// Check returns ErrTooBig if a field exceeds its limit, and ErrField if a required field is empty.
+// Check validates a backend's registration. It returns ErrTooBig if a field exceeds its limit, and ErrField without a secret or a name.
 func (b *RegisterBody) Check() error {
 	switch {
 	case len(b.Secret) > MaxSecret, len(b.BackendName) > MaxBackendName, len(b.Region) > MaxRegion, len(b.Login) > MaxLogin,
@@ -197,7 +197,8 @@ func (b *ConnectBody) Append(dst []byte) []byte {
 	return dst
 }
 
-// Check returns ErrTooBig or ErrBackendVersion if a field exceeds its limit, and ErrRoomName or ErrRegion for an invalid name.
+// Check validates the body of a client's Connect frame. It returns ErrTooBig if the token or the client's version is too long,
+// ErrBackendVersion if the required backend version is, and ErrRegion or ErrRoomName for an invalid region or room name.
 func (b *ConnectBody) Check() error {
 	if len(b.Token) > MaxToken {
 		return fmt.Errorf("%w: the token has %d bytes, and the limit is %d", ErrTooBig, len(b.Token), MaxToken)
@@ -300,7 +301,7 @@ func (b *JoinBody) Append(dst []byte) []byte {
 	return dst
 }
 
-// Check returns ErrTooBig if a field exceeds its limit.
+// Check validates the description of a client in an Open frame. It returns ErrTooBig if a field exceeds its size limit.
 func (b *JoinBody) Check() error {
 	if len(b.Room) > MaxRoomName || len(b.Name) > MaxName || len(b.Data) > MaxJoinData || len(b.Addr) > MaxAddr ||
 		len(b.Transport) > MaxTransport || len(b.Region) > MaxRegion || len(b.Version) > MaxVersionText || len(b.Request) > MaxHead ||

@@ -12,9 +12,9 @@ const (
 // Check is what a TraceAskCheck asks for.
 type Check uint16
 
-// A backend ignores any other check.
+// The checks that a node can ask of a backend. A backend ignores any other.
 const (
-	// CheckPing is answered with CheckedNothing.
+	// CheckPing only tests whether the backend supports checks. The answer is CheckedNothing.
 	CheckPing Check = 1 + iota
 	// CheckSample asks for up to MaxSample stored rooms, some of each kind. The user of CheckedStored has each ID as a u64.
 	CheckSample
@@ -24,7 +24,7 @@ const (
 	CheckRoom
 )
 
-// MaxSample limits the answer to CheckSample.
+// MaxSample is the largest number of room IDs in the answer to CheckSample.
 const MaxSample = 64
 
 // CheckOutcome says what a backend has checked.
@@ -41,7 +41,7 @@ const (
 	CheckedHindered                       // like CheckedStored, but the copy has failed after a fetch that no copy may make
 )
 
-// CheckedRoom is the result of CheckRoom: the handler as a u16, and then the name.
+// CheckedRoom is the result of CheckRoom. It is encoded as the handler that has failed, in a u16, and then the room's name.
 type CheckedRoom struct {
 	Failed Handler // the first handler that has failed, or 0
 	Name   string  // the room's name; empty if unknown

@@ -53,8 +53,8 @@ const (
 	LoadFailed = math.MaxUint32
 )
 
-// LoadNoPlace is the load of an agent that runs as many rooms as it may, but has not had to refuse one yet. It is below 1000, so that a
-// place that becomes free is used before the next report.
+// LoadNoPlace is the load, in permille, of an agent that runs as many rooms as it may, but has not had to refuse one yet. It is below 1000,
+// so that the agent can get a new room as soon as one ends, before its next report.
 const LoadNoPlace = 999
 
 // HealthOf returns "degraded" or "failed" for LoadDegraded and LoadFailed, and "" for any other.

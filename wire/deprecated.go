@@ -56,7 +56,7 @@ func (h Hello) Answer(theirs Hello) (Hello, error) { return h.Negotiate(theirs) 
 // The text is the close reason, so it must fit in MaxReason bytes.
 var ErrOldSDK = errors.New("this program uses the protocol of Trunkline 06d001e9; rebuild with the current SDK")
 
-// The bodies of 06d001e9 begin with a fixed number of bytes, and end with a fixed number of fields.
+// The layouts of the Register and Connect bodies in release 06d001e9: the number of fixed bytes, and of the fields that follow them.
 const (
 	oldRegisterFixed, oldRegisterFields = 28, 4
 	oldConnectFixed, oldConnectFields   = 64, 2

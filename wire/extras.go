@@ -16,7 +16,7 @@ const (
 // StoreID identifies the store in which a backend saves its rooms. It is 0 for a backend without a store.
 type StoreID uint32
 
-// Extras are the values of a registration that follow its held rooms.
+// Extras are the values that a backend adds to its registration, encoded as further entries after the rooms in its Hold frames.
 type Extras struct {
 	Store   StoreID
 	Attempt Gen // the number of the registration

@@ -2,7 +2,7 @@ package wire
 
 import "github.com/trunkline-edge/trunkline/wire/unpack"
 
-// This file has the payloads of "Fetches" in the package comment.
+// This file encodes a fetch, which is a request from one room to another. See "Fetches" in the package comment.
 
 const (
 	// MaxFetchBody is the size limit of the body of a fetch's request, and of its response.
@@ -20,7 +20,7 @@ const (
 	FetchAbort        // the sender gives the fetch up; a node's payload is the reason
 )
 
-// FetchRequest is a backend's message in a fetch. It has no flags, because only the node may set them.
+// FetchRequest is the HTTP request that a room sends to another room through its tunnel. It has no flags, which only the node may set.
 type FetchRequest struct {
 	Room    string // the name or ID of a room of the same app
 	Method  []byte
@@ -29,7 +29,7 @@ type FetchRequest struct {
 	Body    []byte
 }
 
-// Check returns ErrRoomName, ErrTooBig, or ErrField for a field that is not valid in HTTP.
+// Check validates a fetch. It returns ErrRoomName for an invalid target room, ErrTooBig above a size limit, and ErrField for invalid HTTP.
 func (q *FetchRequest) Check() error {
 	if err := checkRoomName(q.Room); err != nil {
 		return err

@@ -77,7 +77,8 @@ func (h Hello) Negotiate(theirs Hello) (Hello, error) {
 	return Hello{Min: v, Max: v, Features: h.Features & theirs.Features}, nil
 }
 
-// Check returns ErrVersion unless answer selects a single version within h's range and a subset of h's features.
+// Check validates the peer's answer to the hello h. It returns ErrVersion unless answer selects a single version within h's range and a
+// subset of h's features.
 func (h Hello) Check(answer Hello) error {
 	if answer.Min != answer.Max || answer.Min < h.Min || answer.Min > h.Max || answer.Features&^h.Features != 0 {
 		return ErrVersion

@@ -112,7 +112,7 @@ func (h *RequestHead) Append(dst []byte) []byte {
 	return appendField(appendField(appendField(append(dst, byte(h.Flags)), h.Method), h.Target), h.Headers)
 }
 
-// Check returns ErrTooBig if the head exceeds MaxHead, and ErrField if a field is not valid in HTTP.
+// Check validates a request's head. It returns ErrTooBig above MaxHead, and ErrField if the method, target or a header is not valid HTTP.
 func (h *RequestHead) Check() error {
 	switch {
 	case 7+len(h.Method)+len(h.Target)+len(h.Headers) > MaxHead:
@@ -167,7 +167,7 @@ func (h *ResponseHead) Append(dst []byte) []byte {
 	return appendField(binary.BigEndian.AppendUint16(append(dst, byte(h.Flags)), h.Status), h.Headers)
 }
 
-// Check returns ErrTooBig if the head exceeds MaxHead, and ErrField for an invalid status or header.
+// Check validates a response's head. It returns ErrTooBig above MaxHead, and ErrField for an invalid status or header.
 func (h *ResponseHead) Check() error {
 	switch {
 	case 5+len(h.Headers) > MaxHead:

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// This file has the payloads of "Posts" in the package comment.
+// This file encodes the posts that one room sends to another, and the answers to them. See "Posts" in the package comment.
 
 const (
 	// MaxPost is the size limit of one post's data.
@@ -33,7 +33,7 @@ type PostRequest struct {
 	Sender *PostSender // requires MoreRetries, and is omitted if nil
 }
 
-// PostSender is what the sender of a batch says about itself.
+// PostSender describes the room that sends a batch of posts: its kind, and whether it retries a post whose handler has thrown.
 type PostSender struct {
 	Kind    string // empty for a room without a kind
 	Retries bool   // the sender wants to retry a post whose handler has thrown, instead of getting PostFailed
@@ -42,7 +42,7 @@ type PostSender struct {
 // These headers bring a PostSender to the target. A backend that does not know them ignores them.
 const headerKind, headerRetries = "Trunkline-Kind", "Trunkline-Retries"
 
-// maxKind is the length of the longest kind.
+// maxKind is the maximum length of the name of a room's kind.
 const maxKind = 32
 
 // Head returns the head of the request that carries the batch. It has the flag RequestWake, so that a backend without support for posts

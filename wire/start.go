@@ -2,7 +2,8 @@ package wire
 
 import "encoding/binary"
 
-// MaxNote limits the note of a room that has not started. It exceeds the largest body of a create.
+// MaxNote is the size limit of the note that a room takes to its next backend after it has failed to start (see TraceNote). It exceeds the
+// largest body of a create request.
 const MaxNote = 32 << 20
 
 // Backends is a list of backends in the user field of a Trace frame. Each ID takes 8 bytes.

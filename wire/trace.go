@@ -23,9 +23,9 @@ const (
 
 	// With the next kinds, a room that fails to start tries another backend. They need FeatureProcesses.
 	//
-	// B sends a note in parts, and then TraceUnstarted. O passes the note, which it does not read, to the next backend, and then takes the
-	// room with NotOwner. If no backend is left, O answers TraceStays. The next backend thus gets the note before the room's row changes, so
-	// those parts have the epoch 0.
+	// The backend sends a note for its successor in parts, and then TraceUnstarted. The owner node (O) passes the note, which it does not
+	// read, to the next backend, and then takes the room with NotOwner. If no backend is left, O answers TraceStays. The next backend thus
+	// gets the note before the room's row changes, so those parts have the epoch 0.
 
 	TraceNote             // user is the part of a note that begins at the offset index
 	TraceUnstarted        // no client has reached the room, which has tried the Backends in user for index milliseconds
