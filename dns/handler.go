@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/panics"
 )
 
-// query is the state of one query while the server builds its answer.
+// query holds one DNS question, what the server knows about its sender, and the answer that the server is building.
 type query struct {
 	question  dns.Question
 	answer    *dns.Msg

@@ -36,7 +36,7 @@ type peerReport struct {
 	owedSince time.Time // when the first unanswered probe was sent; zero if there is none
 }
 
-// MarkUsed notes that a client gets an answer that depends on the probes.
+// MarkUsed records that a client gets an answer that depends on the probes. StartProbes then returns all peers for useTimeout.
 func (p *Peers) MarkUsed() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

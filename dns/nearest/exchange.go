@@ -31,7 +31,7 @@ func (m *Map) PollRequest(node string) []byte {
 	return binary.BigEndian.AppendUint64(nil, next)
 }
 
-// EmptyPollRequest returns a request for no measurements.
+// EmptyPollRequest returns a poll request whose response has no measurements, for a caller that only probes the peer.
 func EmptyPollRequest() []byte { return binary.BigEndian.AppendUint64(nil, math.MaxInt64) }
 
 // ServePoll returns up to maxPerResponse of this node's measurements, starting at the requested sequence number.
