@@ -6,14 +6,14 @@ import (
 	"net/http"
 )
 
-// BackendAbilities is the response to GET /v1/backends/{backend}/abilities.
+// BackendAbilities tells a rollout whether a backend can save and check rooms. It is the response to GET /v1/backends/{backend}/abilities.
 type BackendAbilities struct {
 	Saves  bool   `json:"saves"`           // whether the backend's rooms move with their state
 	Checks bool   `json:"checks"`          // whether its SDK answers a CheckRequest
 	Store  string `json:"store,omitempty"` // the ID of its store, if it has one
 }
 
-// CheckRequest is the body of POST /v1/backends/{backend}/check.
+// CheckRequest asks a backend to test that it can load or save a room. It is the body of POST /v1/backends/{backend}/check.
 type CheckRequest struct {
 	// Room is the name or ID of a room. If the backend has the room, it saves and commits it. Otherwise it runs load, some ticks and
 	// save on a copy of the stored room, and commits nothing. Without Room, the backend lists some stored rooms of each kind.
@@ -22,7 +22,7 @@ type CheckRequest struct {
 	ID uint64 `json:"id,omitempty"`
 }
 
-// CheckResult is the result of a CheckRequest.
+// CheckResult is a backend's answer to a CheckRequest: how the check has ended, or the stored rooms that the backend has listed.
 type CheckResult struct {
 	Outcome       string   `json:"outcome"`
 	FailedHandler string   `json:"failedHandler,omitempty"` // like Assignment.FailedHandler

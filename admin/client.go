@@ -88,7 +88,9 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 
 	params := url.Values{}
 	maps.Copy(params, query)
-	if rest, ok := strings.CutPrefix(path+"/", roomPath("/")+"/"); ok { // no ServeMux wildcard matches a lone escaped slash
+	// A room may be named "/", but no wildcard of the server's ServeMux matches a lone escaped slash. So that name goes into ?room=, and
+	// the placeholder "-" takes its place in the path.
+	if rest, ok := strings.CutPrefix(path+"/", roomPath("/")+"/"); ok {
 		path = strings.TrimSuffix(roomPath("-")+"/"+rest, "/")
 		params.Set("room", "/")
 	}
@@ -241,7 +243,7 @@ func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l Roo
 	return l, c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l)
 }
 
-// RestingRooms is like Rooms, for the rooms that only wait for their alarm.
+// RestingRooms is like Rooms, but lists the unloaded rooms that wait for their alarm.
 func (c *Client) RestingRooms(ctx context.Context, app, after string, limit int) (l RoomList, err error) {
 	q := withLimit(queryOf(map[string]string{"app": app, "after": after, "status": "resting"}), limit)
 	if err = c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l); len(l.Rooms) > 0 && l.Rooms[0].Status != "resting" {

@@ -17,7 +17,7 @@ const (
 	routeLive  = "GET /v1/live"
 	routeCodes = "POST /v1/console/codes"
 
-	// Streams use at most half of maxConnsPerPort, and apps cannot use the operators' share.
+	// These limits keep the console's live streams to half of maxConnsPerPort. Apps cannot use the operators' share.
 	maxOperatorStreams = 64
 	maxAppStreams      = 64
 	maxStreamsPerApp   = 16

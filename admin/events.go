@@ -21,7 +21,7 @@ const (
 	EventDisconnected = "disconnected" // the connection has ended, and the SDK client may resume its session
 	EventLeft         = "left"         // the connection and the session have ended
 
-	// EventLimited replaces the remaining events of a minute, if one user, room or backend has too many.
+	// EventLimited is logged once in place of a minute's remaining events, if one user, room or backend has too many.
 	EventLimited = "limited"
 
 	EventRoomAssigned    = "room-assigned"   // the room has a new epoch on Backend
@@ -29,7 +29,7 @@ const (
 	EventBackendAttached = "backend-attached"
 	EventBackendEnded    = "backend-ended"
 
-	// These describe the process that an agent runs for a room.
+	// These kinds of event describe the process that an agent runs for a room.
 	EventProcessStarted     = "process-started"      // the process is ready; Reason is like "PID 4711"
 	EventProcessEnded       = "process-ended"        // without a failure; Reason is a ProcessEnd.Cause
 	EventProcessStartFailed = "process-start-failed" // Reason is like "exit status 7"

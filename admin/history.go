@@ -23,7 +23,7 @@ type RoomExplanation struct {
 	Unresponsive  []string      `json:"unresponsiveNodes,omitempty"` // nodes that did not send their sessions or their history
 }
 
-// RoomWait says why a room stands still.
+// RoomWait says what a stalled room is waiting for, such as a slow store.
 type RoomWait struct {
 	Reason string `json:"reason"` // as in the JavaScript client's event, such as "slow-store"
 	Text   string `json:"text"`   // in English, and in the backend's own words if it has reported the wait

@@ -9,8 +9,8 @@ import (
 type Region struct {
 	Name            string           `json:"name"`
 	RoundTripMillis map[string]int64 `json:"roundTripMillis"` // by the name of the other region; omits unmeasured regions
-	// NewRoomMillis is what a new room would wait if this region led: one round trip to the leader, averaged over the regions, and one
-	// to its quorum. It is -1 if unknown.
+	// NewRoomMillis is how long a new room would wait if the Raft leader were in this region: one round trip to the leader, averaged over
+	// the regions, and one to its quorum. It is -1 if unknown.
 	NewRoomMillis int64 `json:"newRoomMillis"`
 }
 

@@ -116,7 +116,7 @@ func (s *Server) logIn(r *http.Request) (cookie string, lifetime time.Duration, 
 func writeCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		// The Origin header has the browser's scheme, even behind a proxy that terminates TLS.
+		// The cookie is Secure if the browser uses HTTPS. The Origin header shows that even behind a proxy that terminates TLS.
 		Secure: strings.HasPrefix(r.Header.Get("Origin"), "https://"),
 	})
 	w.WriteHeader(http.StatusNoContent)

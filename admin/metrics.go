@@ -103,7 +103,7 @@ func valueType(name string) prometheus.ValueType {
 	return prometheus.GaugeValue
 }
 
-// sampleFilter applies the limits of one scrape, in the order of the samples.
+// sampleFilter rejects the samples of one scrape that are repeated, have bad labels or exceed a limit on series. Earlier samples win.
 type sampleFilter struct {
 	seen    map[string]bool
 	series  int

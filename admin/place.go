@@ -16,7 +16,7 @@ const (
 	HomeOfOperator HomeSource = "operator" // an operator has moved the room there
 )
 
-// RoomPlace says why a room is in its region, and what that costs its players.
+// RoomPlace says why a room is in its region, and how much latency that adds for its players.
 type RoomPlace struct {
 	// Region is where the room runs. For a room without a backend, it is where an alarm or a request would load the room now, or
 	// empty if no backend could.
@@ -30,7 +30,8 @@ type RoomPlace struct {
 type PlayerCost struct {
 	Region   string `json:"region"`
 	Sessions int    `json:"sessions"`
-	// AddedRTTMillis is how much longer their round trip is than with a backend in their own region. It is nil if not measured.
+	// AddedRTTMillis is how much longer these sessions' round trip is than with a backend in their own region. It is nil if not
+	// measured.
 	AddedRTTMillis *float64 `json:"addedRttMillis,omitempty"`
 }
 

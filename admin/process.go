@@ -53,7 +53,7 @@ type ProcessProblem struct {
 	Reason string `json:"reason,omitempty"` // for a failure, such as "exit status 7"
 	Count  int    `json:"count"`
 
-	// These describe the latest case.
+	// These fields describe the problem's latest occurrence.
 	Time        time.Time `json:"time"`
 	Room        string    `json:"room"`
 	RoomName    string    `json:"roomName,omitempty"` // like Room.Name

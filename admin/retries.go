@@ -22,7 +22,7 @@ type StuckPosts struct {
 	Cause  string    `json:"cause"` // of the last failed try; it may be the game's own text
 }
 
-// FailedAlarm describes an alarm that is tried again.
+// FailedAlarm describes a room's alarm whose handler has failed, and that is tried again.
 type FailedAlarm struct {
 	Failures int       `json:"failures"`
 	Since    time.Time `json:"since"` // the first failure

@@ -46,7 +46,7 @@ func (c *Client) BrowserProxy(hostPort string) (http.Handler, *Client) {
 	}, &links
 }
 
-// mayBeDev reports whether the address has the form at which `trunkline dev` listens.
+// mayBeDev reports whether the client connects by plain HTTP to this machine, where `trunkline dev` listens.
 func (c *Client) mayBeDev() bool {
 	return c.base.Scheme == "http" && (strings.EqualFold(c.Host(), "localhost") || net.ParseIP(c.Host()).IsLoopback())
 }

@@ -226,7 +226,7 @@ type claims struct {
 	Name string          `json:"name"`
 	Room string          `json:"room"`
 	Data json.RawMessage `json:"data"`
-	// Server and Renewable have no type, because an app may use the names for claims of its own.
+	// Server and Renewable are raw JSON, because an app may use these names for claims of its own, with any type.
 	Server    json.RawMessage `json:"server"`
 	Renewable json.RawMessage `json:"renewable"`
 

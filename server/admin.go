@@ -110,7 +110,7 @@ func (n *node) extraStatus() json.RawMessage {
 	return text
 }
 
-// longestSyncMillis returns the value of admin.NodeStatus.SyncMillis.
+// longestSyncMillis returns the longest time that a sync of the Raft log to disk has taken since the node started.
 func longestSyncMillis(c *cluster.Node) (millis float64) {
 	c.Collect(func(name string, seconds float64, _ ...string) {
 		if name == "raft_sync_longest_seconds" {

@@ -189,7 +189,7 @@ func (c *DevConfig) certificateHosts() []string {
 func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
 	if failure := listenHTTPS(s, b, dev.HTTPSPort); failure != "" {
-		// Most users may not bind this port, and few need it, so the failure is no warning.
+		// Most users lack the permission to bind this port, and few need it, so the failure is logged only at the debug level.
 		r.log.Debug("cannot listen on the port for Hathora SDKs", "port", dev.HTTPSPort, "err", failure)
 	}
 

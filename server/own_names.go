@@ -52,7 +52,7 @@ func (s *Config) ownNames(files certs.Files) hosts.OwnNames {
 	return own
 }
 
-// certificateState returns the value of [admin.HostRoute.Certificate] for an app's host.
+// certificateState says whether the certificate for an app's host is ready, pending or missing, or whether TLS is off.
 func (n *node) certificateState(host string) string {
 	switch {
 	case n.tls == nil:

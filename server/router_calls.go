@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// lobbiesTimeout leaves time for a new connection to a distant region.
+// lobbiesTimeout limits the query for other nodes' lobbies. It leaves time for a new connection to a distant region.
 const lobbiesTimeout = 2 * time.Second
 
 var (

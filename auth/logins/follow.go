@@ -15,7 +15,7 @@ import (
 // This file serves and follows the stores of releases up to 0.2.0, which do not use package spread. Such a store long-polls every
 // other store for all its changes, including imported ones. It saves one cursor per peer with the identities.
 
-// Peer is the store of another node.
+// Peer is another node whose logins [Store.Follow] copies by polling. It holds no logins, only the node's name and the call to poll it.
 type Peer struct {
 	// Name is the node's stable name, at most 128 bytes.
 	Name string

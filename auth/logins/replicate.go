@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
-// maxPageSegments keeps a page with maxExportRecords of the longest records below 1 MiB.
+// maxPageSegments limits the segments in one page for a peer. A page with maxExportRecords of the longest records stays below 1 MiB.
 const maxPageSegments = 1000
 
 // A batch has up to maxExportRecords records of one origin. A store that has written a batch also has the origin's earlier batches.
@@ -108,8 +108,8 @@ func appendEntry(data []byte, b batch) []byte {
 	return append(binary.BigEndian.AppendUint32(data, uint32(len(records))), records...)
 }
 
-// Write imports a peer's page. It refuses the page if a wrong clock may be the reason to skip a record. Otherwise this store's vector
-// would claim the skipped record forever, and so would the vector of every store that pulls from this one.
+// Write imports a peer's page. It refuses the page if a wrong clock may be the reason to skip a record. Otherwise this store would count
+// the skipped record as received and never fetch it again, and so would every store that pulls from this one.
 func (r replica) Write(_ string, data []byte) error {
 	if len(data) == 0 {
 		return nil

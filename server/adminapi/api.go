@@ -53,7 +53,7 @@ type Node struct {
 	Dev    *Dev // nil for a production node
 
 	Status func() admin.Status
-	// Certificate returns the value of [admin.HostRoute.Certificate] for a host.
+	// Certificate returns the state of a host's certificate, such as [admin.CertificatePending].
 	Certificate func(host string) string
 	// CheckCluster returns an error if the node's table may be stale.
 	CheckCluster func() error

@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// describeCrashes returns a room's fatal call, and a suspect that is not known to be fatal. Each is nil if the room has none.
+// describeCrashes returns the handler call that is known to crash a room's backends, and a call that was merely running during a crash.
+// Each is nil if the room has none.
 func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.RoomSuspect) {
 	now := time.Now()
 	if c.HasFatalCall() {
@@ -25,8 +26,8 @@ func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.Roo
 	return crash, suspect
 }
 
-// explainProbation corrects the text of a wait if the room has a suspect call. To a client's node, a room that waits to retry such a
-// call looks like a room that is slow to move or load.
+// explainProbation corrects the reason shown for a room's wait, if one of the room's handler calls is suspected of a crash. To a client's
+// node, a room that waits to retry such a call looks like a room that is slow to move or load.
 func explainProbation(wait *admin.RoomWait, suspect *admin.RoomSuspect) {
 	if wait == nil || suspect == nil {
 		return

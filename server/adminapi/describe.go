@@ -93,7 +93,7 @@ func (h *describer) describeAlarm(app wire.AppID, id wire.RoomID) *admin.RoomAla
 	return describeReminder(reminder)
 }
 
-// describeWait says why a room stands still. It returns nil unless this node knows of such a wait.
+// describeWait says what a stalled room is waiting for. It returns nil unless this node knows of such a wait.
 func (h *describer) describeWait(app wire.AppID, id wire.RoomID) *admin.RoomWait {
 	reason, detail := h.router.Wait(app, id)
 	if reason == wire.NotWaiting {
@@ -102,7 +102,7 @@ func (h *describer) describeWait(app wire.AppID, id wire.RoomID) *admin.RoomWait
 	return &admin.RoomWait{Reason: reason.String(), Text: cmp.Or(detail, reason.Text()), NodeID: h.node}
 }
 
-// lookupRoom is like Table.Lookup, but also finds a resting room, whose row is zero.
+// lookupRoom is like Table.Lookup, but also finds an unloaded room that has only a reminder. Such a room's row is zero.
 func (h *describer) lookupRoom(app wire.AppID, id wire.RoomID) (placement.Row, bool) {
 	row, ok := h.cluster.Table().Lookup(app, id)
 	if !ok {

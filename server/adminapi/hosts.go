@@ -41,7 +41,7 @@ func (h *hostHandler) describe(r placement.Route) admin.HostRoute {
 	return out
 }
 
-// wildcardAdvice returns the value of [admin.HostRoute.Advice].
+// wildcardAdvice tells an operator how to get a wildcard host's missing or pending certificate. It returns "" in any other case.
 func wildcardAdvice(host, certificate, zone string) string {
 	switch domain, isWildcard := hostroute.CutWildcard(host); {
 	case !isWildcard:

@@ -17,7 +17,7 @@ import (
 // MembershipTimeout is the time limit for a membership change, including the wait for a leader.
 const MembershipTimeout = 30 * time.Second
 
-// drainStepTimeout exceeds the sum of a step's timeouts, without its wait for requests.
+// drainStepTimeout limits the call for one step of a node's drain. It exceeds the step's own timeouts, apart from its wait for requests.
 const drainStepTimeout = 15 * time.Second
 
 // NodeName matches the valid names of nodes.

@@ -91,7 +91,7 @@ func (h *roomHandler) checkLevel(subject string, level uint16) error {
 	return nil
 }
 
-// findTarget checks the backend that the operator has named. Without a name, it chooses a backend.
+// findTarget returns the backend to which a room should move: the named one, unless it cannot take the room, or else a chosen one.
 func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row placement.Row, name string, isTrial bool) (to placement.Backend, err error) {
 	if name == "" {
 		return h.moves.ChooseTarget(from, id, row)

@@ -114,7 +114,8 @@ func fullestRooms(rooms []edge.OccupiedRoom) []edge.OccupiedRoom {
 	return rooms[:min(len(rooms), admin.MaxLiveRooms)]
 }
 
-// observe implements [live.Observer]. Without a viewer, it queries other nodes only if they run in this process.
+// observe collects the state of an app or the cluster for the console, as a [live.Observer]. Without a viewer, it queries other nodes
+// only if they run in this process.
 func (h *overview) observe(ctx context.Context, app string, watched bool) (state live.State) {
 	table, req := h.cluster.Table(), liveRequest{TotalsOnly: !watched}
 	var backends []placement.Backend
@@ -240,7 +241,7 @@ func (h *overview) liveBackends(backends []placement.Backend, reports map[string
 	return out
 }
 
-// firstRooms returns some of the table's rooms, which fill the list if few rooms have sessions.
+// firstRooms returns some of the table's rooms, which fill the console's list if few rooms have sessions.
 func (h *overview) firstRooms(app *wire.AppID) (rooms []edge.OccupiedRoom) {
 	scanned := 0
 	for row := range h.cluster.Table().All() {

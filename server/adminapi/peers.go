@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// queryTimeout leaves time for a new connection to a distant region.
+	// queryTimeout limits short queries to other nodes, such as for session counts. It allows for a new connection to a distant region.
 	queryTimeout = 2 * time.Second
 	// callTimeout is how long a request waits for a node before it reports the node as unresponsive.
 	callTimeout = 5 * time.Second

@@ -158,7 +158,7 @@ func (h *roomHandler) isNearest(app wire.AppID, region, home string) bool {
 	return slices.Contains(h.cluster.Loads.Distances().Nearest(home, regions), region)
 }
 
-// hasWokenInPlace reports whether a backend in the room's region has released it before its current assignment.
+// hasWokenInPlace reports whether a room's previous backend released it, and was in the region where the room runs now.
 func (h *roomHandler) hasWokenInPlace(e *admin.RoomExplanation) bool {
 	if len(e.Assignments) < 2 {
 		return false
@@ -173,7 +173,7 @@ func (h *roomHandler) regionOfAssignment(a admin.Assignment) string {
 	return backend.Region
 }
 
-// explainReturn says what brings a room back to its home.
+// explainReturn tells an operator whether a room will return to its home by itself, or which command brings it back.
 func explainReturn(source admin.HomeSource, obstacle admin.Obstacle, owner roomReport) string {
 	switch {
 	case obstacle == admin.ObstacleUnknownRegion:
@@ -192,7 +192,7 @@ func explainReturn(source admin.HomeSource, obstacle admin.Obstacle, owner roomR
 	return "It returns by itself once a backend there has been healthy for a while."
 }
 
-// playerCosts counts each session in the region of its node. A region's added round trip is that of its slowest node.
+// playerCosts returns, for each region, the room's sessions on that region's nodes, and the added round trip of the slowest such node.
 func (h *roomHandler) playerCosts(e *admin.RoomExplanation, reports map[string]roomReport) []admin.PlayerCost {
 	listed := map[string]int{} // a node of version 0.4.0 reports no count
 	for _, s := range e.Sessions {

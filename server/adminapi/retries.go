@@ -17,9 +17,10 @@ import (
 // This file shows and gives up a room's stuck posts. Only the room knows its posts, so each request queries the room.
 
 const (
-	// retriesTimeout leaves time for a load, after which a room may wait two seconds for the first try of its posts.
+	// retriesTimeout limits the query for a room's failed posts and alarm. It leaves time to load the room, which may then wait two
+	// seconds for the first attempt to deliver its posts.
 	retriesTimeout = 4 * time.Second
-	// giveUpTimeout exceeds the duration of a delivery attempt, because the room first waits for an attempt that is in progress.
+	// giveUpTimeout limits the request to abandon posts. It exceeds a delivery attempt, because the room first waits for one in progress.
 	giveUpTimeout = 45 * time.Second
 )
 
@@ -107,7 +108,7 @@ func (h *roomHandler) giveUpPosts(r *http.Request) (any, error) {
 	return admin.GivenUp{Count: count, Retries: describeWaiting(after)}, nil
 }
 
-// postsTo finds a target by its name or its ID, whichever the room has used.
+// postsTo returns a room's waiting posts to one target. It matches the target by its name or its ID, whichever the room has used.
 func postsTo(waiting wire.Waiting, app wire.AppID, target string) (_ wire.WaitingPosts, found bool) {
 	i := slices.IndexFunc(waiting.Posts, func(p wire.WaitingPosts) bool { return roomID(app, p.Target) == roomID(app, target) })
 	if i < 0 {

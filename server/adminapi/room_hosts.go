@@ -46,7 +46,7 @@ func (h roomHosts) hostOf(app wire.AppID, name string) string {
 	return ""
 }
 
-// hostWith returns the first host of a room that begins with label, or "".
+// hostWith returns label.DOMAIN for the first of the app's wildcards at which that host has no route of its own, or "".
 func (h roomHosts) hostWith(label string) string {
 	for _, wildcard := range h.wildcards {
 		domain, _ := hostroute.CutWildcard(wildcard)
@@ -58,7 +58,7 @@ func (h roomHosts) hostWith(label string) string {
 	return ""
 }
 
-// warningFor returns the value of [admin.HostRoute.Warning] for a route of the same app.
+// warningFor returns a warning if another route of the app lets clients into rooms without a token for that one room, or else "".
 func (h roomHosts) warningFor(route placement.Route) string {
 	if !h.exist() || slices.Contains(h.wildcards, route.Host) {
 		return ""

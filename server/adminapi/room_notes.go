@@ -31,7 +31,7 @@ type roomRef struct {
 
 func refOf(r *admin.Room) roomRef { return roomRef{r.App, r.Room} }
 
-// roomNote is what one node knows of a room beyond the table and the history, which all nodes have.
+// roomNote holds the facts about a room that only some nodes know: its name, its failure, and what it waits for.
 type roomNote struct {
 	roomRef
 	Name    string             `json:"name,omitempty"`
@@ -84,7 +84,7 @@ func (h *describer) describeFault(app wire.AppID, id wire.RoomID) *admin.RoomFai
 	return &admin.RoomFailure{Step: step, Time: fault.At.UTC()}
 }
 
-// addTo completes a room with the note.
+// addTo copies the note's name, failure and wait into r. Of several notes, the latest failure and the owner node's wait win.
 func (n roomNote) addTo(r *admin.Room) {
 	r.Name = cmp.Or(r.Name, n.Name)
 	if n.Failing != nil && (r.Failing == nil || r.Failing.Time.Before(n.Failing.Time)) {
@@ -95,7 +95,7 @@ func (n roomNote) addTo(r *admin.Room) {
 	}
 }
 
-// roomNotes has the notes of several nodes.
+// roomNotes maps each room to the notes that the nodes have returned about it.
 type roomNotes map[roomRef][]roomNote
 
 func (all roomNotes) add(notes []roomNote) {
@@ -137,7 +137,7 @@ func (h *describer) askForNotes(ctx context.Context, rooms []roomRef) roomNotes 
 	return all
 }
 
-// completeRooms adds what the other nodes know to rooms and backends.
+// completeRooms asks all nodes, and fills in the session counts of rooms and backends, and the rooms' names, failures and waits.
 func (h *roomHandler) completeRooms(ctx context.Context, rooms []*admin.Room, backends []*admin.Backend) {
 	var refs []roomRef
 	for _, r := range rooms {

@@ -16,7 +16,7 @@ const (
 	ownApp
 )
 
-// phase says from when a node serves a route.
+// phase says whether a node serves a route from its start, or only after it has joined its cluster.
 type phase int
 
 const (

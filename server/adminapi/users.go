@@ -194,7 +194,7 @@ func (h *userHandler) forget(_ context.Context, req forgetRequest) (response for
 	return response
 }
 
-// maxBan keeps the end of a ban far from an overflow.
+// maxBan is the longest duration of a ban. It keeps the ban's end time far from an overflow.
 const maxBan = 100 * 365 * 24 * time.Hour
 
 func (h *userHandler) listBans(_ *http.Request, app wire.AppID) (any, error) {

@@ -20,7 +20,7 @@ import (
 
 const (
 	webhookRecords = "webhooks"
-	// webhookLevel excludes nodes of version 0.1.0, which would send none of their events.
+	// webhookLevel is the feature level that webhooks need, because a node of version 0.1.0 would send none of its events.
 	webhookLevel = 2
 )
 

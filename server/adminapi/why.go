@@ -19,7 +19,8 @@ import (
 
 var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
 
-// roomReport holds one node's history and round-trip times for a room. An unmeasured time is 0.
+// roomReport is one node's answer when explain asks what it knows about a room, such as the room's former backends and the round trips
+// on the way to it. An unmeasured time is 0.
 type roomReport struct {
 	Node      string
 	History   admin.RoomHistory
@@ -40,7 +41,8 @@ type roomReport struct {
 	ReturnFailure string // why the room has not returned to its named home
 }
 
-// explain serves the former backends of a room, and the path of each session.
+// explain serves GET /v1/rooms/{room}/why. It merges the reports of all nodes into one account of a room: its former backends and
+// processes, why it waits or fails, its alarm, why it is in its region, and the path of each session.
 func (h *roomHandler) explain(r *http.Request) (any, error) {
 	f, err := h.findRoomWithHistory(r)
 	if err != nil {
@@ -90,6 +92,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 		processes.RemoveOutput(&out)
 	}
 
+	// The alarm that the room has reported to its owner node overrides the table's reminder. nil means no report, and 0 no alarm.
 	switch at := byNode[out.Room.NodeID].Alarm; {
 	case at == nil:
 	case *at == 0:

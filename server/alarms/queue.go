@@ -23,7 +23,7 @@ const (
 	// slowWake is how long a wake counts against maxWakes, so that rooms that hang in loading do not hold up the others.
 	slowWake    = time.Second
 	wakeTimeout = time.Minute
-	// maxSleep bounds the delay that a step of the clock causes.
+	// maxSleep is the longest sleep of a queue, so a jump of the wall clock delays a wake by at most this long.
 	maxSleep = 10 * time.Second
 	// quietAttempts is the number of wakes that may fail without a warning. A wake normally fails if it races with a release or a
 	// crash.
@@ -124,7 +124,7 @@ func (q *queue) findBackend() {
 	q.hasBackend = slices.ContainsFunc(q.waker.cfg.Table.Candidates(q.app, nil), func(c placement.Candidate) bool { return !c.Draining })
 }
 
-// backendsChanged refreshes the rooms that are due, and asks for a round.
+// backendsChanged reschedules the due rooms after the app's backends have changed, and asks for a round, which makes all retries due.
 func (q *queue) backendsChanged() {
 	q.findBackend()
 	q.rounds.backendsChanged(time.Now())
@@ -214,7 +214,7 @@ func (q *queue) sleepTime(now time.Time) time.Duration {
 	return sleep
 }
 
-// start wakes a room that is due, or sets it aside.
+// start begins to wake a room that is due. If no backend can take the room now, start parks or postpones it instead.
 func (q *queue) start(r *room, now time.Time) {
 	q.schedule(r, never, never)
 	row, _ := q.waker.cfg.Table.Lookup(q.app, r.id)

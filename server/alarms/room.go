@@ -18,7 +18,8 @@ const (
 	recheckSpread = 10 * time.Second
 )
 
-// room is a room with a reminder. It is scheduled, waking or parked. Its numeric times are Unix milliseconds.
+// room tracks the wakes of one room that has a reminder. The room is either scheduled, being woken, or parked until a backend can take
+// it. Its numeric times are Unix milliseconds.
 type room struct {
 	id    wire.RoomID
 	held  bool                // the reminder is due at once
@@ -52,12 +53,13 @@ func newRoom(id wire.RoomID) *room {
 
 func isPlaced(row placement.Row) bool { return row.Backend != 0 && !row.Free }
 
-// isAlarmDue reports whether the alarm is due within headStart. A held reminder counts as due, because it may stand for an alarm.
+// isAlarmDue reports whether the alarm is due within headStart. A held reminder, which is due at once, counts too, because it may stand
+// for an alarm.
 func (r *room) isAlarmDue(now time.Time) bool {
 	return r.held || r.times.Alarm != 0 && r.times.Alarm <= now.Add(headStart).UnixMilli()
 }
 
-// isDue reports whether the room's own times ask for a wake, whatever a round says.
+// isDue reports whether the room's alarm or retry is due by its own time. A retry that a round has brought forward does not count.
 func (r *room) isDue(now time.Time) bool {
 	return r.isAlarmDue(now) || r.times.Retry != 0 && r.times.Retry <= now.UnixMilli()
 }
@@ -67,7 +69,7 @@ func (r *room) isOverdue(now time.Time) bool {
 	return (r.isParked || r.failure != 0) && r.isAlarmDue(now)
 }
 
-// hasRested reports whether a reminder shows that the room has come to rest since its last wake.
+// hasRested reports whether the reminder shows that the room was unloaded again since its last wake. That resets the room's backoff.
 func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
 	switch {
 	case reminder.Held():
@@ -79,7 +81,7 @@ func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
 	return reminder.At > now.Add(headStart).UnixMilli() && !hasFailedEarly
 }
 
-// plan returns the times of the room's next wakes, each of which may be never.
+// plan returns when to wake the room for its alarm and for a retry, allowing for the pause after its last wake. Each may be never.
 func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	alarmAt, retryAt = r.dueTimes(row, now)
 	if r.epoch != 0 {
@@ -141,7 +143,7 @@ func (r *room) endWake(now time.Time) {
 	r.attempts++
 }
 
-// endPause lets a new backend try a room that has failed, unless the room's wake may have crashed its backend.
+// endPause cancels the backoff after a failed wake, so a new backend gets the room at once, unless that wake may have crashed a backend.
 func (r *room) endPause() {
 	if r.failure != 0 && r.failure != wire.CodeUndelivered {
 		r.notBefore = 0

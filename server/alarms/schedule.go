@@ -2,7 +2,7 @@ package alarms
 
 import "container/heap"
 
-// never is the time of a wake that a room does not need.
+// never replaces the time of a wake, and means that the room needs no such wake.
 const never = -1
 
 // entry is a room's place in one schedule.

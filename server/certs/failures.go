@@ -28,11 +28,11 @@ type failure struct {
 }
 
 func (f *failedOrders) add(name string, expires time.Time, err error) {
-	// certmagic wraps the ACME server's own explanation in several layers that repeat the name.
+	// Keep only the ACME server's own explanation, which certmagic wraps in several layers that repeat the name.
 	if problem, ok := errors.AsType[acme.Problem](err); ok {
 		err = problem
 	}
-	// The failures of all names must fit into one call between nodes.
+	// Truncate the text, because the failures of all names must fit into one call between nodes.
 	text := fmt.Sprintf("%.400s", err)
 
 	f.mu.Lock()

@@ -87,7 +87,7 @@ func (h *hostOrders) forget(ctx context.Context, host string) bool {
 
 	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
 	defer cancel()
-	// A node that lags must not delete the certificate of a route that was set again.
+	// Catch up with the table first, so that a lagging node does not delete the certificate of a route that was set again.
 	return table.CatchUp(ctx) == nil && !h.acme.hasRoute(host) && table.DeleteRecords(ctx, root) == nil
 }
 

@@ -108,7 +108,7 @@ func (s *Set) Collect(emit metrics.Emit) {
 		s.ACME.Collect(emit)
 	}
 
-	// Of several certificates with the same first name, the earliest expiry counts.
+	// The expiry metric is labeled with a certificate's first name. Of several certificates with that name, the earliest expiry counts.
 	all := metrics.Certificates{Expiry: map[string]int64{}}
 	for _, c := range s.Certificates() {
 		if at, known := all.Expiry[c.Names[0]]; c.Expires.IsZero() {

@@ -53,7 +53,7 @@ func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
 		data, ok = s.Record(key)
 	}
 
-	// ErrNoRetry ends a failing renewal, and frees its lock, once the host's route is deleted.
+	// A certificate's files vanish when its host's route is deleted. ErrNoRetry then makes certmagic end the renewal and free its lock.
 	if !ok && strings.HasPrefix(key, "certificates/") {
 		return nil, certmagic.ErrNoRetry{Err: fs.ErrNotExist}
 	}

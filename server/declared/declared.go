@@ -31,10 +31,10 @@ type Cluster interface {
 // CreateFunc does the work of `trunkline apps create`.
 type CreateFunc func(context.Context, admin.CreateAppRequest) error
 
-// assignment matches a line that was copied whole from a file such as .env.
+// assignment matches a secret such as "APP_SECRET=...", which was copied with its variable's name from a file such as .env.
 var assignment = regexp.MustCompile(`^(export +)?[A-Z0-9_]*SECRET[A-Z0-9_]* *[=:]`)
 
-// App is a valid declaration. It never changes.
+// App holds the validated name, secret and ID of the app that --declare-app asks for. It never changes.
 type App struct {
 	name    string
 	secret  wire.Secret
@@ -132,7 +132,7 @@ func (a *App) find(table *placement.Table, recorded string) (placement.App, bool
 	return placement.App{}, false
 }
 
-// record notes that the declaration has been carried out.
+// record writes the app's ID to the table, so that later starts know that the declaration has been carried out.
 func (a *App) record(ctx context.Context, c Cluster, id wire.AppID, log *slog.Logger) error {
 	err := c.PutRecord(ctx, a.recordName(), []byte(id.String()))
 	if errors.Is(err, placement.ErrFull) {

@@ -35,7 +35,7 @@ type Config struct {
 	Warnings *loglimit.Logger
 }
 
-// Node turns one start of a node into a development node.
+// Node implements the hooks by which package server makes a node a development node. Each restart of the node gets a new Node.
 type Node struct {
 	*Cluster
 	cfg     Config
@@ -96,7 +96,7 @@ func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 // WrapTokens adds the warnings about tokens.
 func (n *Node) WrapTokens(tokens entrance.Tokens) entrance.Tokens { return warningTokens{tokens, n} }
 
-// ConfigureAPI exempts this machine from the limits.
+// ConfigureAPI exempts loopback addresses from the rate limit on logins.
 func (n *Node) ConfigureAPI(cfg *api.Config) { cfg.ExemptLoopback = true }
 
 // ConfigureClients exempts this machine from the limits, helps a user who has chosen the wrong port, and adds the bad network
@@ -145,6 +145,6 @@ func (n *Node) Joined(ctx context.Context) error {
 // Up prints the banner and lets the bots connect.
 func (n *Node) Up() {
 	_, _ = io.WriteString(n.cfg.Stdout, n.cfg.Banner.text(n.members, n.bots != nil))
-	// The channel is full if the node has restarted within the process.
+	// The send must not block, because the channel is still full if the node has restarted within the process.
 	chans.TrySend(n.started[n.index(n.cfg.Name)], bots.Node{ClientAddr: n.addr("client"), TunnelAddr: n.addr("tunnel"), TLS: n.cfg.Banner.TLS != "off"})
 }

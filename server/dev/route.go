@@ -66,7 +66,7 @@ func (r *Route) isForNode(path, query string) bool {
 		return nodePaths.MatchString(path)
 	}
 
-	// The node also keeps its redirect to the console, and the ping and the join of Hathora's clients.
+	// These requests also go to the node and not to the app: the redirect to the console, and the ping and the join of Hathora's clients.
 	params, _ := url.ParseQuery(query) // malformed parameters are skipped
 	return nodePaths.MatchString(path) || query == "" && (path == "/" || path == "/ws") || params.Has("token") && strings.Count(path, "/") == 1
 }

@@ -63,13 +63,14 @@ func (d Departure) dropout() *cluster.Dropout {
 	return d.detector.Dropout()
 }
 
-// TakesClient implements edge.Gate.
+// TakesClient reports whether the node accepts a client whose room is on ownerNode. During a dropout, it does so only if it reaches
+// ownerNode, and no other node is known to have renewed its lease.
 func (d Departure) TakesClient(ownerNode wire.LeaseID) bool {
 	out := d.dropout()
 	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
 }
 
-// TakesTunnel implements edge.Gate.
+// TakesTunnel reports whether the node accepts a backend's tunnel, which it does except during a dropout.
 func (d Departure) TakesTunnel() bool { return d.dropout() == nil }
 
 // HearsLeader implements edge.Gate.

@@ -61,7 +61,7 @@ type Drainer struct {
 	StopTime time.Duration
 }
 
-// PublishMark makes the router and the other nodes follow the mark from now on.
+// PublishMark tells the router and the other nodes whether this node is draining, now and after each change of the Mark.
 func (d *Drainer) PublishMark() {
 	d.Mark.update(func() {
 		d.Mark.publish = func(draining bool) {

@@ -18,7 +18,7 @@ type Disconnects struct {
 	ended, rejected []*client.Disconnect
 }
 
-// Add is a subscriber for the scope Local.
+// Add records an event if it is an ended session or a rejected join. It subscribes to the scope Local.
 func (l *Disconnects) Add(e Event) {
 	if e.Disconnect == nil {
 		return

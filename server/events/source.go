@@ -36,7 +36,7 @@ var tableKinds = map[placement.EventKind]string{
 	placement.HandlerFailed:   HandlerFailed,
 }
 
-// TableChanged is the callback of [history.New].
+// TableChanged publishes an event for a change of a room or backend in the table. It is the callback of [history.New].
 func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	e := Event{AppID: change.App, Scope: Local, Rooms: change.Backend.Rows, Draining: change.Backend.Draining, Event: admin.Event{
 		Time: time.Now(), Kind: tableKinds[change.Kind], Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause,
@@ -71,7 +71,7 @@ func (s *Source) Publish(e Event) {
 	s.Stream.Publish(e)
 }
 
-// reasonOf returns the value of Event.Reason for the end of an assignment.
+// reasonOf returns the name of the handler whose failure has ended an assignment, or "".
 func reasonOf(a admin.Assignment) string {
 	if a.Cause == admin.CauseHandlerFailed {
 		return a.FailedHandler
@@ -88,7 +88,8 @@ func (s *Source) Attached(id wire.BackendID) {
 	}
 }
 
-// Held publishes an event for each session of a hold, and records the pause in the history. It is the value of [edge.Deps.OnHold].
+// Held publishes an event for each session that waits, or has waited, for its room's backend. It also records the pause in the history.
+// The router calls it as [edge.Deps.OnHold].
 func (s *Source) Held(h edge.Hold) {
 	if h.EpochEnded {
 		s.History.RecordPause(h.App, h.Room, h.Epoch, h.Until.Sub(h.Since))
@@ -132,7 +133,7 @@ func (s *Source) Held(h edge.Hold) {
 	}
 }
 
-// Joined implements [client.Recorder].
+// Joined publishes that a client has joined a room or resumed its session, and how long that took.
 func (s *Source) Joined(j client.Join) {
 	e := s.sessionEvent(admin.EventJoined, time.Now(), j.SessionInfo)
 	e.Join = JoinTime{j.Handshake, j.Login, j.Backend}
@@ -143,8 +144,8 @@ func (s *Source) Joined(j client.Join) {
 	s.Publish(e)
 }
 
-// Measured implements [client.Recorder]. It runs for every session in each ping interval, so it sets only the fields that are
-// counted.
+// Measured publishes a session's traffic, and a change of its round trip. It runs for every session in each ping interval, so it sets
+// only the fields that are counted.
 func (s *Source) Measured(m client.Measurement) {
 	s.Publish(Event{AppID: m.App, Scope: Counted, Traffic: m.Traffic, Event: admin.Event{
 		Kind: Measured, User: m.User, Transport: m.Transport, Backend: s.backendOf(m.SessionInfo),
@@ -154,7 +155,7 @@ func (s *Source) Measured(m client.Measurement) {
 	}
 }
 
-// Disconnected implements [client.Recorder].
+// Disconnected publishes that a client has left, has lost a connection that it may resume, or was refused.
 func (s *Source) Disconnected(d client.Disconnect) {
 	e := s.sessionEvent(admin.EventLeft, d.Time, d.SessionInfo)
 	e.Disconnect = &d

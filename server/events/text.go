@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 )
 
-// Describe returns the value of Event.Text.
+// Describe returns an English description of an event, for Event.Text.
 func Describe(e *admin.Event) string {
 	room, backend := roomnames.Label(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
 	reason, cause := capitalize(e.Reason), e.Cause.SentenceFor(e.Reason)

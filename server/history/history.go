@@ -61,7 +61,7 @@ type room struct {
 	created     bool      // the first assignment has created the room, so nothing precedes it
 }
 
-// endedBackend lets the history end all assignments of a backend without visiting them.
+// endedBackend records when and why a backend ended, so the history can end all of its assignments without visiting them.
 type endedBackend struct {
 	at    time.Time
 	cause admin.Cause

@@ -99,7 +99,7 @@ type index struct {
 	apps      map[wire.AppID]hostroute.App
 }
 
-// Find returns the route for a Host header, or nil if the host is the shared one.
+// Find returns the route for a Host header, or nil if no app has that host.
 func (d *Directory) Find(header string) *hostroute.Route {
 	i := d.current()
 	if len(i.routes) == 0 {
@@ -179,7 +179,7 @@ func (d *Directory) parse(source *placement.Routes) *index {
 	return i
 }
 
-// sharedDomain returns the value of [hostroute.Route.SharedDomain].
+// sharedDomain returns the longest parent domain of a route's host that contains another app's host, or "".
 func sharedDomain(r placement.Route, all []placement.Route) string {
 	domain := r.Host
 	isInDomain := func(other placement.Route) bool { return other.App != r.App && hostroute.Within(other.Host, domain) }

@@ -31,7 +31,7 @@ func (l recentFailures) learnNames(names roomNames) {
 	}
 }
 
-// current returns a copy without the failures that are older than the samples.
+// current returns a copy of the list, without the failures that are older than a feed's maximum age for samples.
 func (l recentFailures) current() []admin.LiveFailure {
 	return filter(l, func(failure admin.LiveFailure) bool { return time.Since(failure.Time) <= history })
 }

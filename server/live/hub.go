@@ -72,7 +72,8 @@ func NewHub(observe Observer) *Hub {
 	}
 }
 
-// Add is a subscriber for the scope [events.Local]. The feeds show the event with their next observation.
+// Add passes a backend's event or a failed handler to the feeds that show its app, for their next observation. It subscribes to the
+// scope [events.Local].
 func (h *Hub) Add(e events.Event) {
 	for _, event := range backendEvents(&e) {
 		h.changeFeeds(event.App, func(f *feed) { f.backlog.add(event) })

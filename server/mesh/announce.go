@@ -19,13 +19,13 @@ func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Director
 	for tick := time.Tick(announceInterval); ; {
 		var nodes []nodelist.Node
 		for _, m := range c.Members() {
-			// A node without a lease may return, but its address may also have a new owner by then.
+			// Omit a node without a lease. It may return, but its address may also have a new owner by then.
 			if self := m.Lease == c.LeaseID(); m.Lease != 0 && (self || !m.Revoked && m.Status != "left") {
 				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: m.Status == "live" && !m.Draining && !m.WrongClock, RTT: m.RTT})
 			}
 		}
 
-		// A node that leaves gives up its lease first. Its SDKs then need the last list.
+		// Keep the last list if this node has no lease. A node that leaves gives up its lease first, and its SDKs then need that list.
 		if slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return n.Self }) {
 			directory.Set(nodes)
 		}

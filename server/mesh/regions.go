@@ -46,7 +46,7 @@ type Regions struct {
 	list     []api.Region
 }
 
-// NewRegions adds the round trips to the topics of cfg.Spread.
+// NewRegions returns a Regions, and registers its measured round trips with cfg.Spread, which copies them between nodes.
 func NewRegions(cfg RegionsConfig) *Regions {
 	rtts := nearest.New(cfg.Node, time.Now)
 	return &Regions{RTTs: rtts, cfg: cfg, rttTopic: cfg.Spread.Add("rtts", nearest.Log{Map: rtts})}

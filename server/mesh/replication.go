@@ -65,7 +65,8 @@ func (p peer) push(ctx context.Context, request []byte) ([]byte, error) {
 	return peers.Call(ctx, p.set, p.ID, MethodSpread, request)
 }
 
-// pollLogins looks up the lease for each call, because the login store keeps following a name when its node restarts.
+// pollLogins fetches a peer's changed logins. It looks up the peer's lease for each call, because the login store keeps following a name
+// when its node restarts.
 func (p peer) pollLogins(ctx context.Context, request []byte) ([]byte, error) {
 	response, err := peers.Call(ctx, p.set, p.set.Leases()[p.Node].ID, MethodLogins, request)
 	if errors.Is(err, nodeport.ErrJoining) {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// Timeout exceeds the sum of the owner node's timeouts, without its wait for requests.
+	// Timeout limits one move of a room. It exceeds the sum of the owner node's timeouts, apart from its wait for requests.
 	Timeout         = 45 * time.Second
 	handoverTimeout = 3 * time.Second
 )
@@ -47,7 +47,7 @@ func (c ownerCalls) Move(ctx context.Context, from wire.BackendID, q owner.MoveR
 	return peers.CallOwner(ctx, c.cluster.Nodes(), from, methodMove, q)
 }
 
-// HandOver implements owner.Targets.
+// HandOver passes a moving room to the owner node of its target. It implements owner.Targets.
 func (c ownerCalls) HandOver(ctx context.Context, q owner.Handover) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
@@ -63,7 +63,8 @@ func (c ownerCalls) AwaitArrival(ctx context.Context, q owner.MoveRequest) error
 	return err
 }
 
-// settle begins the stay of an evacuated room, and waits until its target has loaded it.
+// settle tells the target's owner node which backends an evacuated room must avoid for a while, and waits until the target has loaded
+// the room.
 func (c ownerCalls) settle(ctx context.Context, q settleRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()

@@ -17,15 +17,15 @@ const (
 	evacuateInterval = 500 * time.Millisecond
 	// maxWindow limits how many rooms of one backend move at the same time. Each moving room occupies a call between nodes.
 	maxWindow = 100
-	// A room that its target loads within quickLoad widens the window by quickGain, and a slower one by 1. So each step has four
-	// or two times the rooms of the last.
+	// The window is the number of rooms that may move at once. A room that its target loads within quickLoad widens it by quickGain, and
+	// a slower one by 1. So each step has four or two times the rooms of the last.
 	quickLoad = 2 * time.Second
 	quickGain = 3
 	// A slow load indicates a congested target if it takes congestionFactor times as long as a load without a queue. Such a load
 	// narrows the window.
 	congestionFactor = 1.25
-	// stuckAfter is how long a full window delays the next room. The delay is limited because a load may hang through the fault of
-	// its own room. A target whose store hangs has reported that within this time.
+	// stuckAfter is how long the next room waits for a place among the moves in flight, before it starts anyway. A load may hang through
+	// the fault of its own room, and a target whose store hangs has reported that within this time.
 	stuckAfter = 6 * time.Second
 	// A target whose failures have shrunk the window to 0 gets no room for firstPause. Each further time, the pause is pauseFactor
 	// times longer.
@@ -44,9 +44,9 @@ var (
 	errRoomGone    = errors.New("the room has already left")
 )
 
-// source is a backend that has failed, as its evacuation sees it.
+// source is what an evacuation needs from the failed backend: its load, its rooms, and the means to move them.
 type source interface {
-	// load returns what the backend reports.
+	// load returns the load that the backend reports, such as wire.LoadFailed.
 	load() uint32
 	// rooms returns the rooms that should leave, the most urgent first, or the reason why none can.
 	rooms(context.Context) ([]wire.RoomID, error)
@@ -103,7 +103,7 @@ func newEvacuation(s source, firstWindow int, log *slog.Logger) *evacuation {
 	}
 }
 
-// run returns when the backend is healthy and all moves have ended, or when ctx ends.
+// run moves rooms off the backend while it reports a failure. It returns once the backend is healthy and no room is moving, or ctx ends.
 func (e *evacuation) run(ctx context.Context) {
 	defer e.workers.Wait()
 	e.refill(ctx)
@@ -141,7 +141,7 @@ func (e *evacuation) passStuckRooms() {
 	}
 }
 
-// startMoves fills the window. It drops the rooms that have no target from the queue, until the next refill.
+// startMoves starts to move queued rooms until the window is full. It drops the rooms that have no target, until the next refill.
 func (e *evacuation) startMoves(ctx context.Context) {
 	if e.source.load() != wire.LoadFailed {
 		e.queue = nil

@@ -25,7 +25,7 @@ type evacuator struct {
 	workers sync.WaitGroup                  // one for each backend in running
 }
 
-// run returns when ctx and all evacuations have ended.
+// run starts an evacuation whenever a backend of this node reports a failure. It returns when ctx and all evacuations have ended.
 func (e *evacuator) run(ctx context.Context) {
 	defer e.workers.Wait()
 	for tick := time.Tick(evacuateInterval); chans.Wait(ctx, tick); {
@@ -63,7 +63,7 @@ func (e *evacuator) evacuate(ctx context.Context, t *owner.Tunnel) {
 	newEvacuation(failedBackend{localNode: e.localNode, app: from.App, id: from.ID, hasStore: t.HasStore()}, firstWindow, log).run(ctx)
 }
 
-// failedBackend implements source for a backend of this node. Its fields are constant.
+// failedBackend lists and moves the rooms of one failed backend of this node, as an evacuation's source. Its fields are constant.
 type failedBackend struct {
 	localNode
 	app      wire.AppID     // of the backend
@@ -126,8 +126,9 @@ func (b failedBackend) target(id wire.RoomID, except []wire.BackendID) wire.Back
 	return b.targets.HealthyTarget(b.key(id), slices.Concat(except, b.barred(id)))
 }
 
-// barred returns the backends that a room's stay excludes. It excludes none if the failed backend has no store, as with an agent. A slow
-// store cannot have caused such a failure, so the backend is down, and any healthy backend is better.
+// barred returns the backends from which a room was recently evacuated, and to which it must not return yet. It returns none if the
+// failed backend has no store, as with an agent. A slow store cannot have caused such a failure, so the backend is down, and any healthy
+// backend is better.
 func (b failedBackend) barred(id wire.RoomID) []wire.BackendID {
 	if !b.hasStore {
 		return nil

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// A node starts at most maxStarts returns in each returnInterval, and has at most maxReturns on their way.
+	// A return moves a room back to its home region. A node starts at most maxStarts per returnInterval, and has at most maxReturns going.
 	returnInterval = 500 * time.Millisecond
 	maxStarts      = 40
 	maxReturns     = 100
@@ -26,7 +26,7 @@ const (
 	maxDelay   = 10 * time.Minute
 )
 
-// errNotNow marks a return that has ended before the room paused.
+// errNotNow marks an attempt to move a room home that was abandoned before the room paused. The next one follows after busyDelay.
 var errNotNow = errors.New("the room has not moved yet")
 
 // awayRoom is a room that runs outside its named home.
@@ -38,7 +38,7 @@ type awayRoom struct {
 
 func (r awayRoom) region() appRegion { return appRegion{r.App, r.home} }
 
-// homecomingNode is a node as its homecoming sees it.
+// homecomingNode is what a homecoming needs from its node to find the rooms outside their home region, and to move them back.
 type homecomingNode interface {
 	// listAway returns the rooms of the node's backends that are away and can be saved, the most urgent first.
 	listAway() []awayRoom
@@ -76,7 +76,7 @@ func newHomecoming(node homecomingNode, log *slog.Logger) *homecoming {
 	}
 }
 
-// run returns when ctx and all returns have ended.
+// run moves rooms back to their homes at each returnInterval. It returns when ctx and all of these moves have ended.
 func (h *homecoming) run(ctx context.Context) {
 	defer h.workers.Wait()
 	for tick := time.Tick(returnInterval); chans.Wait(ctx, tick); {
@@ -84,7 +84,7 @@ func (h *homecoming) run(ctx context.Context) {
 	}
 }
 
-// step starts the returns that are due.
+// step starts to move rooms back to their homes, as far as the limits, each room's delay and its home's healthy backends allow.
 func (h *homecoming) step(ctx context.Context) {
 	away := h.node.listAway()
 
@@ -116,7 +116,7 @@ func (h *homecoming) step(ctx context.Context) {
 	}
 }
 
-// watchRegions updates the trial of each region that is the home of an away room, or was so recently.
+// watchRegions notes which backends are healthy in each region that is the home of an away room, or was so recently.
 func (h *homecoming) watchRegions(away []awayRoom) {
 	for _, r := range away {
 		if h.regions[r.region()] == nil {

@@ -19,7 +19,7 @@ type localRooms struct {
 	away awayRooms // only for the homecoming's own goroutine
 }
 
-// listAway implements homecomingNode. It puts the rooms with sessions or requests first.
+// listAway returns this node's rooms that run outside their named home and can be saved. Rooms with sessions or requests come first.
 func (l *localRooms) listAway() []awayRoom {
 	var used, empty []awayRoom
 	byBackend := l.away.update(l.cluster.LeaseID())

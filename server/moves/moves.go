@@ -91,7 +91,7 @@ func (d *Dispatcher) CannotSave(id wire.BackendID) bool { return cannotSave(d.ow
 
 func cannotSave(t *owner.Tunnel) bool { return t != nil && !tunnel.SavesRooms(t.Conn) }
 
-// Handlers returns this node's part in the moves that any node starts.
+// Handlers returns the RPC handlers with which this node performs its steps of a move, whichever node has started the move.
 func (d *Dispatcher) Handlers() []rpc.Handler {
 	return []rpc.Handler{
 		methodMove.Action(d.moveLocal), methodHandover.Action(d.acceptHandover),

@@ -11,28 +11,29 @@ import (
 )
 
 const (
-	// A backend gets rooms back once it has been healthy for firstTrial. Each setback doubles that time for its region.
+	// A backend gets rooms back after a trial, in which it must stay healthy for firstTrial. Each setback doubles its region's trial.
 	firstTrial = 5 * time.Second
 	maxTrial   = 5 * time.Minute
-	// A backend that fails within provenAfter of getting a room back is a setback.
+	// A backend that fails within provenAfter of getting a room back causes a setback: its region's next trial is twice as long.
 	provenAfter = time.Minute
-	// firstReturns is how many rooms go to a region before it has loaded one.
+	// firstReturns is how many rooms may be on their way back to a region before its backends have loaded one.
 	firstReturns = 8
 )
 
-// appRegion is a region as the home of one app's rooms.
+// appRegion identifies one app's backends in one region, to which rooms with that home return.
 type appRegion struct {
 	app    wire.AppID
 	region string
 }
 
-// backendTunnel names one tunnel of a backend, so a backend that reconnects begins its trial anew.
+// backendTunnel identifies one tunnel of a backend, so that a reconnect restarts the time for which the backend must stay healthy.
 type backendTunnel struct {
 	id  wire.BackendID
 	gen wire.Gen
 }
 
-// regionTrial decides how far a homecoming trusts one app's backends in one region. The homecoming's lock guards it.
+// regionTrial decides which of an app's backends in one region have been healthy long enough to get rooms back, and how many rooms may
+// return at once. The homecoming's lock guards it.
 type regionTrial struct {
 	log      *slog.Logger // names the app and the region
 	neededAt time.Time    // when a room of this home was last away
@@ -61,7 +62,7 @@ func (r *regionTrial) isForgotten() bool {
 	return r.moving == 0 && time.Since(r.neededAt) > provenAfter
 }
 
-// observe updates the trial with the backends that are healthy now.
+// observe takes the backends that are healthy now, and works out which have been so long enough. It also detects setbacks.
 func (r *regionTrial) observe(healthy []backendTunnel) {
 	maps.DeleteFunc(r.lastArrival, func(_ wire.BackendID, at time.Time) bool { return time.Since(at) > provenAfter })
 	for id := range r.lastArrival {
@@ -80,8 +81,8 @@ func (r *regionTrial) observe(healthy []backendTunnel) {
 	}
 }
 
-// noteArrival widens or narrows the window after a backend has tried to load a returned room. A failure may be the room's own fault, so
-// the region gets a setback only if successful loads do not make up for the failures.
+// noteArrival lets more rooms return at once after a backend has loaded a returned room, and fewer after it has failed to. A failure may
+// be the room's own fault, so the region gets a setback only if successful loads do not make up for the failures.
 func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 	if loadErr == nil {
 		r.lastArrival[to] = time.Now()
@@ -98,7 +99,7 @@ func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 	}
 }
 
-// setBack begins a longer trial for all backends.
+// setBack stops the returns to the region until its backends have been healthy again, for a longer time than before.
 func (r *regionTrial) setBack(reason string) {
 	r.wait.SetBack()
 	r.window = firstReturns

@@ -12,10 +12,12 @@ import (
 )
 
 const (
-	// minStay barely delays the next evacuation of a room, because a backend needs about half as long to report a failure.
+	// minStay is the shortest time for which an evacuated room avoids its former backends. It barely delays the room's next evacuation,
+	// because a backend needs about half as long to report a failure.
 	minStay = 10 * time.Second
 	maxStay = time.Minute
-	// stayPerLoad keeps a room that returns again and again from spending more than a tenth of its time in loads.
+	// A room avoids its former backends for at least stayPerLoad times the duration of its load, up to maxStay. So a room that returns
+	// again and again spends at most a tenth of its time in loads.
 	stayPerLoad = 10
 )
 
@@ -26,13 +28,13 @@ type stay struct {
 	Length time.Duration    // from minStay to maxStay
 }
 
-// afterLoad returns the stay of a room whose load has taken the given time.
+// afterLoad lengthens the stay of a room that was slow to load, to stayPerLoad times the load's duration but at most maxStay.
 func (s stay) afterLoad(took time.Duration) stay {
 	s.Length = max(s.Length, min(stayPerLoad*took, maxStay))
 	return s
 }
 
-// stays has the stays of the rooms that were evacuated to this node's backends. It is safe for concurrent use.
+// stays remembers which backends each room that was evacuated to this node must avoid, and until when. It is safe for concurrent use.
 type stays struct {
 	mu    sync.Mutex             // guards rooms
 	rooms map[room.Key]begunStay // each room's last, until maxStay after its end; nil until the first
@@ -74,7 +76,7 @@ func (s *stays) next(key room.Key, from wire.BackendID) stay {
 	}
 }
 
-// sweep forgets the stays that are no longer recent.
+// sweep forgets the stays that ended more than maxStay ago.
 func (s *stays) sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -39,7 +39,8 @@ func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placem
 	}
 }
 
-// HealthyTarget implements owner.Targets. It prefers the version that the room has, because its clients may be about to require it.
+// HealthyTarget returns another healthy native backend for a room, or 0. It prefers the version that the room has, because its clients
+// may be about to require it.
 func (t targets) HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
 	table := t.cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)
@@ -108,7 +109,7 @@ func (t targets) followTarget(q owner.FollowRequest) wire.BackendID {
 	}).Choose(placement.Inputs{})
 }
 
-// load returns what a backend has last reported, or 0.
+// load returns the load that a backend has last reported, or 0.
 func (t targets) load(id wire.BackendID) uint32 {
 	load, _, _ := t.cluster.Loads.Of(id)
 	return load

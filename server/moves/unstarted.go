@@ -19,7 +19,8 @@ var (
 	methodProof = rpc.Method[owner.Proof, struct{}]{Name: "start-proof"}
 )
 
-// FreeTargets implements owner.StartTargets. Unlike HealthyTarget, it does not prefer the room's version, which may be what is broken.
+// FreeTargets returns the other healthy backends with spare capacity for a room that has failed to start, the best first. Unlike
+// HealthyTarget, it does not prefer the room's version, which may be what is broken.
 func (t targets) FreeTargets(key room.Key, except []wire.BackendID) (free []wire.BackendID) {
 	table := t.cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)
@@ -41,14 +42,14 @@ func (t targets) FreeTargets(key room.Key, except []wire.BackendID) (free []wire
 	}
 }
 
-// PassNote implements owner.StartTargets.
+// PassNote sends an agent's note about a room that has failed to start to the owner node of the next agent.
 func (c ownerCalls) PassNote(ctx context.Context, q owner.Note) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	return peers.CallOwner(ctx, c.cluster.Nodes(), q.To, methodNote, q)
 }
 
-// PassProof implements owner.StartTargets.
+// PassProof tells the owner node of a backend on which a room failed to start that the room has started elsewhere.
 func (c ownerCalls) PassProof(ctx context.Context, q owner.Proof) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()

@@ -20,13 +20,13 @@ const (
 	roomEventBurst, roomEventsPerMinute = 10, 1
 )
 
-// An app's rooms are in two groups, so that neither kind can displace all of the other.
+// An app's rooms are grouped into healthy and failed ones, so that neither kind can evict all records of the other.
 const (
 	healthyRooms recent.Group = iota
 	failedRooms               // one of the room's kept processes has failed
 )
 
-// app has the records of one app. Registry.mu guards it.
+// app holds what agents have reported about the processes of one app's rooms. Registry.mu guards it.
 type app struct {
 	isListed   bool
 	rooms      recent.Rooms[room]

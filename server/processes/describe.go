@@ -44,7 +44,7 @@ func reasonOf(p wire.Process) string {
 	return fmt.Sprint("exit status ", p.ExitStatus)
 }
 
-// failureOf returns the value of admin.ProcessEnd.Failure.
+// failureOf classifies a failed process as a crash if it had become ready, and otherwise as a failed start. Without a failure, it is "".
 func failureOf(p wire.Process) string {
 	switch {
 	case !p.End.IsFailure():

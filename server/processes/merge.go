@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// Record is what one node knows about a room.
+// Record is what one node knows about a room's processes, and about a full agent's refusal of the room.
 type Record struct {
 	Processes []admin.RoomProcess // oldest first
 	Refusal   *admin.AgentRefusal
@@ -81,7 +81,7 @@ func markLost(e *admin.RoomExplanation) {
 	}
 }
 
-// explainAssignments says why an agent has given up the room.
+// explainAssignments sets the Detail of each assignment that an agent has given up: how the process ended, or that the agent was full.
 func explainAssignments(e *admin.RoomExplanation) {
 	details := map[uint64]string{}
 	if e.AgentFull != nil {

@@ -42,7 +42,7 @@ func (l *problems) add(latest admin.ProcessProblem) {
 	*l = append(*l, p)
 }
 
-// take removes a problem from the list and returns it, or else makes space for a new one.
+// take removes and returns the problem with this kind and reason. If there is none, it makes space and returns an empty one.
 func (l *problems) take(kind, reason string) *problem {
 	var ofKind []int
 	for i, p := range *l {

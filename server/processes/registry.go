@@ -30,7 +30,7 @@ type Config struct {
 	Publish   func(events.Event)
 }
 
-// Registry has the records of one node. It is safe for concurrent use.
+// Registry holds the agents' reports to one node about their rooms' processes. It is safe for concurrent use.
 type Registry struct {
 	cfg Config
 
@@ -43,7 +43,8 @@ type Registry struct {
 // New returns an empty registry.
 func New(cfg Config) *Registry { return &Registry{cfg: cfg, apps: map[wire.AppID]*app{}} }
 
-// Receive is the value of [edge.Deps.OnProcess]. It ignores a report that it does not understand.
+// Receive records an agent's report about a process, and publishes any event that results. It ignores a report that it does not
+// understand. The router calls it as [edge.Deps.OnProcess].
 func (r *Registry) Receive(report edge.ProcessReport) {
 	exists, isListed := r.cfg.LookUpApp(report.App)
 	if !exists {

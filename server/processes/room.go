@@ -14,7 +14,7 @@ import (
 
 const (
 	maxProcesses = 5 // of one room
-	// maxAge keeps the times of a false report within the years that JSON can have.
+	// maxAge caps the durations in an agent's report, so that a false report cannot produce a year that JSON cannot represent.
 	maxAge = 20 * 365 * 24 * time.Hour
 )
 

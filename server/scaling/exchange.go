@@ -13,7 +13,8 @@ import (
 const (
 	reportInterval = time.Second
 	callTimeout    = time.Second
-	// reportLifetime covers one lost report. A node without demand sends none, so its last report simply expires.
+	// reportLifetime is how long the leader counts a node's reported demand, which is enough to bridge one lost report. A node without
+	// demand sends none, so its last report simply expires.
 	reportLifetime = 3 * time.Second
 )
 

@@ -32,7 +32,7 @@ type config struct {
 	CallLeader func(context.Context, report) (demands, error)
 }
 
-// Signal computes the signals of all apps. It is safe for concurrent use.
+// Signal computes how many backends each app needs, which is the app's signal for autoscalers. It is safe for concurrent use.
 type Signal struct {
 	cfg    config
 	ledger ledger

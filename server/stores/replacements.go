@@ -13,13 +13,13 @@ import (
 
 var methodReplaced = rpc.Method[replacement, struct{}]{Name: "store-replaced"}
 
-// replacement is an adoption that a Watcher has made.
+// replacement records that a Watcher has switched an app from the store Former to the store By.
 type replacement struct {
 	App        wire.AppID
 	Former, By wire.StoreID
 }
 
-// Handlers returns this node's part in the adoptions that any node makes.
+// Handlers returns the RPC handler by which this node learns that a node has replaced an app's store.
 func (w *Watcher) Handlers() []rpc.Handler {
 	return []rpc.Handler{methodReplaced.Action(func(_ context.Context, r replacement) error {
 		w.replacements.Store(r.App, r)

@@ -30,12 +30,12 @@ type Watcher struct {
 	Cluster *cluster.Node
 	Router  *edge.Router
 	Log     *slog.Logger
-	// AdoptsAny also accepts a store without the rooms.
+	// AdoptsAny makes the Watcher adopt a store even if it lacks the app's rooms.
 	AdoptsAny bool
 
-	// examined has the backends that are being asked or have answered, while their app lacks a backend with its store.
+	// examined has the backends that were asked whether their store has the app's rooms, until a backend serves the app's store again.
 	examined sync.Map
-	// replacements has the last replacement of each app.
+	// replacements maps each app to the last replacement of its store, so that a rollback is recognized.
 	replacements sync.Map
 	running      sync.WaitGroup
 }
@@ -83,7 +83,7 @@ func (w *Watcher) sweep(ctx context.Context) {
 	}
 }
 
-// appState summarizes the live backends of an app.
+// appState says whether an app's live backends still serve its store, and whether one that has rooms is unhealthy.
 type appState struct {
 	store      wire.StoreID
 	lacksStore bool // no backend can serve the rooms in the app's store

@@ -47,8 +47,8 @@ type periodKey struct {
 
 type period struct {
 	totals
-	// at exceeds the start by the clock's era in nanoseconds. A reopened period thus adds a record, instead of replacing the
-	// finished one.
+	// at is the key of the period's record: its start, plus one nanosecond for each backward jump of the clock. A reopened period thus
+	// adds a record, instead of replacing the finished one.
 	at                  uint64
 	users               *userSample // only for a day
 	changed, usersAdded bool

@@ -16,7 +16,7 @@ const (
 	// The events of one app's users may take 1/dayBudgetDivisor of the file per day.
 	dayBudgetDivisor = 16
 	maxHalvings      = 20
-	// fillPercent leaves room for bbolt's copies of changed pages.
+	// The records are trimmed to fillPercent of the file's size limit, which leaves room for bbolt's copies of changed pages.
 	fillPercent = 75
 )
 
@@ -45,7 +45,7 @@ func (s *store) budgetBytes(budget uint64) uint64 {
 	return uint64(s.maxBytes / dayBudgetDivisor)
 }
 
-// halvings returns how often a budget has been halved. After N halvings, the budget keeps one in 2^N users or rooms.
+// halvings returns how often the events of a daily budget were thinned by half. After N halvings, the log keeps one in 2^N users or rooms.
 func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
 	for r := range t.records(app, kindHalvings, budget, budget) {
 		halvings = max(halvings, int(r.Data[0]))
@@ -101,7 +101,8 @@ func (t tx) filter(r record) []byte {
 	return r.Data
 }
 
-// enforce applies new rules, halves each budget that the written records have exceeded, and trims the file.
+// enforce applies pending deletions and halvings, halves the events of each daily budget that the written records have exceeded, and
+// trims the file.
 func (s *store) enforce(written []record) error {
 	for {
 		if err := s.applyRules(); err != nil {

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// syncTimeout leaves time for a new connection to a distant region.
+	// syncTimeout limits the copying of peers' records before a query. It leaves time for a new connection to a distant region.
 	syncTimeout     = 2 * time.Second
 	handOverTimeout = time.Second
 	// maxPullBytes keeps a response below the size limit of a call between nodes.
 	maxPullBytes = 384 << 10
-	// minSyncInterval limits the writes that queries can cause.
+	// minSyncInterval is the least time between two syncs with the peers, which limits the writes that queries can cause.
 	minSyncInterval = 250 * time.Millisecond
 )
 
@@ -60,7 +60,7 @@ type replication struct {
 	readers                sync.Map // a mutex for each app
 }
 
-// syncs holds the latest sync for one kind of query.
+// syncs records when the peers' records were last copied for one kind of query, and which peers failed.
 type syncs struct {
 	mu        sync.Mutex
 	startedAt time.Time

@@ -10,10 +10,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxSilence ends the silence of a node that has not returned. By default, the cluster removes such a node after a day.
+// maxSilence is the longest time for which a dead node's records count as missing. By default, the cluster removes the node after a day.
 const maxSilence = day
 
-// minOutage exceeds the time for which a node has a lease but no recorder during a restart.
+// minOutage is the shortest outage of a peer that is recorded. It exceeds the time for which a restarting node has a lease but no recorder.
 const minOutage = 30 * time.Second
 
 // A run is the time in which one process of a node has recorded.
@@ -23,7 +23,7 @@ type run struct {
 	stopped    bool // the node has shut down, so no records are missing after end
 }
 
-// record returns the record with the given At, which stays the same if the clock is set back.
+// record encodes a run or an outage as a record with the key at. The key stays the same if the clock is set back.
 func (r run) record(k kind, at time.Time) record {
 	e := r.source.encoder()
 	e.number(nanosOf(r.start))

@@ -127,7 +127,7 @@ func (s *store) open() (err error) {
 	defer s.recoverDamage(debug.SetPanicOnFault(true), &err)
 	s.db, err = bbolt.Open(s.path, 0o600, &bbolt.Options{
 		Timeout: time.Minute, // an earlier recorder of the file may still wait for a slow disk
-		// The array reuses the lowest free pages first. The map scatters its pages, until a full file has no room for a large record.
+		// Of bbolt's freelists, the array reuses the lowest pages first. The map scatters them, until a full file has no room for a large record.
 		FreelistType: bbolt.FreelistArrayType,
 		OpenFile:     func(name string, flag int, _ os.FileMode) (*os.File, error) { return osfile.OpenPrivate(name, flag) },
 	})

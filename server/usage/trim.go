@@ -65,7 +65,7 @@ func (t tx) trimmedUntil(app wire.AppID, k kind) uint64 {
 	return numberOf(t.Bucket(bucketTrimmed).Get(groupOf(app, k)))
 }
 
-// allTrimmed returns the content of bucketTrimmed, with hexadecimal keys.
+// allTrimmed returns, for each group in hexadecimal, the At of the newest record that was deleted to save space.
 func (t tx) allTrimmed() map[string]uint64 {
 	trimmed := map[string]uint64{}
 	_ = t.Bucket(bucketTrimmed).ForEach(func(group, at []byte) error { // the function returns no error
@@ -75,7 +75,7 @@ func (t tx) allTrimmed() map[string]uint64 {
 	return trimmed
 }
 
-// adoptTrimmed notes which records a peer could not supply, so that their absence does not count as zero.
+// adoptTrimmed notes which records a peer has deleted to save space, so that queries do not count their absence as zero.
 func (s *store) adoptTrimmed(trimmed map[string]uint64) error {
 	err := s.view(func(t tx) {
 		own := t.allTrimmed()
