@@ -152,7 +152,7 @@ func (b *legacyBackend) handle(frame, body []byte) error {
 		}
 		b.users[f.State][string(f.User)] = true
 		if b.games != nil {
-			// A node holds a room's other users back for a second, unless the backend answers the first.
+			// Answer each join at once, because a node holds a room's other users back for a second unless the backend answers the first.
 			b.out = hathora.AppendSendMessage(b.out, f.State, string(f.User), setHeader(newTemplate(tickMessageSize), 0, 0))
 		}
 	case hathora.Unsubscribe:

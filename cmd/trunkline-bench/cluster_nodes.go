@@ -106,7 +106,7 @@ func (c *servedCluster) findLeader(ctx context.Context) error {
 	})
 }
 
-// counters are totals at one time, or the difference of two such readings.
+// counters are a cluster's CPU time, traffic and memory at one time, or the difference of two such readings.
 type counters struct {
 	seconds                   float64
 	followerCPU, leaderCPU    float64 // in seconds; the mean of the followers

@@ -66,7 +66,7 @@ func (p roomProgram) measureJoins(ctx context.Context, e *environment, s *server
 	return p.timeEach(func(i int) error { return joinOwnRoom(ctx, s, secret, fmt.Sprint("user-", i)) })
 }
 
-// timeEach calls start once for each start, one after another.
+// timeEach calls start p.starts times in sequence, and returns the median and the 99th percentile of the calls' durations.
 func (p roomProgram) timeEach(start func(i int) error) (result sample, err error) {
 	latencies := newLatencyHistogram()
 	for i := range p.starts {

@@ -21,7 +21,7 @@ import (
 
 const crowdBackends = 10
 
-// oneThread keeps the many backends and client processes from spinning on the CPUs that the nodes need.
+// oneThread limits each backend and client process to one CPU at a time, so that they do not spin on the CPUs that the nodes need.
 const oneThread = "GOMAXPROCS=1"
 
 // crowdCluster holds the processes of the benchmark `crowd`.

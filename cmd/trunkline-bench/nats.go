@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// natsServer listens on loopback only. It cannot run without a port for TCP clients, so it picks a free one.
+// natsServer runs NATS with WebSockets. NATS also requires a port for TCP clients, so it gets a free one on loopback.
 var natsServer = program{"nats-server", `listen: "127.0.0.1:-1"
 websocket { listen: "{{.Listen}}", no_tls: true }
 `, []string{"-c", configFile}}

@@ -48,7 +48,7 @@ func (m *metric) compare(a, b float64) int {
 	return cmp.Compare(a, b)
 }
 
-// verdict is the result of one entry.
+// verdict compares Trunkline's figure in one contest, with one kind of client, to that of the best other server.
 type verdict struct {
 	Row       string  `json:"row"`
 	Clients   string  `json:"clients"`

@@ -53,7 +53,7 @@ type realtimeCommand struct {
 	JSON        bool            `help:"Whether to print JSON instead of text."`
 }
 
-// realtimeRun holds what the measurements of one command share.
+// realtimeRun holds the flags, the database's URL and the result tables that all measurements of `realtime` share.
 type realtimeRun struct {
 	*realtimeCommand
 	postgresURL string

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// sdk/js/bench/realtime.js is the same game, with the same constants and formats.
+// The dimensions of the benchmark's game. sdk/js/bench/realtime.js is the same game, with the same constants and formats.
 const (
 	seats     = 8
 	units     = 250 // about 10 KB of JSON
@@ -56,7 +56,7 @@ func decodeGameTick(b []byte) gameTick {
 	return t
 }
 
-// gameWorld is a room's content.
+// gameWorld is the state that a room of the benchmark's game saves: its counts of the players' messages, and its units.
 type gameWorld struct {
 	Counts   [seats]uint32 // each player's messages
 	Disorder uint32        // messages whose number was not the next of their player

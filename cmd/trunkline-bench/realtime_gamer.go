@@ -84,7 +84,7 @@ func (g *gamer) awaitAck(ctx context.Context, due, sentAt time.Time) error {
 	return nil
 }
 
-// checkCount compares the acknowledged messages with the last tick. The caller holds g.mu.
+// checkCount fails unless the last tick has counted exactly the player's acknowledged messages, in order. The caller holds g.mu.
 func (g *gamer) checkCount() error {
 	if counted := g.tick.Counts[g.seat]; int(counted) != len(g.acked) || g.tick.Disorder > 0 {
 		return fmt.Errorf("a room has counted %d of a player's %d messages, and %d messages out of turn", counted, len(g.acked), g.tick.Disorder)

@@ -28,7 +28,7 @@ type match struct {
 	from           time.Time // start of the time that is measured
 }
 
-// matchResult covers the time that was measured.
+// matchResult has the ticks, acknowledgement times, store calls and CPU time of the measured part of a match.
 type matchResult struct {
 	duration       time.Duration
 	ticksPerSecond float64 // that a player receives, on average

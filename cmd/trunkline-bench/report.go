@@ -107,7 +107,7 @@ type spread struct {
 	Rounds int     `json:"rounds"`
 }
 
-// spreadOf sorts values in place.
+// spreadOf returns the median, minimum and maximum of values, which it sorts in place.
 func spreadOf(values []float64) spread {
 	n := len(values)
 	if n == 0 {

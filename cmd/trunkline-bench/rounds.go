@@ -97,7 +97,7 @@ func (f *commonFlags) appRows(tr transport, backend backendCommand, measure meas
 	return f.nodeRows(tr.name, onApp(tr, backend, measure))
 }
 
-// binaryPath applies the default of --binary.
+// binaryPath returns the value of --binary, or else the program trunkline in this program's folder.
 func binaryPath(flag string) string {
 	self, _ := os.Executable() // on failure, the binary is looked up in PATH
 	return cmp.Or(flag, filepath.Join(filepath.Dir(self), "trunkline"))

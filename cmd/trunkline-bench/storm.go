@@ -17,7 +17,7 @@ import (
 const (
 	stormPerRoom     = 10
 	stormMessageSize = 64
-	// maxStormWarmup leaves the clients half of the time for which a node keeps their sessions.
+	// maxStormWarmup limits --warmup to half of the time for which a node keeps a session, so that the waiting clients can resume.
 	maxStormWarmup = 5 * time.Second
 )
 

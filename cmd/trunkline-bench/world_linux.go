@@ -22,7 +22,7 @@ const (
 	directly     = "direct"
 )
 
-// A worldTrial measures a part of a row.
+// A worldTrial is one measurement in a simulated world, with the name of the benchmark row to which it belongs.
 type worldTrial struct {
 	row     string
 	measure func(*stage, context.Context) error
@@ -55,7 +55,8 @@ func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
 		return fmt.Errorf("--storm-interval must be positive and at most --watch, got %v", c.StormInterval)
 	}
 
-	// The players run in this process. Root gets no user namespace, because PostgreSQL must run as one of the machine's users.
+	// Enter a network namespace, because the players run in this process. Root gets no user namespace, because PostgreSQL must run as one
+	// of the machine's users.
 	if err := enterNetworkNamespace(ctx, os.Geteuid() != 0); err != nil {
 		return err
 	}

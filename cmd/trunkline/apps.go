@@ -236,7 +236,7 @@ type appKeyCommand struct {
 	rawSecretFlag
 }
 
-// findSecret is like [secretFile.ofExistingApp], and uses the admin flags only if the file has raw forms.
+// findSecret returns the file's clean text, or its raw form if an app has that as its secret. It asks a node only if the two differ.
 func (c *appKeyCommand) findSecret(ctx context.Context, w *cli, file secretFile) (string, error) {
 	if len(file.rawForms()) == 0 {
 		return file.Text, nil

@@ -50,7 +50,7 @@ func probe(ctx context.Context, c *admin.Client) nodeState {
 	readiness, err := c.Readiness(ctx)
 	failure, _ := errors.AsType[*admin.Failure](err)
 	if failure != nil && failure.Status < http.StatusInternalServerError {
-		// Unlike the detailed readiness, the short health check is open to everybody.
+		// The node has refused the detailed readiness, so use the short health check, which is open to everybody.
 		err = c.CheckHealth(ctx)
 		readiness.Ready = err == nil
 	}

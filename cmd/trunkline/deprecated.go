@@ -99,7 +99,7 @@ func withDeprecatedFields(v any) any {
 	return v
 }
 
-// describesSnapshot marks snapshotOutput and the types that embed it.
+// describesSnapshot lets withDeprecatedFields recognize snapshotOutput and the types that embed it.
 func (snapshotOutput) describesSnapshot() {}
 
 // instancesCommand, like statesCommand, keeps its old columns and wording, because scripts depend on them.
@@ -207,7 +207,7 @@ func benchArgs(binary string, args []string) []string {
 	return out
 }
 
-// deprecatedDemoFlags is a part of demoCommand.
+// deprecatedDemoFlags adds the hidden flag --json to `trunkline demo`.
 type deprecatedDemoFlags struct {
 	JSON bool `name:"json" hidden:"" help:"Deprecated: use 'trunkline drill --json'."`
 }

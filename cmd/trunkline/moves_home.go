@@ -12,7 +12,7 @@ import (
 
 // This file is the part of rebalance that brings rooms back to their homes.
 
-// These are the values of plannedMove.Reason.
+// A planned move either returns a room to its home region, or evens out the backends' load. These are the values of plannedMove.Reason.
 const (
 	reasonHome = "home"
 	reasonLoad = "load"

@@ -191,7 +191,7 @@ func (t roomTable) row(id, name string, others ...any) []any {
 	return append([]any{id, orDash(name)}, others...)
 }
 
-// writeRowAndMore is writeRow for a table whose last column is optional.
+// writeRowAndMore writes a table row, and omits its last cell unless withLast is set.
 func writeRowAndMore(t io.Writer, withLast bool, cells ...any) {
 	if !withLast {
 		cells = cells[:len(cells)-1]

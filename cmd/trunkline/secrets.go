@@ -44,7 +44,7 @@ func (f secretFile) rawForms() []string {
 	return slices.DeleteFunc(forms, func(form string) bool { return form == f.Text })
 }
 
-// peculiarity names the reason for which the file has raw forms.
+// peculiarity says how the file's bytes differ from its clean text, for example by their encoding.
 func (f secretFile) peculiarity() string {
 	if f.Raw == f.Text {
 		return f.path + " has an encoding other than UTF-8"

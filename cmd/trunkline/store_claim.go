@@ -103,7 +103,7 @@ func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room
 		return err
 	}
 
-	// The room's backend may have committed or deleted it since it was read.
+	// Check the room again, because its backend may have committed or deleted it since it was read.
 	opened := store.Room{ID: room.ID, Name: state.Name, Kind: state.Kind, Content: state.Content, UnsentPosts: len(state.Outbox.Posts)}
 	if state.Content == nil {
 		opened.Name = state.Outbox.Name
@@ -112,7 +112,7 @@ func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room
 		return err
 	}
 
-	// The counter and the senders stay even in a deleted room, so that no post counts twice.
+	// Keep the room's post counter and its list of senders even if the room is discarded, so that no post is handled twice.
 	remains := store.Remains{Requests: state.Requests, Outbox: state.Outbox, Senders: state.Senders}
 	if c.Discard {
 		remains.Outbox = store.Outbox{LastCounter: state.Outbox.LastCounter}

@@ -21,7 +21,7 @@ import (
 
 const (
 	postgresTimeout = 10 * time.Second
-	// postgresConnections leaves most of a small database's connections to the backends.
+	// postgresConnections limits this command's connections, to leave most of a small database's to the backends.
 	postgresConnections = 4
 
 	undefinedTable, insufficientPrivilege = "42P01", "42501"
@@ -76,7 +76,7 @@ func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 			return nil, invalid
 		}
 
-		// pg ends a password at the last @, and pgx at the first.
+		// Escape each @ in the password, because the JavaScript driver pg ends a password at the last @, but pgx at the first.
 		inner := max(strings.Count(authority, "@")-1, 0)
 		address = scheme + "://" + strings.Replace(rest, "@", url.QueryEscape("@"), inner)
 		address = nodeSSLMode.ReplaceAllString(address, "${1}require")
@@ -89,7 +89,7 @@ func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 	return config, nil
 }
 
-// adviseOnPostgres is adviseOnLocation for a database.
+// adviseOnPostgres adds the next step to an error that comes from a wrong database, table, role or prefix.
 func adviseOnPostgres(ctx context.Context, bucket store.Postgres, err error) error {
 	failure, _ := errors.AsType[*pgconn.PgError](err)
 	switch {

@@ -40,7 +40,7 @@ func askOwnerNodes(ctx context.Context, client *admin.Client, app appID, backend
 	requests.Wait()
 }
 
-// tunnelState describes a backend after askOwnerNodes.
+// tunnelState returns a word for a backend's state, such as "up" or "draining". Call askOwnerNodes first, or it may be "unknown".
 func tunnelState(b admin.Backend) string {
 	switch {
 	case b.Health != "":

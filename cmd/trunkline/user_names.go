@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-// userIDFlag belongs to the commands that look up whether their argument is a display name.
+// userIDFlag adds --id, with which a command takes its argument as a user ID, and never as a display name.
 type userIDFlag struct {
 	ExactID bool `name:"id" help:"Whether to take the argument as a user ID, even if it is another user's display name."`
 }
@@ -26,7 +26,7 @@ type userMatch struct {
 
 func (f userIDFlag) matchUser(ctx context.Context, client *admin.Client, app appID, text string) (userMatch, error) {
 	m := userMatch{text: text, isID: f.ExactID || text == ""} // the node rejects an empty ID
-	// The later spellings cover an ID that was pasted with white space, or typed in upper case.
+	// Try the text as given, then trimmed, then in lower case, because an ID may be pasted with white space or typed in upper case.
 	for _, spelling := range slices.Compact([]string{text, usertext.Trim(text), strings.ToLower(usertext.Trim(text))}) {
 		if m.isID || len(m.others) > 0 {
 			break

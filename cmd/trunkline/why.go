@@ -194,7 +194,7 @@ func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {
 	return text
 }
 
-// formatAlarm includes the year, because an alarm may be far away.
+// formatAlarm says when a room's alarm or its retry is due. It includes the year, because an alarm may be far away.
 func formatAlarm(alarm *admin.RoomAlarm) string {
 	if alarm != nil && alarm.Time.IsZero() && !alarm.Retry.IsZero() {
 		return "retry at " + alarm.Retry.Local().Format(time.DateTime)

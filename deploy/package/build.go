@@ -78,7 +78,7 @@ func (b *build) packPlatform(p platform) error {
 	return b.packLinux(p, dist, "deb", "rpm")
 }
 
-// stage fills a platform's folder, and creates the folder dist.
+// stage compiles a platform's programs into its folder, adds their licences, and creates the folder dist.
 func (b *build) stage(p platform) error {
 	fmt.Printf("Compiling for %s. The first time takes some minutes.\n", p)
 	if err := b.compile(p, "./cmd/trunkline-bench", "./cmd/trunkline"); err != nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Counts holds what clients have seen.
+// Counts holds the totals of a drill's clients, such as their disconnects and their lost or duplicated messages.
 type Counts struct {
 	Disconnects           int `json:"disconnects"`
 	UnexpectedDisconnects int `json:"unexpectedDisconnects"`

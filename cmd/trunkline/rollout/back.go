@@ -106,7 +106,8 @@ func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []a
 		return fmt.Errorf("its clients require version %q", room.RequiredVersion)
 	}
 
-	// The new code may be unable to save the room. It then continues from its last commit, and its clients resend the rest, as after a crash.
+	// Set DiscardState, because the new code may be unable to save the room. The room then continues from its last commit, and its clients
+	// resend the rest, as after a crash.
 	return r.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), DiscardState: true})
 }
 

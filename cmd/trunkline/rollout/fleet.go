@@ -15,7 +15,7 @@ import (
 // defaultCapacity is the number of rooms that placement assumes for a backend without a capacity.
 const defaultCapacity = 1000
 
-// fleet has the backends of one rollout. It is safe for concurrent use.
+// fleet knows a rollout's old and new backends, and chooses the target of each move. It is safe for concurrent use.
 type fleet struct {
 	// These are constant, and describe the start of the rollout.
 	old, new []admin.Backend // new is not empty

@@ -91,7 +91,7 @@ func (e NotUndoneError) Unwrap() error { return e.error }
 
 var errInterrupted = errors.New("interrupted")
 
-// rollout is one call of Run. Its fields are constant, and safe for concurrent use.
+// rollout holds the configuration and the parts that the steps of one Run share. Its fields are constant, and safe for concurrent use.
 type rollout struct {
 	Config
 	cluster *cluster

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A bucket's own limit of 10 seconds is too short for a large room on a slow line, and for the listing of a large store.
+// These timeouts replace a bucket's own 10 seconds, which are too short for a large room on a slow line, or a large store's listing.
 const (
 	callTimeout    = 2 * time.Minute
 	listingTimeout = time.Hour
@@ -72,7 +72,7 @@ func (p *place) rooms(ctx context.Context) ([]wire.RoomID, error) {
 	return store.ListRooms(ctx, p.Bucket)
 }
 
-// roomsIfAny is rooms for a place that may be unused.
+// roomsIfAny returns the IDs of the rooms' folders, and no error if the place has no store yet.
 func (p *place) roomsIfAny(ctx context.Context) ([]wire.RoomID, error) {
 	ids, err := p.rooms(ctx)
 	if errors.Is(err, store.ErrNoStore) {

@@ -55,7 +55,7 @@ func (p passes) run(ctx context.Context, name Pass, ids []wire.RoomID, visit fun
 	return errors.Join(ctx.Err(), state.err())
 }
 
-// pass is the state of one run. It is safe for concurrent use.
+// pass collects the progress and the faults of one visit of all rooms. It is safe for concurrent use.
 type pass struct {
 	onProgress func(Progress)
 

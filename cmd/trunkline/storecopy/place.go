@@ -35,7 +35,7 @@ const (
 	maxReplaceAttempts = 16
 )
 
-// copyMarks are in the order of their removal.
+// copyMarks are the files in the folder "store" that record a copy's progress, in the order of their removal.
 var copyMarks = []string{ticketFile, countFile, completeFile, copyOfFile, openingFile}
 
 // place is the source or the target bucket, together with the contents of its folder "store".
