@@ -30,7 +30,7 @@ import (
 const (
 	// serverTimeout limits each connect to the server, and each write.
 	serverTimeout = 10 * time.Second
-	// maxServerMessage is the SDK's message limit, to which it adds a byte for wire.BinaryMarker.
+	// maxServerMessage is the largest message that the server may send. The SDK's own limit has one more byte, for wire.BinaryMarker.
 	maxServerMessage = 15 << 20
 )
 

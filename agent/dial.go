@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 )
 
-// answerTimeout is how long a server has for the request of upstream.answers.
+// answerTimeout limits the agent's own short tests of a server, such as the request of upstream.answers.
 const answerTimeout = time.Second
 
 // dial connects to the server, and records what the result shows about its health.
@@ -69,7 +69,7 @@ func (r *relay) dial() (*serverConn, error) {
 	return conn, explained
 }
 
-// isAnswer reports whether the result of dialServer comes from a response.
+// isAnswer reports whether err, a result of dialServer, shows that the server has responded, whether it accepted the upgrade or not.
 func isAnswer(err error) bool { return hasStatus(err) || !meansDown(err) }
 
 func hasStatus(err error) bool {
@@ -77,9 +77,9 @@ func hasStatus(err error) bool {
 	return ok
 }
 
-// watchHandshake returns when the handshake should be given up. A paused server answers once it continues, so the handshake stays
-// open while the client waits, unless later handshakes succeed. If the client has chosen the path, the server may simply ignore that
-// path, and the client's node limits the wait.
+// watchHandshake marks a server as down while it leaves a handshake unanswered, and returns when the handshake should be given up. A paused
+// server answers once it continues, so the handshake stays open while the client waits, unless later handshakes succeed. If the client has
+// chosen the path, the server may simply ignore that path, and the client's node limits the wait.
 func (r *relay) watchHandshake(ctx context.Context) {
 	a := r.agent
 	for chans.Sleep(ctx, a.slowHandshake) {

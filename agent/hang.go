@@ -30,7 +30,7 @@ const (
 	// maxUploadSilence is how long a slow upload can explain a server's silence. It needs a limit, because the socket of a hung server
 	// accepts a slow upload too.
 	maxUploadSilence = 30 * time.Second
-	// probePath is a path that no server knows, so its 404 costs little and changes nothing.
+	// probePath is the path that the agent requests to test a server. No server knows it, so its 404 costs little and changes nothing.
 	probePath = "/.well-known/trunkline-probe"
 	// emptyFrameSize is the size of a server's ping or pong without a payload.
 	emptyFrameSize = 2

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// defaultHangLimit is the default of the nodes' --request-timeout.
+// defaultHangLimit is how long a silent server keeps its rooms by default. It equals the default of the nodes' --request-timeout.
 const defaultHangLimit = time.Minute
 
 // hangLimit decides how long a server that answers nothing keeps its rooms. A server with one thread is just as silent during a slow
@@ -56,8 +56,8 @@ func (l *hangLimit) reset() {
 	l.timeout = 0
 }
 
-// allows reports whether a server that has been silent since the given time still keeps its rooms. A request that began after the
-// silence was noticed cannot be its cause, and a series of them would keep the rooms for ever.
+// allows reports whether a server that has been silent since the given time still keeps its rooms. By default it does while a request is
+// open that began before the silence was noticed. Later requests do not count, because a series of them would keep the rooms for ever.
 func (l *hangLimit) allows(silentSince time.Time) bool {
 	silence := time.Since(silentSince)
 	if l.fixed > 0 {

@@ -27,7 +27,7 @@ const (
 	shortGrace = 1500 * time.Millisecond
 	// proxyDropTime is the time in which a proxy such as Docker's closes a connection that it cannot forward.
 	proxyDropTime = 200 * time.Millisecond
-	// failureTTL is how long a failed handshake counts, if the server's port is open. Only a session can test such a server.
+	// failureTTL is how long a server with an open port counts as down after a failed handshake. Only a new session can test it again.
 	failureTTL = 5 * time.Second
 )
 
@@ -67,7 +67,8 @@ func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
 	return &serverHealth{addr: addr, probe: probe, report: report, failed: make(chan struct{}, 1)}
 }
 
-// meansDown reports whether the result of dialServer concerns the whole server. Of the statuses, only a proxy's do.
+// meansDown reports whether err, a result of dialServer, shows that the server is down, and has not just refused one client. Of the HTTP
+// statuses, only a proxy's 502 to 504 do.
 func meansDown(err error) bool {
 	if status, ok := errors.AsType[websocket.StatusError](err); ok {
 		return status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
@@ -123,8 +124,8 @@ func (h *serverHealth) dialed(err error) {
 	chans.Wake(h.failed)
 }
 
-// responded is like dialed without an error, for a request. The request may have used an old connection, which a server keeps after it
-// has stopped listening. So only the probe ends such a server's downtime.
+// responded records that the server has answered a request, as dialed does for a successful upgrade. A server whose port refuses
+// connections stays down until a probe succeeds, because the request may have used an old connection.
 func (h *serverHealth) responded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -225,7 +226,7 @@ func (h *serverHealth) isInUse() bool {
 
 func (h *serverHealth) set(health sdk.Health) { h.update(&h.health, health) }
 
-// setHang reports whether the server has just begun to hang.
+// setHang records the hang watch's verdict on the server, and reports whether the server has just begun to hang.
 func (h *serverHealth) setHang(health sdk.Health) (began bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -240,7 +241,7 @@ func (h *serverHealth) hangs() bool {
 	return h.hang != sdk.Healthy
 }
 
-// update sets one of the two parts of the health, and reports the worse one if that has changed. The caller holds h.mu.
+// update sets part, which is h.health or h.hang. If the worse of the two has changed, it passes that to h.report. The caller holds h.mu.
 func (h *serverHealth) update(part *sdk.Health, health sdk.Health) {
 	before := max(h.health, h.hang)
 	*part = health

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// mismatchTTL is how long the result of a search is cached. Searches should be rare, because servers log them as errors.
+	// mismatchTTL is how long the agent caches its test of which protocol a server speaks. Servers log such tests as errors.
 	mismatchTTL = time.Minute
 	// http2Greeting is a client's preface and an empty SETTINGS frame, as in RFC 9113 §3.4. A server begins with SETTINGS too.
 	http2Greeting   = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
@@ -39,7 +39,7 @@ type mismatchSearch struct {
 	afterFailure, afterRefusal searchResult
 }
 
-// searchResult keeps the result of a search for mismatchTTL. It is safe for concurrent use.
+// searchResult caches the protocol mismatch that a search has found, or its absence, for mismatchTTL. It is safe for concurrent use.
 type searchResult struct {
 	mu      sync.Mutex // guards the fields below, and is held during a search
 	found   error      // the last result

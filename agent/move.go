@@ -13,7 +13,8 @@ import (
 // This file hands a room over to another agent.
 
 const (
-	// firstConnectionWait is how long a room's first session may wait in Join. It lets restartGrace pass and a move begin.
+	// firstConnectionWait is how long a room's first session may wait in Join for a server that is down. That is long enough for
+	// restartGrace to pass, and for the room's move to begin.
 	firstConnectionWait = restartGrace + 3*time.Second
 	// moveStopTime is the time from the start of a move until the room's process is killed. A node takes the room after 10 s.
 	moveStopTime = 8 * time.Second

@@ -31,8 +31,8 @@ var (
 	errRoomClosed    = &sdk.CloseError{Code: wire.CodeRoomClosed, Reason: wire.CodeRoomClosed.Reason()}
 )
 
-// perRoom implements servers for an agent with a ProcessConfig. It decides when a room gets a match. The fields before mu are
-// constant, or safe for concurrent use.
+// perRoom implements servers for an agent that runs a process for each room. It decides when a room gets a match, which runs and
+// restarts that process. The fields before mu are constant, or safe for concurrent use.
 type perRoom struct {
 	*matchEnv                  // never nil
 	leaseWait time.Duration    // how long the processes outlive the agent's lease
@@ -43,7 +43,7 @@ type perRoom struct {
 	stoppingAt time.Time              // when finish began, after which no match starts; zero until then
 }
 
-// newPerRoom validates cfg, whose Process is set.
+// newPerRoom validates cfg, whose Process must be set, and returns a perRoom that runs no process yet.
 func newPerRoom(cfg Config) (*perRoom, error) {
 	secret := usertext.Trim(string(cfg.Backend.Secret))
 	if err := cfg.Process.check(cfg.ServerURL, secret, cfg.Backend.Log); err != nil {
@@ -65,7 +65,7 @@ func newPerRoom(cfg Config) (*perRoom, error) {
 	}, nil
 }
 
-// hooks returns what the agent's backend calls besides its handlers.
+// hooks returns the callbacks by which the SDK reports a new tunnel, a room that an operator has closed, and a start on another agent.
 func (p *perRoom) hooks() *agenthooks.Hooks {
 	return &agenthooks.Hooks{SetTunnel: p.reports.setTunnel, StopProcess: p.stopProcess, StartedElsewhere: p.startedElsewhere}
 }
@@ -121,7 +121,8 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// takePlace reserves capacity for a new match that s starts, or returns the refusal. The caller holds p.mu.
+// takePlace reserves capacity for a room's process that s starts. It fails if the agent is stopping, the room keeps failing, or a limit
+// is reached. The caller holds p.mu.
 func (p *perRoom) takePlace(room wire.RoomID, s starter) error {
 	switch {
 	case !p.stoppingAt.IsZero():
@@ -140,8 +141,8 @@ func (p *perRoom) forget(m *match) {
 	}
 }
 
-// sendElsewhere releases the room if the leader may have chosen this agent before it knew of the stop, or if the room's match here has
-// ended. It first waits until the leader knows, and until that match's process has exited.
+// sendElsewhere releases a room that the stopping agent has refused, so that another agent gets it. It does so if the leader may not know
+// of the stop yet, or if the room's match here has ended. It first waits until the leader knows, and that match's process has exited.
 func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
 	if !errors.Is(err, errAgentStopping) {
 		return false
@@ -166,7 +167,8 @@ func (p *perRoom) delaysFirstJoin() bool { return false }
 func (p *perRoom) hangs() bool           { return false }
 func (p *perRoom) takesNoMessages() bool { return false }
 
-// watch reports the agent's health, and ends all matches when their rooms may have moved. It returns when ctx ends.
+// watch reports the agent as degraded while it wants no new rooms. It ends all matches once the agent has had no lease for leaseWait,
+// because their rooms may have moved. It returns when ctx ends.
 func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
 	leasedAt := time.Now()
 	for chans.Sleep(ctx, perRoomCheckInterval) {

@@ -6,11 +6,12 @@ import (
 )
 
 const (
-	// unluckyPause is how long an agent whose command has worked takes no rooms after its first proven failure.
+	// unluckyPause is how long an agent takes no new rooms after a room that failed to start here has started on another agent. It applies
+	// the first time, if the agent's command has worked before.
 	unluckyPause = 10 * time.Second
-	// brokenPause applies to an agent whose command has never worked, and to any agent after further failures.
+	// brokenPause replaces unluckyPause if the agent's command has never worked, or has failed in that way again.
 	brokenPause = time.Minute
-	// trialMargin is added to twice the time that a start has taken elsewhere.
+	// While the command counts as broken, the start timeout is trialMargin plus twice the time that a start took on another agent.
 	trialMargin = 2 * time.Second
 )
 
@@ -55,8 +56,8 @@ func (b *buildHealth) failed() {
 	b.lastFailed = true
 }
 
-// startedElsewhere records that a room which has failed here has taken the given time to start on another agent. It returns the pause,
-// or 0 if a process has got ready here since.
+// startedElsewhere marks the command as broken, because a room that failed here has started on another agent in the given time. It returns
+// how long the agent now takes no new rooms. If a process has got ready here since the failure, it does nothing and returns 0.
 func (b *buildHealth) startedElsewhere(took time.Duration) (pause time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -124,7 +124,8 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 	return nil
 }
 
-// withDefaults leaves the limits of an address to newRoomLimits, which must know whether they are set.
+// withDefaults returns c with defaults for its unset fields. It leaves the limits of an address to newRoomLimits, which must know whether
+// they are set.
 func (c ProcessConfig) withDefaults() ProcessConfig {
 	c.Command = slices.Clone(c.Command)
 	c.MaxRoomsPerUser = cmp.Or(c.MaxRoomsPerUser, min(3, c.MaxRooms-1), 1)

@@ -17,7 +17,7 @@ import (
 // This file lets a room whose process fails to start try another agent, while its clients wait. The node repeats there whatever this
 // agent has not acknowledged, so a room may leave only while no process has seen any of its clients.
 
-// matchOrder is what the next agent needs to start a room's match.
+// matchOrder is what another agent needs to start the process of a room that failed here: who asked for the room, and with what data.
 type matchOrder struct {
 	User string     // as in starter
 	Addr netip.Addr // the same
@@ -46,7 +46,8 @@ func (p *perRoom) takeOver(room *sdk.Room) {
 	p.begin(m)
 }
 
-// decline ends a match that has got no place. Its room came from another agent, and may go on to a third.
+// decline handles a room that failed to start on another agent, and that this one refuses. It passes the room to a third agent, or else
+// ends the match with the refusal.
 func (m *match) decline() {
 	hasLeft := startOf(m.room).Decline(m.order())
 	if hasLeft {
@@ -69,7 +70,7 @@ func (m *match) chooseStartTimeout() {
 	}
 }
 
-// noteStart is called when a process has got ready.
+// noteStart records that a process has got ready. It tells the room's node, and the agent's command no longer counts as broken.
 func (m *match) noteStart(took time.Duration) {
 	m.mustStay = false
 	if m.firstReady.IsZero() {
@@ -102,7 +103,8 @@ func (m *match) startElsewhere(end wire.ProcessEnd, failure error) error {
 	return failure
 }
 
-// startedElsewhere handles the proof that a room which has failed here was not at fault.
+// startedElsewhere is called when a room that failed to start here has started on another agent. It forgets the room's failures, and
+// pauses the intake of new rooms, because this agent's command must be at fault.
 func (p *perRoom) startedElsewhere(room wire.RoomID, took time.Duration) {
 	name := p.failures.nameOf(room)
 	p.failures.forgive(room)
@@ -113,7 +115,8 @@ func (p *perRoom) startedElsewhere(room wire.RoomID, took time.Duration) {
 	}
 }
 
-// visit is a match as one session or request sees it. It implements roomServer, and maintains the count in roomUse.served.
+// visit is one session's or request's use of a match. It implements roomServer, and counts the client in roomUse.served once it may reach
+// a process. The room then no longer goes to another agent after a failed start.
 type visit struct {
 	*match
 	isServed atomic.Bool // the visit counts in roomUse.served, or has ended

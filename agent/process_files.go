@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// The busy file is checked ten times within ProcessConfig.Idle, but within these bounds.
+	// The agent checks a process's busy file ten times per ProcessConfig.Idle. These constants bound the time between two checks.
 	minBusyPoll = 5 * time.Millisecond
 	maxBusyPoll = 250 * time.Millisecond
 	// busyNoticeInterval is the least time between two log lines about one busy process.
 	busyNoticeInterval = 10 * time.Minute
 )
 
-// processFiles are the files that the agent shares with one process.
+// processFiles are the two files that the agent shares with a room's process: the body of the room's create, and the busy file.
 type processFiles struct {
 	dir  string // contains both files. It is private, so that no other user can replace a file that the process has deleted
 	data string // the path of the file with the body of the room's create

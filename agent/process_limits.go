@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// refusalMemory is how long a refusal counts as load. It outlasts the polling interval of an autoscaler.
+	// refusalMemory is how long a refused room counts in the load that the agent reports. It outlasts an autoscaler's polling interval.
 	refusalMemory = 2 * time.Minute
 	maxRefusals   = 10_000
 

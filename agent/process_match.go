@@ -31,7 +31,7 @@ var (
 	errKeepsFailing = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process keeps failing; try again in a minute"}
 
 	errHung = endedBy(wire.ProcessHung, errors.New("the process has stopped answering"))
-	// errRoomLeaves closes no client, because those that are kept follow their room.
+	// errRoomLeaves ends the match of a room that leaves this agent. It is no close error, because kept clients follow their room.
 	errRoomLeaves = errors.New("the room leaves this agent")
 	errRoomIdle   = fmt.Errorf("%w, because it is idle", errRoomLeaves)
 )
@@ -85,7 +85,7 @@ type match struct {
 	changed   chans.Signal // at each change of listening
 }
 
-// newMatch takes over a place from env.limits.
+// newMatch returns a match that has not started yet. The match owns the capacity that the caller has reserved in env.limits.
 func newMatch(env *matchEnv, room *sdk.Room, p starter, data []byte) *match {
 	m := &match{
 		env: env, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
@@ -127,8 +127,8 @@ func (m *match) stop(ctx context.Context) {
 // leave implements roomServer. It ignores its arguments, because the match knows its roomUse, and chooses the TTL itself.
 func (m *match) leave(*roomUse, time.Duration) { m.endUse() }
 
-// endUse ends a use that roomUse.begin has started. A process costs the same whatever it has told a client, so all clients keep it for
-// equally long.
+// endUse ends a use that roomUse.begin has started, and keeps the room for ProcessConfig.Idle, or only briefly if the match has ended. It
+// does not matter whether the process has accepted the client, because the process costs the same.
 func (m *match) endUse() {
 	m.mu.Lock() // orders this with end
 	defer m.mu.Unlock()

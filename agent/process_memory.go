@@ -11,13 +11,13 @@ import (
 
 // This file tells operators and clients about a process's memory. Its supervisor.Tree measures it, and enforces the limit.
 
-// minRoomMemory catches a size without its unit. No server runs in less.
+// minRoomMemory is the smallest valid --room-memory. No server runs in less, so a smaller value must lack its unit.
 const minRoomMemory = 1 << 20
 
 var (
 	// errOutOfMemory replaces errServerRestarted for the clients of a process that ran out of memory.
 	errOutOfMemory = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process ran out of memory; reconnect"}
-	// errStaysOutOfMemory replaces errStartFailed and errKeepsFailing.
+	// errStaysOutOfMemory replaces errStartFailed and errKeepsFailing if the room's process ran out of memory.
 	errStaysOutOfMemory = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process ran out of memory; try again later"}
 )
 

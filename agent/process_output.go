@@ -17,7 +17,8 @@ const (
 	outputLineRate  = 100 // per second
 	outputLineBurst = 1000
 	keptOutputLines = 20
-	// The first errorLines lines of an error's message are kept, if the process writes its last line within errorLife of the message.
+	// Besides a process's last lines, the agent keeps the first errorLines lines of an error message, if the output ends within errorLife
+	// of that message.
 	errorLines = 3
 	errorLife  = 10 * time.Second
 	// errorPrefix is how much of a line is searched for the start of an error's message.

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// The range lies below the systems' ephemeral ports, so that no other socket gets a room's port by chance while the room's process
-	// starts.
+	// Rooms' processes get their ports from this range. It lies below the systems' ephemeral ports, so that no other socket gets a room's
+	// port by chance while the process starts.
 	firstPort    = 20000
 	portCount    = 10000
 	maxPortTries = 100
-	// listenPoll is the time between two connects to a process that starts. It adds to a cold join.
+	// listenPoll is the time between two checks whether a starting process listens. It adds to the wait of the room's first client.
 	listenPoll = 4 * time.Millisecond
 )
 
@@ -60,7 +60,8 @@ func (r *portReservation) claim(host string) (err error) {
 		}
 	}
 
-	// A trial listen would not do. A fork on another thread could keep a copy of that socket, which would pass for the room's process.
+	// Test the port by connecting, not by listening. A fork on another thread could keep a copy of a listening socket, which would pass for
+	// the room's process.
 	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, r.port), portCheckTimeout())
 	if err != nil {
 		return nil

@@ -38,7 +38,7 @@ func (f processFailure) Unwrap() error { return f.error }
 // endedBy marks err as the reason for which the agent has killed a process.
 func endedBy(end wire.ProcessEnd, err error) error { return processFailure{err, end} }
 
-// processState is what is known about one process at one time.
+// processState is a snapshot of a room's process, from which the agent builds a report to its node.
 type processState struct {
 	wire.Process // without its age
 	room         wire.RoomID
@@ -53,15 +53,15 @@ type unsentReport struct {
 	state processState
 }
 
-// processReports sends the reports of all matches, and keeps news while the agent has no tunnel. Its zero value is ready, and is safe
-// for concurrent use.
+// processReports sends the reports about all rooms' processes to the node, and queues them while the agent has no tunnel. Its zero value
+// is ready, and is safe for concurrent use.
 type processReports struct {
 	mu     sync.Mutex      // guards the fields below; it is taken after the lock of a processReport
 	send   agenthooks.Send // nil without a tunnel
 	unsent []unsentReport  // oldest first; empty while there is a tunnel
 }
 
-// setTunnel is agenthooks.Hooks.SetTunnel.
+// setTunnel implements agenthooks.Hooks.SetTunnel. It sends the queued reports on a new tunnel. With nil, later reports are queued.
 func (r *processReports) setTunnel(send agenthooks.Send) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,12 +105,12 @@ func (r *processReports) write(news wire.ProcessNews, s processState) {
 	}
 }
 
-// refusedAsFull reports that a caller has got no process, because all places are taken.
+// refusedAsFull tells the node that a room has got no process, because the agent is full.
 func (r *processReports) refusedAsFull(room *sdk.Room) {
 	r.publish(wire.NewsFull, processState{room: room.ID(), epoch: room.Epoch()})
 }
 
-// processReport follows the processes of one match. It is safe for concurrent use.
+// processReport tells the node of the start, readiness, memory and end of each process of one room. It is safe for concurrent use.
 type processReport struct {
 	// These are constant.
 	all        *processReports

@@ -131,8 +131,8 @@ func (r *processRun) awaitReady(server *upstream) error {
 	return nil
 }
 
-// watchBusyFile counts each touch of the busy file as a use of the room that ends at once. So a busy process that crashes is
-// restarted only for clients.
+// watchBusyFile restarts the room's idle time whenever the process touches its busy file. A touch is no lasting use of the room, so a busy
+// process that crashes is restarted only if it has clients.
 func (r *processRun) watchBusyFile() {
 	m := r.match
 	r.files.busy.watch(r.ctx, m.env.cfg.Idle, func() {

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// Limits of the queues, in bytes.
+// Limits of the messages that wait to be written to the server, in bytes.
 const (
 	maxQueuedPerSession = 1 << 20 // an empty queue also accepts one larger message
 	maxQueuedTotal      = 256 << 20

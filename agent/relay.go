@@ -189,7 +189,7 @@ func (r *relay) roomTTL(kicked bool) time.Duration {
 	return doubtfulRoomTTL
 }
 
-// sendHello tells the client's node what the client will notice of a restart.
+// sendHello tells the client's node whether the client stays connected or must reconnect when its server or agent changes.
 func (r *relay) sendHello() {
 	mode := wire.AgentKeeps
 	if r.reconnects || r.engineIO != "" { // no other agent can continue a Socket.IO session

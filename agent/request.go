@@ -273,7 +273,7 @@ func (x *exchange) findServer(req *http.Request) (isNew bool, err error) {
 	return isNew, nil
 }
 
-// setCounted states whether a server that stops listening keeps its rooms for this request.
+// setCounted adds the request to the server's open requests, or removes it. A server that stops listening keeps its rooms for those.
 func (x *exchange) setCounted(counted bool) {
 	switch {
 	case counted && !x.counted:
@@ -342,7 +342,7 @@ func (x *exchange) leavesSoon(ctx context.Context, recovery <-chan struct{}) boo
 	return false
 }
 
-// withoutResponse returns an error for the log. The parser's errors quote the response, which may contain cookies.
+// withoutResponse returns a form of err that is safe to log. The HTTP parser's errors quote the response, which may contain cookies.
 func withoutResponse(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op
@@ -356,7 +356,8 @@ func withoutResponse(err error) error {
 	return errServerDropped
 }
 
-// roomTTLAfter returns how long a request keeps its room. Many servers show anyone a page, or redirect to their login.
+// roomTTLAfter returns how long the room stays after a response with this status. An anonymous request that has changed nothing keeps it
+// only briefly, because many servers show anyone a page, or redirect to their login.
 func (x *exchange) roomTTLAfter(req *http.Request, status int) time.Duration {
 	hasChanged := !isReadOnly(req) && req.Method != http.MethodOptions && (status < http.StatusMultipleChoices || status == http.StatusSeeOther)
 	switch {

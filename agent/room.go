@@ -14,7 +14,8 @@ const (
 	emptyRoomTTL = 10 * time.Minute
 	// doubtfulRoomTTL applies after an anonymous client that the server has neither clearly accepted nor rejected.
 	doubtfulRoomTTL = 30 * time.Second
-	// rejectedRoomTTL only lets the rejection reach the client's node, which drops the frames of a released room.
+	// rejectedRoomTTL applies after a rejected client. It is just long enough for the rejection to reach the client's node, which drops the
+	// frames of a released room.
 	rejectedRoomTTL = time.Second
 )
 
@@ -97,7 +98,7 @@ func (u *roomUse) endRefused() {
 	}
 }
 
-// shorten replaces the time for which earlier clients keep the room.
+// shorten keeps the room only for ttl from now, even if earlier clients would have kept it for longer.
 func (u *roomUse) shorten(ttl time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -65,10 +65,11 @@ func (s *shared) delaysFirstJoin() bool { return true }
 func (s *shared) hangs() bool           { return s.upstream.health.hangs() }
 func (s *shared) takesNoMessages() bool { return s.upstream.health.takesNoMessages() }
 
-// watch needs no backend, because sessions and requests change the health too, through setHealth.
+// watch checks the server's health until ctx ends. It ignores the backend, because changes of the health go through setHealth, also those
+// that sessions and requests cause.
 func (s *shared) watch(ctx context.Context, _ *sdk.Backend) { s.upstream.watch(ctx) }
 
-// finish waits for the open requests. Those that only wait for the server go to another agent.
+// finish waits for the open requests before the agent stops. Requests that still wait for the server go to another agent.
 func (s *shared) finish(_ context.Context, backend *sdk.Backend, stopRetries func()) {
 	stopRetries()
 	backend.FinishRequests()

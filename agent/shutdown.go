@@ -28,7 +28,8 @@ const (
 var (
 	errUndelivered        = &sdk.CloseError{Code: wire.CodeUndelivered, Reason: "The agent stopped before delivering all messages; reconnect"}
 	errUndeliveredRestart = &sdk.CloseError{Code: wire.CodeRestart, Reason: errUndelivered.Reason}
-	// errUnanswered has a code after which all clients reconnect, because the server may owe no reply at all.
+	// errUnanswered closes a session whose server may still owe it a reply. The agent cannot be sure of that, so it uses a code after which
+	// all clients reconnect.
 	errUnanswered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room left its server, which may not have finished replying; reconnect"}
 )
 

@@ -77,7 +77,8 @@ func (n *namespaces) markUnknown() {
 	n.unknownVariant = true
 }
 
-// canRejoin returns false for a variant of Socket.IO that the agent does not know. engineIO is the URL's parameter EIO.
+// canRejoin reports whether the agent can join the client's namespaces again on a restarted server. It cannot with an unknown variant of
+// Socket.IO. engineIO is the URL's parameter EIO.
 func (n *namespaces) canRejoin(engineIO string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -32,7 +32,7 @@ func newTransport() *http.Transport {
 	}
 }
 
-// httpConn is a connection of the transport to the server.
+// httpConn is an HTTP connection to the server. It signals its Close, and records whether the server may have read a request.
 type httpConn struct {
 	net.Conn
 	ctx    context.Context // ends with Close

@@ -27,8 +27,8 @@ var (
 	errRefusedUpgrade = &sdk.CloseError{Code: wire.CodePolicy, Reason: "The server refused the upgrade"}
 )
 
-// upgrade answers a client that waits for its server's response. The relay's goroutine owns it. A session without a RequestHead
-// has the zero value.
+// upgrade has the state of a client's WebSocket handshake, which the agent answers with its server's response. The relay's goroutine owns
+// it. A session without a RequestHead has the zero value.
 type upgrade struct {
 	flags      wire.RequestFlags  // of the client's request
 	paths      *pathMap           // nil at /agent/
@@ -69,7 +69,8 @@ func (r *relay) forwardUpgrade(req *http.Request) {
 // passesRefusal reports whether the client receives a refusal as an HTTP response, and not as a close code.
 func (u *upgrade) passesRefusal() bool { return u.isPending && u.paths != nil }
 
-// explainDial ends the wait for the server if it has refused the client. A gateway's statuses mean that the server is down.
+// explainDial returns errRefusedUpgrade if the client is to get the server's refusal as its response, and otherwise err. A gateway's 502
+// or 504 is no refusal, but means that the server is down.
 func (u *upgrade) explainDial(err error) error {
 	if !u.passesRefusal() {
 		return err
@@ -154,7 +155,8 @@ func (r *relay) respond(status int, header http.Header, protocol string, body []
 	return nil
 }
 
-// passesInResponse reports whether the client gets a header of the server. Status 426 names the protocol that it requires.
+// passesInResponse reports whether the client gets a header of the server's response. Headers about the connection do not pass, except
+// Upgrade with status 426, where it names the required protocol.
 func passesInResponse(status int, name string) bool {
 	return !slices.Contains(connectionHeaders, name) || status == http.StatusUpgradeRequired && name == "Upgrade"
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxSocketBuffers is more than a connection's buffers accept by default while the server reads nothing.
+// maxSocketBuffers exceeds what a connection's buffers hold by default. Once more of an upload has passed, the server must be reading.
 const maxSocketBuffers = 8 << 20
 
 // upload passes a streamed request body to the transport, and tells the hangWatch whether it waits for client or server.

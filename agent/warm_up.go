@@ -25,10 +25,12 @@ type warmUp struct {
 	notice    sync.Once
 }
 
-// lasts reports whether the warm-up is still on. Call it before an attempt, whose 503 may arrive after another client was served.
+// lasts reports whether a 503 still means that the process is loading. Call it before sending a request, because the 503 may arrive only
+// after another client's success has ended the warm-up.
 func (w *warmUp) lasts() bool { return !w.hasServed.Load() && time.Now().Before(w.deadline) }
 
-// holds takes the status for an attempt that began while the warm-up lasted, and reports whether the client should try again.
+// holds reports whether the client should wait and try again, which is so for status 503. Any other status ends the warm-up. Call it only
+// for an attempt that began during the warm-up.
 func (w *warmUp) holds(status int) bool {
 	if status != http.StatusServiceUnavailable {
 		w.hasServed.Store(true)

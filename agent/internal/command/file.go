@@ -36,7 +36,7 @@ const (
 	neverStarts
 )
 
-// finding is what is wrong with a file.
+// finding describes a problem with an executable file, and says whether the program may start nevertheless.
 type finding struct {
 	certainty certainty
 	text      string

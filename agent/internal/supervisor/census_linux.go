@@ -15,11 +15,11 @@ import (
 const (
 	// listingAge is how long one listing of /proc is reused for all process trees.
 	listingAge = 50 * time.Millisecond
-	// lineageAge is how long a process's parent is remembered. An ID may pass to a new process between two listings.
+	// lineageAge is how long the census trusts a process's recorded parent. That is limited, because a PID may pass to a new process.
 	lineageAge = 10 * time.Second
 )
 
-// processStat is a part of /proc/PID/stat.
+// processStat has the fields of /proc/PID/stat that place a process in its tree, and that show the growth of its memory.
 type processStat struct {
 	pid, parent, session int
 	isZombie             bool

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// child is the program itself, as the leader of a process group.
+// child is the process that Start has launched. Outside Linux, that is the program itself, as the leader of a process group.
 type child struct{ cmd *exec.Cmd }
 
 func takeOver() {}
@@ -30,7 +30,7 @@ func (c *child) terminate() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGTE
 
 func (c *child) kill() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) }
 
-// wait also kills what remains of the program's group.
+// wait waits for the program to exit, kills what remains of its process group, and returns how the program ended.
 func (c *child) wait() Exit {
 	defer c.kill()
 	_ = c.cmd.Wait() // the state has the result, and a broken output is no failure

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// child is the program itself.
+// child is the process that Start has launched. On Windows, that is the program itself, with no supervisor in between.
 type child struct{ cmd *exec.Cmd }
 
 func takeOver() {}

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// A tree is checked again before it could reach its limit at fastestGrowth, in bytes a second, but within these intervals.
+	// The pause between two checks of a tree's memory is the time that the tree would need to reach its limit at fastestGrowth, in bytes a
+	// second. The two intervals bound that pause.
 	fastestGrowth    = 2 << 30
 	minCheckInterval = 100 * time.Millisecond
 	maxCheckInterval = time.Second
