@@ -14,8 +14,8 @@ import (
 
 const (
 	sampleInterval = 100 * time.Millisecond
-	// A node is busy if busySamples of the last 16 samples exceed busyDelay. It stays so for busyFor, because the delay falls as soon as
-	// it postpones work.
+	// A sample measures how long input waits for a processor. A node is busy if busySamples of the last 16 exceed busyDelay. It stays
+	// so for busyFor, because the delay falls as soon as it postpones work.
 	busyDelay   = 20 * time.Millisecond
 	busySamples = 4
 	busyFor     = 100 // samples
@@ -26,7 +26,7 @@ const (
 	maxLateness   = 10
 )
 
-// noticeInterval limits the log lines about states that can come and go for hours.
+// noticeInterval is the least time between two log lines about the node's load, which can rise and fall for hours.
 const noticeInterval = 10 * time.Minute
 
 // Refusal is the reason that an overloaded node gives to a new client.

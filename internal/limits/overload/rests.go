@@ -7,19 +7,19 @@ import (
 )
 
 const (
-	// workTime is the least time between two rests, so that the intake of new clients always makes progress.
+	// A rest is a pause in admitting new clients. workTime is the least time between two rests, so that admission always makes progress.
 	workTime = 2 * time.Millisecond
-	// lateRest is the length of a rest while input is late. It leaves three quarters of the slots' time to connected clients.
+	// lateRest is the length of a rest while connected clients' input waits too long. It leaves them three quarters of the slots' time.
 	lateRest = 3 * workTime
 
 	// quotaShare is the fraction of a CPU quota up to which the intake of new clients continues at full speed. Above it, the
 	// intake gets about leastShare.
 	quotaShare = 0.8
 	leastShare = 0.1
-	// A rest for the quota stays well below the kernel's period, which is 100 ms by default, and below stuckAfter.
+	// These bound the longest rest for the CPU quota. It stays well below the kernel's period of 100 ms by default, and below stuckAfter.
 	minRestLimit = 10 * time.Millisecond
 	maxRestLimit = 50 * time.Millisecond
-	// quotaRefresh is how soon the intake of new clients follows a container that has been resized.
+	// quotaRefresh is how often the CPU quota is read again, because a container may be resized.
 	quotaRefresh = 5 * time.Second
 )
 
@@ -60,8 +60,8 @@ type Quota struct {
 	debt     time.Duration // how long the process would have to rest to be within its share; negative for savings
 }
 
-// NewQuota returns the Quota of a process. The function read returns the number of cores that it may use, or 0 for no limit, and used its
-// processor time.
+// NewQuota returns the Quota of a process. read returns the number of cores that the process may use, or 0 for no limit. used returns
+// the processor time that it has used so far.
 func NewQuota(read func() float64, used func() time.Duration) *Quota {
 	return &Quota{read: read, used: used, lastAt: time.Now(), lastUsed: used()}
 }

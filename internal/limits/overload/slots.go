@@ -10,7 +10,7 @@ import (
 // so work that takes this long must be blocked.
 const stuckAfter = 100 * time.Millisecond
 
-// heldPerFresh is how many held clients may go ahead of one handshake.
+// heldPerFresh is how many clients that have waited for a backend may get a slot ahead of one new client's handshake.
 const heldPerFresh = 16
 
 // Slots limits how many goroutines do the work of admitting clients. The others wait outside Go's run queue. A nil Slots has no limit.
@@ -27,7 +27,7 @@ type Slots struct {
 	watching    bool   // a timer checks that handovers rises
 }
 
-// Slot is the right to compute. It is never zero, so a caller can use zero for none.
+// Slot is a goroutine's permission to do the work of admitting a client. It is never zero, so a caller can use zero for none.
 type Slot uint32
 
 // queue has a channel for each waiter, oldest first.

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 )
 
-// Kind is a kind of party to which a resource is attributed.
+// Kind is a kind of party against which the use of a resource counts, such as an app, a room, a user or an address.
 type Kind uint8
 
 // The kinds of parties, from the widest to the narrowest.
@@ -19,7 +19,8 @@ const (
 	kinds
 )
 
-// Consumer names the parties to which a resource is attributed, at most one of each [Kind]. The zero value names none.
+// Consumer names the parties against which the use of a resource counts, such as its app, room, user and address. It has at most one of
+// each [Kind]. The zero value names none.
 type Consumer [kinds]party
 
 // party is the hash of a party's name, or 0 for none.
@@ -75,7 +76,7 @@ func hashPrefix(p netip.Prefix) uint64 { return maphash.Comparable(seed, p.Addr(
 // Has reports whether h names a party of a kind.
 func (h Consumer) Has(kind Kind) bool { return h[kind] != 0 }
 
-// Within returns the parties that compete inside one party of a kind, such as the users and addresses of a room.
+// Within returns h without its party of the given kind and all wider ones. Within(Room) leaves the user, the subnet and the address.
 func (h Consumer) Within(kind Kind) Consumer {
 	clear(h[:kind+1])
 	return h

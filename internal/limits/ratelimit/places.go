@@ -2,17 +2,18 @@ package ratelimit
 
 import "sync"
 
-// Places is a [Quota] whose consumers cannot take all of it, for resources that are never taken back, such as an app's sessions.
-// The zero value is ready to use.
+// Places is a [Quota] that no single room, user or address can exhaust. It is for resources that cannot be evicted, such as an app's
+// sessions. The zero value is ready to use.
 //
-// The last tenth of a key's places is spare. A consumer gets a spare place only while more are free than its parties already use.
+// The last tenth of a key's places is spare. A consumer gets a spare place only while more are free than its parties, such as its user
+// and its address, already have of the spare ones.
 type Places[K comparable] struct {
 	mu    sync.Mutex
 	all   Quota[K]
 	spare Tally
 }
 
-// SpareOf returns how many of limit places are spare.
+// SpareOf returns how many of limit places are spare, which means kept for consumers that have few of them.
 func SpareOf(limit int) int { return limit / 10 }
 
 // Place is the result of [Places.Acquire]. The zero value stands for a refusal.
@@ -20,7 +21,7 @@ type Place struct {
 	consumer *Consumer // of a spare place, or else ordinary
 }
 
-// ordinary stands for the consumer of a place that is not spare, which nothing has to remember.
+// ordinary marks a Place that is not spare. Such a place counts against no party, so its real consumer is not stored.
 var ordinary = new(Consumer)
 
 // Taken reports whether Acquire has succeeded.

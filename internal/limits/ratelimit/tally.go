@@ -56,7 +56,7 @@ func (t *Tally) TakeSpare(h Consumer, free int) bool {
 // decides, and so on. A user is thus not charged with the excess of another one in the same app, room or network.
 type Rank [kinds + 1]int64
 
-// Rank returns the rank of a thing of h that has the given size.
+// Rank returns the rank for eviction of something that belongs to h, such as a connection, and that uses size of the resource.
 func (t *Tally) Rank(h Consumer, size int64) (r Rank) {
 	for i, p := range h {
 		r[i] = t.amount(p)

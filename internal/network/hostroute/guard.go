@@ -49,7 +49,7 @@ func (g *Guard) isOther(name string) bool {
 	return name != "" && (err != nil || room != g.room)
 }
 
-// guardedRequest is the argument of Guard.Allows. Its path and query are percent-encoded.
+// guardedRequest is the request that Guard.Allows checks against each rule. Its path and query are percent-encoded.
 type guardedRequest struct {
 	*Guard
 	path, query string
@@ -125,7 +125,7 @@ func (r *guardedRequest) isFixed(position int) bool {
 	})
 }
 
-// matches ignores letter case, as Express and ASP.NET do.
+// matches reports whether a path's segments fit the rule. It ignores letter case, as Express and ASP.NET do.
 func (p *pathRule) matches(segments []string) bool {
 	return slices.EqualFunc(p.segments, segments, func(want, got string) bool { return isPlaceholder(want) || strings.EqualFold(want, got) })
 }

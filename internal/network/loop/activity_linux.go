@@ -11,7 +11,7 @@ const (
 	minActive      = 40
 )
 
-// activityMeter decides whether it pays to collect input before a turn.
+// activityMeter counts the sockets that have had events lately. While many have, a loop lets their input gather before its next turn.
 type activityMeter struct {
 	period  uint32
 	start   time.Time
@@ -25,7 +25,7 @@ func (m *activityMeter) advance(now time.Time) {
 	}
 }
 
-// count notes an event of the socket that owns lastPeriod.
+// count counts a socket as active, at most once in each period. lastPeriod is the socket's record of when it was last counted.
 func (m *activityMeter) count(lastPeriod *uint32) {
 	if *lastPeriod != m.period {
 		*lastPeriod = m.period

@@ -192,7 +192,7 @@ func (g *Group) Delay() time.Duration {
 	return g.answered
 }
 
-// ring causes an event on the eventfd. Nobody needs to read its counter, because each write triggers a new edge.
+// ring wakes a loop with an event on the eventfd. Nobody needs to read its counter, because each write triggers a new edge.
 func (g *Group) ring() { _, _ = unix.Write(g.bell, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
 func (g *Group) hearBellLocked(now time.Time) {
@@ -202,7 +202,7 @@ func (g *Group) hearBellLocked(now time.Time) {
 	}
 }
 
-// sleep is called by the last loop before it waits without a timeout.
+// sleep records that the last loop is about to wait without a timeout. Delay then returns 0, and the watchdog can end.
 func (g *Group) sleep() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

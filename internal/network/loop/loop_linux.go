@@ -33,7 +33,7 @@ type turnPlan struct {
 	collects bool // it first lets input gather
 }
 
-// loop is run by one goroutine at a time, its owner.
+// loop waits for input, and runs the readers of the ready sockets. One goroutine at a time runs it, and is called its owner.
 type loop struct {
 	group *Group
 
@@ -150,7 +150,7 @@ func (l *loop) touch(s *Socket, f Flusher, size int) bool {
 	return true
 }
 
-// flushTouched needs no lock, because no reader runs on the loop.
+// flushTouched flushes the connections to which this turn's readers have queued messages. It needs no lock, because no reader runs.
 func (l *loop) flushTouched() {
 	for _, f := range l.touched {
 		l.flush(f)

@@ -24,7 +24,7 @@ type Socket struct {
 	hungUp  bool // the kernel has reported the end of the input, and will not do so again
 }
 
-// direction is the state of a socket's input or output.
+// direction records whether a socket's input or output is ready, who waits for it, and its deadline.
 type direction struct {
 	resume  func()      // continues the reader or writer that waits, if any
 	timer   *time.Timer // for the deadline
@@ -32,7 +32,7 @@ type direction struct {
 	ready   bool // a system call may succeed, because an event has arrived since the last one
 }
 
-// takeWaiter returns the function that the caller must call, or nil.
+// takeWaiter removes and returns the function that resumes the waiting reader or writer, or nil. The caller must call it.
 func (d *direction) takeWaiter() (resume func()) {
 	resume, d.resume = d.resume, nil
 	return resume

@@ -12,7 +12,7 @@ const (
 	strictTime = 5 * time.Second
 	// decisionTime is how long a decision is reused, so that the messages of one tick pass or are dropped together.
 	decisionTime = 20 * time.Millisecond
-	// uncheckedBytes is how much passes between two system calls while the connection keeps up.
+	// uncheckedBytes is how many bytes the filter lets pass between two checks of the kernel's queue, while the connection keeps up.
 	uncheckedBytes = 8 << 10
 )
 

@@ -17,7 +17,7 @@ type Location struct {
 
 var locationParts = regexp.MustCompile(`^((?:[a-zA-Z]+:)?//[^/?#]*)?(/[^?#]*)?([?#].*)?$`)
 
-// ParseLocation also returns the parsed origin, which is nil if text is no Location.
+// ParseLocation splits a URL into its origin, its path and the rest. It also returns the parsed origin, or nil if text is no Location.
 func ParseLocation(text string) (l Location, origin *url.URL) {
 	parts := locationParts.FindStringSubmatch(text)
 	if parts == nil {

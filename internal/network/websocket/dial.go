@@ -211,7 +211,8 @@ func readRefusal(status int, r io.Reader) *Refusal {
 	return refusal
 }
 
-// readHeader ignores empty values and lines without a colon. A continuation line becomes a value of its own.
+// readHeader reads a response's header fields. It ignores empty values and lines without a colon. A continuation line becomes a value of
+// its own.
 func readHeader(r *bufio.Reader) (http.Header, error) {
 	header := http.Header{}
 	name := ""

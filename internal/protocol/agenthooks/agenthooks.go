@@ -17,14 +17,15 @@ type Hooks struct {
 	SetTunnel func(Send)
 	// StopProcess is called when an operator has closed a room.
 	StopProcess func(wire.RoomID)
-	// StartedElsewhere is called when another backend has started a room after Start.Fail. took is what it has passed to Start.Succeed.
+	// StartedElsewhere is called when another backend has started a room that this one gave up with Start.Fail. took is the duration of
+	// that start.
 	StartedElsewhere func(room wire.RoomID, took time.Duration)
 }
 
-// Send queues a report on one tunnel. It does not block.
+// Send queues a report about a room's process on the backend's tunnel. It does not block.
 type Send func(Report)
 
-// Report has the fields of the tunnel.ProcessReport that the backend sends for it.
+// Report is an agent's news about a room's process. The backend sends it to its node as a tunnel.ProcessReport.
 type Report struct {
 	News    wire.ProcessNews
 	Room    wire.RoomID

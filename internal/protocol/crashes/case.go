@@ -5,19 +5,20 @@ import (
 	"time"
 )
 
-// This file decides when a suspect call gets its try, which is its next run. Only the suspect's own room waits for that.
+// A call that was running when its backend crashed is a suspect. This file decides when a suspect gets its try, which is its next run.
+// Only the suspect's own room waits for that.
 
 const (
 	// probation is how long a backend must stay up before it gets a suspect call. A bad deploy or a series of kills ends the backend
 	// sooner, and so proves nothing against the suspect.
 	probation = 4 * time.Second
-	// maxProbationDoublings keeps the longest probation below TTL.
+	// maxProbationDoublings limits how often repeated crashes double the probation, so that it stays shorter than a record's TTL.
 	maxProbationDoublings = 6
 
 	lastRank = math.MaxUint16
 )
 
-// A Case is what one node knows of a room's part in recent crashes.
+// A Case is a room's crash Record with this node's own times. The owner node reads from it which calls must wait or are refused.
 type Case struct {
 	Record
 	// CrashedAt is when this node last learned of the crash of a backend that had the room. It is zero without a record.

@@ -9,33 +9,36 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file draws the conclusions from a crash.
+// This file decides which room's call, if any, is to blame for the crash of a backend.
 //
-// A backend may be killed at any moment, so a call that runs in a crash is only a suspect. It is fatal if it also crashes the backend
-// of its try, while no other suspect runs. Kills and pauses also hit a slow call by chance, so the time of that crash must fit too.
+// A backend may be killed at any moment, so a call that runs in a crash is only a suspect. It is fatal if its next run, its try, also
+// crashes a backend while no other suspect runs. Kills and pauses also hit a slow call by chance, so the time of that crash must fit too.
 
 const (
-	// Sudden is the time after a call's start in which the call is probably the cause of a crash.
+	// Sudden is how soon after a call's start a crash must come for that call to be its probable cause.
 	Sudden = 100 * time.Millisecond
-	// promptly is like Sudden for a try, whose backend has already been up for much longer. It includes the time for a process to exit.
+	// promptly is how soon after the start of a suspect's next run a crash must come to be no coincidence. It exceeds Sudden, because that
+	// backend has already been up for much longer, and it includes the time for a process to exit.
 	promptly = 700 * time.Millisecond
-	// Run times are stored in units of runTimeUnit. The run times of a fatal call differ by less than one part in sameRunTime.
+	// Record.RunTime counts in runTimeUnit. Two crashes came at the same point of a call if its run times differ by less than one part in
+	// sameRunTime.
 	runTimeUnit = 10 * time.Millisecond
 	sameRunTime = 5
-	// maxChanceHits is the number of crashes in a row during one suspect that chance may explain. The probation doubles for each try.
+	// maxChanceHits is how many crashes in a row during a suspect call may be coincidences. After that, their timing is no excuse.
 	maxChanceHits = 4
-	// backlogTime is how long a room takes for the calls that have waited for its try.
+	// backlogTime is how long after the start of a room's trace its calls are assumed to have waited behind its suspect call.
 	backlogTime = 250 * time.Millisecond
-	// tryWindow is the time after a try and the room's load in which the calls that have waited for them start.
+	// tryWindow is how soon a suspect call should start once it may run and its room is loaded. Later, it is assumed never to return.
 	tryWindow = time.Second
-	// Uptimes are stored in units of uptimeUnit. The uptimes of one bad deploy's backends differ by less than sameUptime.
+	// Record.Uptime counts in uptimeUnit. If two backends crash at uptimes that differ by less than sameUptime, a bad deploy may be the
+	// cause instead of a call.
 	uptimeUnit = 100 * time.Millisecond
 	sameUptime = time.Second
-	// A crash during a handler counts as a blame only if that handler runs for at most one part in rare of the room's time.
+	// A sudden crash counts against a call only if its handler runs for at most one part in rare of the room's time.
 	rare = 10
 )
 
-// End describes the end of a tunnel.
+// End describes when and how a backend has crashed or fallen silent, for [Trace.Crash].
 type End struct {
 	At           time.Time      // when the backend crashed or fell silent
 	Blocked      bool           // it fell silent
@@ -52,7 +55,7 @@ func (e End) uptime() uint16 {
 	return 0
 }
 
-// A roomAtCrash is a traced room at the moment of a crash.
+// A roomAtCrash joins what a room was running at a crash with its earlier record, from which Trace.Crash derives the new record.
 type roomAtCrash struct {
 	*room         // what it was running
 	Case          // its Record becomes the new one
@@ -100,7 +103,7 @@ func (t *Trace) latestCallFirst(lookup func(wire.RoomID) Case) (rooms []*roomAtC
 }
 
 // splitPossibleCauses separates the rooms whose call may have caused the crash from the others, and keeps their order. Any running call
-// is a possible cause. But if one of them is a try, only the doubtful calls count, which include every try.
+// is a possible cause. But if one of them is a suspect's next run, only the calls for which isDoubtful holds count, including that one.
 func splitPossibleCauses(rooms []*roomAtCrash, end End) (causes, others []*roomAtCrash) {
 	hasTry := slices.ContainsFunc(rooms, func(r *roomAtCrash) bool { return r.isInTry(end) })
 	for _, r := range rooms {
@@ -113,8 +116,8 @@ func splitPossibleCauses(rooms []*roomAtCrash, end End) (causes, others []*roomA
 	return causes, others
 }
 
-// hasOutlastedSuspect reports whether the room has gone on after the try of a suspect that never came back, such as a request that
-// nobody has repeated. Nothing clears such a suspect.
+// hasOutlastedSuspect reports whether the room has kept running well past the time at which its suspect call should have run again.
+// That happens with a request that nobody repeats. Such a suspect is never cleared, because its call never ends.
 func (r *roomAtCrash) hasOutlastedSuspect(end End) bool {
 	if !r.HasSuspect() || r.epoch == 0 || r.suspects(r.call) || r.looksFatal(end.At) {
 		return false
@@ -134,11 +137,12 @@ func (r *roomAtCrash) discountEarlierCrashes() {
 	}
 }
 
-// displacesSuspect reports whether the room's call may become its suspect. A tick must not displace a message that waits for its try.
+// displacesSuspect reports whether the room's running call may replace its recorded suspect. A call that no backend repeats, such as a
+// tick, must not replace one that waits to be repeated, such as a message.
 func (r *roomAtCrash) displacesSuspect() bool { return r.call.isRepeated() || !r.Suspect.isRepeated() }
 
-// isInTry reports whether the room's call is the try of its suspect. If the room's calls have crashed backends by turns, any call that
-// the next backend would repeat counts.
+// isInTry reports whether the room is running its suspect call again, after the required wait. If several crashes in a row have hit the
+// room's calls, any call that the next backend would repeat counts.
 func (r *roomAtCrash) isInTry(end End) bool {
 	isSuspected := r.suspects(r.call) || r.Crashes > 1 && r.call.isRepeated()
 	return r.isRunning() && isSuspected && !end.OnlySuspects && !r.began.Before(r.TryAt(end.UpSince))
@@ -155,7 +159,7 @@ func (r *roomAtCrash) mayBeBadDeploy(end End) bool {
 	return r.Uptime != 0 && difference.Abs() < sameUptime && !r.looksFatal(end.At)
 }
 
-// mayBeChance reports whether the backend has ended at a moment of the try that does not point to it. A fatal call ends its backends at
+// mayBeChance reports whether the timing of a crash during a suspect's next run suggests a coincidence. A fatal call ends its backends at
 // its start, or after the same time in each run. A backend that falls silent later may only have paused.
 func (r *roomAtCrash) mayBeChance(end End) bool {
 	if r.Crashes >= maxChanceHits || slices.ContainsFunc(r.Fatal[:], r.call.repeats) {
@@ -184,8 +188,8 @@ func (r *roomAtCrash) isDoubtful(now time.Time) bool {
 	return r.suspects(r.call) || (r.Crashes > 1 || r.HasFatalCall() || hasJustWaited) && r.call.isRepeated()
 }
 
-// failTry marks the call of a try as fatal. A call other than the suspect has no earlier crash against it, so the finding then names
-// only its handler, which quarantines the room.
+// failTry marks the running call as fatal, after a crash during the next run of the room's suspect. If it is not the suspect itself, no
+// earlier crash points to it, so only its handler is recorded as fatal, which quarantines the room.
 func (r *roomAtCrash) failTry(end End) {
 	fatal := r.call
 	if !r.suspects(fatal) && fatal.hasSource() {
@@ -207,8 +211,8 @@ func suspectAll(rooms []*roomAtCrash, end End) {
 	}
 }
 
-// blameIfSudden counts a crash just after the start of the room's call. A handler that crashes only now and then passes each try, so
-// its crashes add up instead.
+// blameIfSudden counts a crash against the room if it came just after the start of the room's call. At maxBlames, a call that no backend
+// repeats, such as a tick, is marked as fatal. That catches a handler that crashes only now and then, and so passes each single try.
 func (r *roomAtCrash) blameIfSudden(end End) {
 	if end.OnlySuspects || !r.looksFatal(end.At) {
 		return
@@ -239,8 +243,8 @@ func (r *room) runsRarely(now time.Time) bool {
 	return *r.busyTime(r.call.Handler)*rare <= now.Sub(r.since)
 }
 
-// noteUninvolved updates a room that the crash does not point to. A finding in another room shortens its probation, but does not
-// end it. If a deploy has broken many rooms, each finding would otherwise let all the others crash a backend again.
+// noteUninvolved updates the record of a room that has not caused the crash. If another room's call was proven fatal, this room's suspect
+// gets the shortest wait, but still waits. Otherwise, if a deploy has broken many rooms, each proof would let all others crash a backend.
 func (r *roomAtCrash) noteUninvolved(isOtherFatal bool) {
 	if isOtherFatal {
 		r.Crashes = min(r.Crashes, 1)

@@ -15,11 +15,11 @@ const (
 	// untracedCrashes is the number of crashes in a row after which an app's rooms are traced. One is no sign of a faulty room.
 	untracedCrashes = 2
 	// shortestTrace is how long a room is traced at first, which covers the calls that it repeats after a failover. The SDKs leave out
-	// calls if tracing slows a room, and may then miss the fatal call. So the time doubles while crashes go on without a finding.
+	// calls if tracing slows a room, and may then miss the fatal call. So the time doubles while crashes go on and no fatal call is found.
 	shortestTrace     = 30 * time.Second
 	maxTraceDoublings = 4
 
-	// maxAppRecords and maxRecords limit the records of one app and of all. An app with fewer than minAppRecords is exempt.
+	// maxAppRecords and maxRecords limit a Log's records of one app and of all apps. Each app may have minAppRecords even in a full Log.
 	maxAppRecords = 10_000
 	maxRecords    = 100_000
 	minAppRecords = 100
@@ -49,7 +49,7 @@ type Backends interface {
 	Oldest(app wire.AppID) wire.BackendID
 }
 
-// A Log has the records that a node knows. It is safe for concurrent use.
+// A Log has the crash records of all rooms, as one node knows them from Reports. It is safe for concurrent use.
 type Log struct {
 	// Backends must be set before the Log is used.
 	Backends Backends
@@ -184,7 +184,8 @@ func (a *appLog) addCrash(crash Header, now time.Time) {
 	a.versions[0] = crash.Version
 }
 
-// liftAfterDeploy ends the refusals that are older than every live backend. Backends that only crash and restart thus lift nothing.
+// liftAfterDeploy lets a room run its refused calls again if every live backend has joined since its fatal call was found. It runs only
+// after an orderly shutdown, so backends that merely crash and restart lift nothing.
 func (a *appLog) liftAfterDeploy(oldest wire.BackendID) {
 	for id, e := range a.records {
 		if e.HasFatalCall() && (oldest == 0 || oldest > e.Newest) {

@@ -51,7 +51,8 @@ func (c Call) repeats(earlier Call) bool {
 const (
 	// maxBlames is the number of crashes after which a room is quarantined, even if each had another call.
 	maxBlames = 4
-	// firstRefusal is how long the first finding lasts. Each further one lasts twice as long, and the longest is below TTL.
+	// firstRefusal is how long calls are refused after a room's first fatal call is found. Each further finding doubles that time, which
+	// stays below TTL.
 	firstRefusal        = 15 * time.Second
 	maxRefusalDoublings = 5
 )
@@ -91,7 +92,7 @@ type Record struct {
 // HasFatalCall reports whether a call of the room is known to crash backends.
 func (r *Record) HasFatalCall() bool { return r.Fatal[0] != Call{} }
 
-// HasSuspect reports whether a call of the room has yet to show that it is harmless.
+// HasSuspect reports whether a call of the room was running in a crash, and has not run to its end since.
 func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
 
 // HasBlocked reports whether the room has blocked a backend, so that a backend which it blocks again may end its own process. A load
@@ -110,14 +111,14 @@ func (r *Record) RefusedUntil() time.Time {
 	return time.UnixMilli(r.At).Add(firstRefusal << min(max(r.Findings, 1)-1, maxRefusalDoublings))
 }
 
-// IsRefusing reports whether a finding keeps a join, a request or the whole room from its backends.
+// IsRefusing reports whether a fatal call currently makes the nodes refuse a join, a request or the whole room.
 func (r *Record) IsRefusing(now time.Time) bool {
 	isJoinOrRequest := func(c Call) bool { return c.hasSource() && !c.IsMessage() }
 	return !r.Lifted && now.Before(r.RefusedUntil()) && (r.Quarantined || slices.ContainsFunc(r.Fatal[:], isJoinOrRequest))
 }
 
-// Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. Another version alone is no sign
-// of a repair, because each version that runs side by side would then lose a backend.
+// Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. A backend is exempt only if it is
+// newer than the finding, and its version has not crashed. If another version sufficed, each that runs side by side would lose a backend.
 func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now time.Time) bool {
 	if !r.IsRefusing(now) {
 		return false
@@ -126,7 +127,7 @@ func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now tim
 	return !mayBeRepaired && (r.Quarantined || c.hasSource() && slices.Contains(r.Fatal[:], c))
 }
 
-// Dropped returns the numbers of a sender's messages that must reach no handler.
+// Dropped returns the sequence numbers of a sender's messages that have crashed backends, and so must reach no handler.
 func (r *Record) Dropped(sender [16]byte) (numbers []uint64) {
 	for _, c := range r.Fatal {
 		if c.IsMessage() && c.Source == sender {
@@ -136,7 +137,7 @@ func (r *Record) Dropped(sender [16]byte) (numbers []uint64) {
 	return numbers
 }
 
-// FailedAlarm returns the time of the alarm whose AlarmCrashes count as failed runs, or 0.
+// FailedAlarm returns the time of the room's newest alarm that has crashed backends, or 0. Its AlarmCrashes count as failed runs.
 func (r *Record) FailedAlarm() uint64 {
 	for _, c := range r.Fatal {
 		if c.Handler == wire.HandlerAlarm {
@@ -165,7 +166,7 @@ func (r *Record) clearSuspect() {
 	r.RunTime = 0
 }
 
-// CallEnded clears the suspect if c is its run, and reports whether it was.
+// CallEnded records that c has ended without a crash. If c is the room's suspect, CallEnded clears the suspicion and returns true.
 func (r *Record) CallEnded(c Call) bool {
 	if !r.suspects(c) {
 		return false

@@ -7,13 +7,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A Trace follows the calls on one tunnel. Its zero value is ready for use.
+// A Trace follows the handler calls that one backend reports on its tunnel, so that the node knows which were running if that backend
+// crashes. Its zero value is ready for use.
 type Trace struct {
 	rooms  map[wire.RoomID]*room // those that are traced or wait for their try; nil until the first
 	starts uint64                // counts the calls that have started
 }
 
-// room is the state of a traced room.
+// room records which handler call a room is running, as its backend reports, and how long each of its handlers has run in total.
 type room struct {
 	id         wire.RoomID
 	epoch      wire.Epoch // 0 while the room waits for its try
@@ -46,7 +47,8 @@ func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	clear(r.busy[:])
 }
 
-// AddWaiting adds a room that waits for its try, so that a crash restarts the room's probation.
+// AddWaiting adds a room that is not loaded yet, because it waits for the next run of a suspect call. A crash of this backend then
+// restarts that wait.
 func (t *Trace) AddWaiting(id wire.RoomID) { t.findOrAdd(id) }
 
 func (t *Trace) findOrAdd(id wire.RoomID) *room {
@@ -59,7 +61,8 @@ func (t *Trace) findOrAdd(id wire.RoomID) *room {
 	return t.rooms[id]
 }
 
-// Start records that a call has started, and reports whether it may be a suspect. It ignores a room that is not traced.
+// Start records that a handler call has started. It reports whether the call may be a suspect, which is so if the room had one when its
+// trace began. It ignores a room that is not traced.
 func (t *Trace) Start(id wire.RoomID, c Call, now time.Time) (maybeSuspect bool) {
 	r := t.rooms[id]
 	if r == nil {
@@ -84,7 +87,7 @@ func (t *Trace) End(id wire.RoomID, now time.Time) (ended Call, maybeSuspect boo
 	return ended, r.hadSuspect
 }
 
-// Sweep forgets the idle rooms that have left the backend.
+// Sweep forgets the rooms that have left the backend, unless one of their calls is still running.
 func (t *Trace) Sweep(hasLeft func(wire.RoomID) bool) {
 	maps.DeleteFunc(t.rooms, func(id wire.RoomID, r *room) bool { return !r.isRunning() && hasLeft(id) })
 }

@@ -31,7 +31,7 @@ type Decision struct {
 	From, To uint64
 }
 
-// Client is the kind of a session's client.
+// Client says whether a session's client can handle gaps and resend its own messages.
 type Client uint8
 
 const (
@@ -39,7 +39,7 @@ const (
 	SDK                 // handles gaps, and resends its own messages
 )
 
-// Backend is the kind of a session's backend.
+// Backend says whether a session's backend acknowledges messages and drops duplicates.
 type Backend uint8
 
 const (
@@ -117,7 +117,8 @@ const (
 	Unrepeatable             // an agent's server may have them, and the next server would handle them again
 )
 
-// Settle decides on the messages of a path that has ended: None or Close. Those that stay in flight await Retry.
+// Settle decides what becomes of the unacknowledged messages when a path has ended: Close if they cannot be repeated safely, and otherwise
+// None. Those that stay in flight await Retry.
 func (b *ToBackend) Settle(fate Fate) Decision {
 	if fate == Written {
 		b.acked.Store(b.sent)
@@ -142,11 +143,11 @@ func (b *ToBackend) Rewind(first uint64) Decision {
 	return Decision{Action: Resend, From: first}
 }
 
-// Suspect makes Offer isolate the messages up to last.
+// Suspect marks the messages up to last as possible causes of a crash, so that Offer has them sent one at a time.
 func (b *ToBackend) Suspect(last uint64) { b.lastSuspect = last }
 
-// Drop gives up message seq, which has crashed too many backends. loss is a Gap unless the message is acknowledged. It starts
-// before seq if the client has missed acknowledgements. then is None, Resend or Close.
+// Drop gives up message seq, which has crashed too many backends. The result loss is a Gap unless the message is acknowledged, and starts
+// before seq if the client has missed acknowledgements. The second result is the next step: None, Resend or Close.
 func (b *ToBackend) Drop(seq uint64, client Client) (loss, then Decision) {
 	first, _ := b.InFlight()
 	if seq < first {
@@ -189,7 +190,7 @@ type ToClient struct {
 	accepted    bool // the backend of this epoch has accepted the session at least once
 }
 
-// Numbering is the state of a ToClient.
+// Numbering says whether a backend and a client agree on the numbers of the messages to that client.
 type Numbering uint32
 
 const (
@@ -214,7 +215,7 @@ const (
 	messageOverhead = 64
 )
 
-// Start sets the client's count. state is Unnumbered or Uncounted.
+// Start sets the client's kind, and the number of the last message that it has received. state is Unnumbered or Uncounted.
 func (c *ToClient) Start(client Client, seen uint64, state Numbering) {
 	c.client = client
 	c.delivered.Store(seen)
@@ -269,8 +270,8 @@ func (c *ToClient) Acked(seq uint64) Action {
 	return Send
 }
 
-// Sequence compares the backend's count with the client's. next is the number of the channel's next message, and the backend can
-// resend from first. loss is None, Gap or Close, and then is None or Resend.
+// Sequence compares the backend's count with the client's. next is the number of the channel's next message, and the backend can resend
+// from first. The first result tells the client of a loss: None, Gap or Close. The second is None, or a Resend of what the client lacks.
 func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
 	want, mayResend, state := c.Delivered()+1, !c.is(Uncounted), Numbered
 	sameSession := max(next, want)-min(next, want) < wire.SequenceStride
@@ -354,7 +355,7 @@ func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 // OwnerChanged records that the new channel has another owner node or epoch. The backend then reports the gap itself.
 func (c *ToClient) OwnerChanged() { c.losses &^= InTransit }
 
-// ChannelReady decides on a loss in transit, once the owner node has reopened the session: None or Gap.
+// ChannelReady is called once the owner node has reopened the session. It decides on messages that the link may have lost: None or Gap.
 func (c *ToClient) ChannelReady() Decision {
 	if c.losses&InTransit == 0 {
 		return Decision{}
@@ -373,7 +374,8 @@ func (c *ToClient) suspect() Decision {
 	return Decision{}
 }
 
-// Accepted decides on a suspected loss, once the backend has accepted the session without a count: None, Gap or Close.
+// Accepted is called when the backend accepts the session. If a loss is suspected, and no count of the backend has ruled it out, Accepted
+// decides like Missed: None, Gap or Close.
 func (c *ToClient) Accepted() Decision {
 	c.accepted = true
 	if c.suspected.Load() {
@@ -382,7 +384,7 @@ func (c *ToClient) Accepted() Decision {
 	return Decision{}
 }
 
-// Missed decides on a loss of unknown messages: None, Gap or Close.
+// Missed decides how the client learns that it has lost messages whose numbers are unknown: None, Gap or Close.
 func (c *ToClient) Missed() Decision {
 	c.duplicates.Store(0)
 	if c.is(Repairing) {

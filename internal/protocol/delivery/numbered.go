@@ -1,4 +1,5 @@
 package delivery
 
-// IsInStep reports whether both ends count the same messages, and no resend is pending. It is lock-free.
+// IsInStep reports whether the backend and the client agree on the numbers of the messages to that client, with no resend pending.
+// It is lock-free.
 func (c *ToClient) IsInStep() bool { return c.is(Numbered) }

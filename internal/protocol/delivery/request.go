@@ -70,7 +70,7 @@ func (q *Request) Answered() { q.answered = true }
 // BodyDropped records that the node no longer has all that the client has sent.
 func (q *Request) BodyDropped() { q.bodyDropped = true }
 
-// BodyEvicted is like BodyDropped, if the node has needed the memory.
+// BodyEvicted is like BodyDropped, for a body that the node has dropped in order to free memory.
 func (q *Request) BodyEvicted() {
 	q.BodyDropped()
 	q.bodyEvicted = true
@@ -80,7 +80,7 @@ func (q *Request) BodyEvicted() {
 // cause instead of the close code.
 func (q *Request) LacksOnlyMemory() bool { return q.unhandled && q.bodyEvicted }
 
-// MayBeDuplicate reports whether the next attempt needs wire.RequestRepeated.
+// MayBeDuplicate reports whether a handler may already have seen a request with an Idempotency-Key. It then needs wire.RequestRepeated.
 func (q *Request) MayBeDuplicate() bool { return q.Idempotence == Keyed && q.lost > 0 }
 
 // Interrupted decides on an attempt whose channel has lost its tunnel or its path: Wait or End.

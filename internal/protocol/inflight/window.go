@@ -14,8 +14,8 @@ import (
 const (
 	// maxBorrowed limits what all windows of the process have in flight beyond their initial sizes.
 	maxBorrowed = 8 << 20
-	// minRoundTrip keeps a near receiver behind busy queues from passing for a distant one. A larger window would only lengthen
-	// those queues, which other rooms share.
+	// minRoundTrip is the shortest round trip at which a window grows. A nearer receiver is slow only because of busy queues, which other
+	// rooms share, and which a larger window would lengthen.
 	minRoundTrip = 30 * time.Millisecond
 	// maxRoundTrip keeps a slow receiver, whose acknowledgements are all late, from passing for a distant one.
 	maxRoundTrip = 400 * time.Millisecond

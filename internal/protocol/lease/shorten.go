@@ -2,7 +2,7 @@ package lease
 
 import "time"
 
-// Shorten makes the lease end no later than a renewal with these arguments would.
+// Shorten moves the end of the lease to sent plus granted, if that is earlier. It never extends the lease.
 func (d *Deadline) Shorten(sent time.Time, granted time.Duration) {
 	until := sent.Add(granted)
 	d.mu.Lock()

@@ -105,7 +105,8 @@ func scopeOf(a netip.Addr) scope {
 	return scope{a.Is4(), a.IsLoopback(), a.IsLinkLocalUnicast(), a.IsPrivate(), sharedRange.Contains(a)}
 }
 
-// Subscription is the state of one connection. It is safe for concurrent use. The zero value has not subscribed.
+// Subscription records whether an SDK's connection has asked for the list of nodes, and which version it has got. It is safe for
+// concurrent use. The zero value has not subscribed.
 type Subscription struct {
 	request atomic.Pointer[request]
 }
@@ -115,7 +116,7 @@ type request struct {
 	sent    atomic.Uint64 // version of the last list
 }
 
-// Start handles the payload of the SDK's Nodes frame.
+// Start subscribes the connection. payload is that of the SDK's Nodes frame, with the one address at which it has reached this node.
 func (s *Subscription) Start(payload []byte) error {
 	addrs, err := Parse(payload)
 	if err != nil {

@@ -30,7 +30,7 @@ type namingHandler struct {
 	about subject // from the attributes that all its lines have
 }
 
-// subject has the texts of the IDs in a line. Each is empty if the line lacks it.
+// subject has the values of a log line's attributes "app" and "room". Each is empty if the line lacks it.
 type subject struct{ app, room string }
 
 func (s *subject) note(a slog.Attr) {

@@ -11,11 +11,12 @@ import (
 const (
 	callTimeout        = 20 * time.Second
 	minRetry, maxRetry = 100 * time.Millisecond, 2 * time.Second
-	// warnAfter exceeds the time for which a peer that starts or has died keeps failing.
+	// warnAfter is how long calls to a peer may fail before that is logged. A peer that is starting or has died fails for a shorter time.
 	warnAfter = 20 * time.Second
 )
 
-// exchange is the replication state of one topic with one run of a peer. Node.mu guards its mutable fields.
+// exchange pushes one topic's records to one peer, and pulls that peer's, until the peer disappears or restarts. Node.mu guards its
+// mutable fields.
 type exchange struct {
 	topic *Topic
 	peer  Peer
@@ -81,7 +82,7 @@ func (e *exchange) next(t *task, err error) bool {
 	return t.running
 }
 
-// advance raises sent to at least seq. It returns sent, and whether the peer wants more.
+// advance records that the peer needs no push of this node's records up to seq. It returns e.sent, and whether the peer wants more.
 func (e *exchange) advance(seq uint64) (sent uint64, wanted bool) {
 	e.topic.node.mu.Lock()
 	defer e.topic.node.mu.Unlock()

@@ -40,7 +40,7 @@ type Page struct {
 type Log interface {
 	// Origin identifies the records that this process creates.
 	Origin() uint64
-	// Seen returns one entry of the vector.
+	// Seen returns the highest sequence number that the log knows of an origin.
 	Seen(origin uint64) uint64
 	Vector() (Vector, error)
 	// Read returns the records after seen, in the order of each origin. Unless all is set, it reads only its own origin.
@@ -49,7 +49,7 @@ type Log interface {
 	Write(peer string, data []byte) error
 }
 
-// Peer is one start of another node.
+// Peer is another node, from its start until it stops. After a restart, that node is a new Peer.
 type Peer struct {
 	Name, Region string
 	Start        uint64 // changes when the node restarts

@@ -18,7 +18,8 @@ const (
 	// CompressedBit marks a compressed message, in the first byte of its first frame.
 	CompressedBit = 0x40
 
-	// level is a compromise: a tunnel's reader compresses small messages, but lower levels miss many repeats in JSON.
+	// level is the compression level. Higher ones would slow a tunnel's reader, which compresses small messages itself, and lower ones miss
+	// many repeats in JSON.
 	level = 5
 	// maxCached lets a Cache keep the pieces of the largest message.
 	maxCached = wire.MaxMessage / MaxPiece
