@@ -4,19 +4,19 @@ import "github.com/trunkline-edge/trunkline/wire"
 
 // This file carries the frame Alarm of wire.FeatureAlarms. Times are Unix milliseconds, and 0 means no alarm.
 
-// latestAlarm is the end of the year 9999. JSON cannot show a later time, and a reminder may always be earlier than its alarm.
+// latestAlarm, the end of the year 9999, caps the times of alarms, because JSON cannot show a later one. An early reminder is harmless.
 const latestAlarm = 253402300799999
 
 // SupportsAlarms reports whether a tunnel's backend understands wire.RequestWake.
 func SupportsAlarms(t Tunnel) bool { return t.Features()&wire.FeatureAlarms != 0 }
 
-// PinReminder asks the node for a reminder that is due at once. The reply is a call of the Handler. The
-// frame bypasses the room's queue, because a commit waits for it.
+// PinReminder asks the node for a reminder that is due at once. The reply is Handler.ReminderPinned or Handler.AlarmRefused. The frame
+// bypasses the room's queue, because a commit waits for it.
 func (u Uplink) PinReminder() {
 	u.room.m.sendControl(alarmFrame(u.room.id, u.room.epoch, wire.AlarmHold, 0))
 }
 
-// AlarmReport tells the node the time that the room has committed.
+// AlarmReport tells the node the time of the alarm that the room has committed to its store.
 func (u Uplink) AlarmReport(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmReport, at))
 }

@@ -21,7 +21,7 @@ type Attachment struct {
 	nodeRegion string            // empty without wire.FeatureNodeRegion
 	app        wire.AppID        // zero without wire.FeaturePosts
 
-	// These are set before Run, which calls them in its reader.
+	// These callbacks are set before Run, which calls them in its reading goroutine.
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
 	findRooms  func([]StoredRoom)     // nil without OnFindRooms
 	onGrace    func(GraceChange)      // nil without FitGrace

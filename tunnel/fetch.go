@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file carries the frame Fetch of wire.MoreFetch.
+// This file carries the frame Fetch of wire.MoreFetch: one room's HTTP request to another room, and the response.
 
 // ErrFetchLost means that the tunnel has ended during a fetch.
 var ErrFetchLost = errors.New("the tunnel has ended")
@@ -144,7 +144,7 @@ func (o *openFetches) remove(id uint64) {
 	delete(o.byID, id)
 }
 
-// receive ignores the parts of a fetch that has been canceled.
+// receive adds a part to its fetch's response, and ends the fetch when that is complete or aborted. It ignores a canceled fetch.
 func (o *openFetches) receive(part FetchPart) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

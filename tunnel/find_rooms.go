@@ -74,7 +74,7 @@ func (t *native) FoundRooms() <-chan []StoredRoom { return t.search.found }
 // OnFindRooms makes Run call find with each list of rooms that the node looks for. find must not block. Call OnFindRooms before Run.
 func (a *Attachment) OnFindRooms(find func(rooms []StoredRoom)) { a.findRooms = find }
 
-// FoundRooms answers a list of rooms that the node looks for.
+// FoundRooms answers a list from OnFindRooms, with the epoch that the backend's store has for each room.
 func (a *Attachment) FoundRooms(rooms []StoredRoom) {
 	a.sendControl(roomListFrame(rooms))
 	a.Flush()

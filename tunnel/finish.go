@@ -13,7 +13,7 @@ import (
 // its tunnel (wire.FeaturePause).
 
 const (
-	// DefaultFinishTime applies to a backend that has stated no time.
+	// DefaultFinishTime is how long open requests may take before a move or a stop, if the backend has stated no time.
 	DefaultFinishTime = 20 * time.Second
 	// MaxFinishTime is the longest time for which a node waits for requests.
 	MaxFinishTime = time.Hour
@@ -62,7 +62,7 @@ func (w *requestWait) beginPause() (paused <-chan bool, began bool) {
 	return answer, began
 }
 
-// handleAnswer takes the index of a Finish frame. It ignores an answer for which nobody has asked.
+// handleAnswer passes the node's answer, the index of a Finish frame, to the call that waits for it. It ignores an unrequested answer.
 func (w *requestWait) handleAnswer(index uint64) {
 	if index == wire.FinishDone {
 		w.finished.Store(true)

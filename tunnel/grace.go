@@ -16,7 +16,7 @@ const MinGrace = 200 * time.Millisecond
 // LeaseWithin returns the longest lease that ends before a grace period does, with a margin for clock drift.
 func LeaseWithin(grace time.Duration) time.Duration { return grace / 10 * 9 }
 
-// graceMs returns the value of wire.Extras.GraceMs.
+// graceMs converts a grace period to the milliseconds of wire.Extras.GraceMs.
 func graceMs(grace time.Duration) uint32 { return uint32(min(grace.Milliseconds(), math.MaxUint32)) }
 
 // graceOf reverses graceMs, and raises a period below MinGrace to that minimum.

@@ -2,19 +2,19 @@ package tunnel
 
 import "time"
 
-// sdk/js/backend/tunnel/grace.js has the same rules and times.
+// A backend fits its grace period to the round trip to its node. sdk/js/backend/tunnel/grace.js has the same rules and times.
 const (
-	// A measurement is the shortest round trip among at least measureRenewals renewals, which arrive over at least measureTime. One
-	// pause of the process or the network therefore changes nothing.
+	// The backend chooses its grace period from measurements of the round trip. Each is the shortest round trip of at least measureRenewals
+	// lease renewals over at least measureTime, so one pause of the process or the network does not lengthen the period.
 	measureTime     = 500 * time.Millisecond
 	measureRenewals = 4
-	// shortenAfter is how many measurements in a row must allow a shorter grace period.
+	// shortenAfter is how many measurements in a row must allow a shorter grace period before the backend asks for one.
 	shortenAfter = 20
 	// graceStep is the multiple to which a longer grace period is rounded up.
 	graceStep = 100 * time.Millisecond
 )
 
-// graceFitter decides which grace period a backend asks for. It has no clock and no I/O.
+// graceFitter decides which grace period a backend asks for, from the round trips of its lease renewals. It has no clock and no I/O.
 type graceFitter struct {
 	least, asked time.Duration // both are 0 if the node's period applies
 	changedAt    time.Duration // the connection's age at the last change of asked, or 0
@@ -31,7 +31,8 @@ type graceFitter struct {
 	slowestShort time.Duration // their longest round trip, or 0
 }
 
-// observe records a renewal, and reports whether there is something to do or to log.
+// observe records the round trip of a lease renewal. It returns true if the backend should ask for another grace period, or should log
+// that the node's own period is too short.
 func (g *graceFitter) observe(r renewal) (GraceChange, bool) {
 	if r.sent < g.changedAt { // its grant is for the former period
 		return GraceChange{}, false

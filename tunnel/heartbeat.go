@@ -129,7 +129,7 @@ func (m *connMux) heartbeatDue(heard bool) bool {
 	return m.cfg.NodeLease.Held() && (!heard || m.c.age()-time.Duration(m.lastHeartbeat.Load()) >= m.cfg.Heartbeat)
 }
 
-// quietAfter exceeds the longest time between two renewals of a backend.
+// quietAfter is the silence after which a backend has missed a renewal of its lease. It exceeds the longest time between two renewals.
 const quietAfter = leaseTick + leaseTick/2
 
 // IsQuiet reports whether a backend with a lease has missed a renewal. It is false while the reader is busy, because the peer's frames

@@ -5,9 +5,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// largeMessage is the window of a fragmented message that is being sent. Credit alone would limit the message to half a room's
-// window in each round trip. The receiver has to keep all of it anyway, and returns the credit for its later fragments as they
-// arrive. That credit acknowledges them, and fragments within the window may overdraw the room's credit.
+// largeMessage lets the sender of a fragmented message exceed the room's flow control credit, within a window that grows. Credit alone
+// would limit the message to half a room's window in each round trip. The receiver has to keep all of it anyway, and returns the credit
+// for its later fragments as they arrive, which serves as their acknowledgement.
 type largeMessage struct {
 	window   inflight.Window // counts the fragments after the withheld ones
 	withheld int             // bytes still to be sent whose credit returns only with the whole message
@@ -19,8 +19,8 @@ func newLargeMessage(size, owed int) *largeMessage {
 	if size <= window {
 		return nil
 	}
-	// TCP's slow start has also grown with the withheld bytes, which the window never sees. A sender that falls behind it loses round
-	// trips, and later sends bursts that overflow a router's queue.
+	// The withheld bytes are the window's Headroom, because they make TCP's slow start grow although the window never counts them. A sender
+	// that falls behind slow start loses round trips, and later sends bursts that overflow a router's queue.
 	withheld := withheldCredit(size)
 	return &largeMessage{window: inflight.Window{Initial: window - withheld, Grows: true, Headroom: withheld}, withheld: withheld, credited: -owed}
 }

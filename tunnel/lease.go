@@ -31,7 +31,7 @@ type leaseGranter struct {
 
 func (g *leaseGranter) isActive() bool { return g.nodeLimit > 0 }
 
-// setGrace makes all later grants end within the grace period for which the backend asks. 0 leaves that to the node.
+// setGrace makes all later leases end within the grace period for which the backend asks. With 0, only the node's own limit applies.
 func (g *leaseGranter) setGrace(grace time.Duration) { g.graceLimit = leaseLimit(grace) }
 
 // longest returns the lease that the backend gets while the node's own lease lasts long enough.
@@ -55,7 +55,8 @@ type leaseRenewer struct {
 	ignoresGrants atomic.Bool     // the backend is registering elsewhere, so the lease runs out
 }
 
-// renewal is an answered heartbeat of a backend. sent and answered are ages of the connection.
+// renewal is a backend's heartbeat with the lease that the node has granted in reply. sent and answered count from the start of the
+// connection.
 type renewal struct{ sent, answered, granted time.Duration }
 
 // setGrace records the grace period for which the registration has asked.
@@ -64,14 +65,14 @@ func (l *leaseRenewer) setGrace(grace time.Duration) {
 	l.grace = grace
 }
 
-// fitGrace lets the grace period follow the round trip, down to least.
+// fitGrace makes the backend adapt its grace period to the measured round trip, but never below least.
 func (l *leaseRenewer) fitGrace(least time.Duration) {
 	l.longest = min(l.longest, leaseLimit(least))
 	l.fitter = &graceFitter{least: least, asked: l.grace}
 }
 
-// extend applies a grant on a connection that began at start. It reports whether there is a change of the grace period to
-// announce.
+// extend extends the backend's lease by a grant, on a connection that began at start. It reports whether the renewal has also led to a
+// GraceChange, which the caller must announce.
 func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, changed bool) {
 	takesGrants := l.deadline != nil && l.longest > 0 && !l.ignoresGrants.Load()
 	if !takesGrants || r.sent < 0 || r.sent > r.answered {

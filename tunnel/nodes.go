@@ -46,7 +46,7 @@ func (t *native) handleNodes(f *wire.Frame) error {
 	return nil
 }
 
-// announceNodes sends the list if it has changed.
+// announceNodes sends the addresses of the cluster's nodes to a backend that has asked for them, if they have changed.
 func (t *native) announceNodes() {
 	f := t.nodes.Update(t.cfg.Nodes)
 	if f != nil {
@@ -55,7 +55,7 @@ func (t *native) announceNodes() {
 	}
 }
 
-// NodeRegion returns the region that Registration.TakesNodeRegion has asked for. It is empty if the node is too old to tell.
+// NodeRegion returns the node's region. It is empty without Registration.TakesNodeRegion, or if the node is too old to tell.
 func (a *Attachment) NodeRegion() string { return a.nodeRegion }
 
 // LeastRTT returns the shortest round trip of a heartbeat, or 0 if there is none yet. Unlike RTT, it does not rise with the load.
@@ -85,5 +85,5 @@ func (t *native) AskToLeave() {
 	t.Flush()
 }
 
-// MustProbe reports whether the node's last GoAway came from AskToLeave.
+// MustProbe reports whether the backend must probe its next node before it registers there, because this one has used AskToLeave.
 func (a *Attachment) MustProbe() bool { return a.mustProbe.Load() }

@@ -7,9 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file carries the note of a room that has failed to start. See wire.TraceNote.
+// This file carries a note: the data that a room which has failed to start takes to its next backend. See wire.TraceNote.
 
-// NoteBurst is how much of a note a sender queues before it waits for a round trip, because notices need no credit.
+// NoteBurst is how many bytes of a note a sender queues before it waits for a round trip, because flow control does not limit notices.
 const NoteBurst = 256 << 10
 
 // A NoteSender is either end of a tunnel.

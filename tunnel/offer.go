@@ -4,7 +4,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file carries the frame Offer of wire.FeatureMore.
+// This file carries the frame Offer of wire.FeatureMore, in which each end of a tunnel lists the wire.MoreFeatures that it supports.
 
 // The features that each end offers.
 const (

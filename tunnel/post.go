@@ -2,7 +2,7 @@ package tunnel
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// This file carries the frame Post of wire.FeaturePosts.
+// This file carries the frame Post of wire.FeaturePosts: a room's batch of posts to another room, and the node's answer.
 
 // PostTry identifies one try of a room to send a batch of posts.
 type PostTry struct {

@@ -7,8 +7,8 @@ import "github.com/trunkline-edge/trunkline/wire"
 // SupportsRequests reports whether a tunnel's backend takes sessions that have a wire.RequestHead.
 func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests != 0 }
 
-// closeRequest ends a request at the end of the tunnel that has opened it. A reply to the peer's Close only frees the channel number, so
-// that reply waits for the next Open or control frame. That saves a write for each request.
+// closeRequest sends the Close of a request that this end has opened. If it merely replies to the peer's Close, it only frees the channel
+// number, so it waits for the next Open or control frame. That saves a write for each request.
 func (r *muxRoom) closeRequest(f *wire.Frame) {
 	m := r.m
 	b := m.w.Acquire()

@@ -184,7 +184,7 @@ func (r *muxRoom) Open(s *Session) {
 	r.sendFrame(&f)
 }
 
-// adaptJoin gives a body the optional fields that the peer supports, and reports whether it has changed.
+// adaptJoin adds the client's region to a join, and removes its room rules, according to the peer's features. It reports any change.
 func (m *mux) adaptJoin(body *wire.JoinBody, region string) (changed bool) {
 	if m.sendsRegion && region != "" {
 		body.Region = []byte(region)
@@ -218,7 +218,7 @@ func (r *muxRoom) Repeat(s *Session, seq uint64) {
 	r.m.sendControl(&wire.Frame{Type: wire.Repeat, Channel: s.Channel, Seq: seq})
 }
 
-// RoundTrip uses the room's queue, so that the frame cannot overtake the session's Open.
+// RoundTrip implements [Downlink]. Its frame goes through the room's queue, so that it cannot overtake the session's Open.
 func (r *muxRoom) RoundTrip(s *Session, micros uint32) {
 	if r.m.sendsRoundTrips && micros != 0 {
 		r.sendFrame(&wire.Frame{Type: wire.RoundTrip, Channel: s.Channel, Size: micros})

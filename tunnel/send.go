@@ -62,7 +62,7 @@ func (r *muxRoom) canStart(n int) bool {
 	return r.credit >= min(n+messageOverhead, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinishedBytes+n <= m.cfg.MaxAssembly/2
 }
 
-// spendable returns the credit for a frame that does not begin a fragmented message.
+// spendable returns the room's credit plus its allowed overdraft. It applies to any frame that does not begin a fragmented message.
 func (r *muxRoom) spendable() int { return max(r.credit+int(r.overdraft.Load()), 0) }
 
 func (r *muxRoom) exceedsQueueLimits(room, tunnel int) bool {

@@ -26,7 +26,7 @@ type Sink interface {
 	CloseUser(room wire.RoomID, user []byte)
 	// Load is called for each heartbeat with the backend's load report.
 	Load(load Load)
-	// GraceAsked is called before the tunnel grants leases that end within grace.
+	// GraceAsked is called when the backend asks for a new grace period, before the tunnel grants any lease that is based on it.
 	GraceAsked(grace time.Duration)
 	// Stalled is called when a room stands still, when the reason changes, and with wire.NotWaiting when the room goes on.
 	Stalled(room wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string)
@@ -95,7 +95,7 @@ type RoomSink interface {
 type AlarmSink interface {
 	// PinReminder asks for a reminder that is due at once. Reply with Tunnel.AnswerPin or Downlink.NotOwner.
 	PinReminder(room wire.RoomID, epoch wire.Epoch)
-	// AlarmReport is called with the time that the room has committed.
+	// AlarmReport is called with the time of the alarm that the room has committed to its store.
 	AlarmReport(room wire.RoomID, epoch wire.Epoch, at int64)
 	// AlarmRest is called before RoomReleased, with the time at which the room must be loaded again.
 	AlarmRest(room wire.RoomID, epoch wire.Epoch, at int64)

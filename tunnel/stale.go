@@ -19,7 +19,8 @@ func (c *conn) limitUnsentIfFar() {
 	}
 }
 
-// wouldBeStale implements transport.
+// wouldBeStale implements transport. It reports whether an unreliable message should be dropped because the connection would send it too
+// late, and warns when such drops begin.
 func (c *conn) wouldBeStale(size int) bool {
 	c.stale.Lock()
 	defer c.stale.Unlock()

@@ -2,9 +2,9 @@ package tunnel
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// This file lets a body whose own window has grown overdraw its room's credit by the amount of that growth. Such a body has a limit of
-// its own, and its receiver returns the credit at once. Only the sender keeps this count, and all other messages stay within the room's
-// window.
+// This file lets the body of a request or a response exceed its room's flow control credit, by as much as the body's own window has grown.
+// That is safe because its own window limits the body, and its receiver returns the credit at once. Only the sender keeps this count,
+// and all other messages stay within the room's window.
 
 // plainTransfer is the most that a body has unacknowledged unless its window has grown.
 const plainTransfer = max(wire.RequestWindow, wire.ResponseWindow) + wire.MaxFragment
