@@ -89,8 +89,8 @@ func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, c
 	if !changed {
 		return GraceChange{}, false
 	}
-	// Shorten the lease before anyone can learn of a shorter period.
 
+	// Shorten the lease before anyone can learn of a shorter period.
 	if change.To < change.From {
 		l.deadline.Shorten(sentAt, leaseLimit(change.To))
 	}
