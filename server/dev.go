@@ -43,7 +43,7 @@ type RouteFlags struct {
 	Login       string   `help:"Who checks logins. With 'token', the node requires a Trunkline token. With 'server', it passes every request to the app's server." enum:"token,server" default:"token" placeholder:"MODE"`
 	Exclusive   bool     `help:"Whether to close /room/ and /agent/ to the app's clients. Its own servers can still call rooms there."`
 
-	FrameAncestors []string `help:"Origins whose pages may show a room's own host in a frame, such as https://app.example.com. Default: only the room's own pages." placeholder:"ORIGIN" sep:"none"`
+	FrameAncestors []string `help:"Origins whose pages may show a room's own host in a frame, such as https://app.example.com. Default: only the room's own pages." placeholder:"ORIGIN"`
 }
 
 // Rules returns the items of --room.
