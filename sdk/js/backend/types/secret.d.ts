@@ -3,11 +3,11 @@ export declare const appOf: (secret: string) => string;
 /** Removes white space, byte order marks and zero-width spaces from both ends. @param {string} text */
 export declare const trim: (text: string) => string;
 /**
- * Returns the secrets that a text may stand for, the likeliest first. The others can belong to an app that exists already.
+ * Returns a secret without stray white space or encoding marks, and then its less cleaned readings, which an existing app may have.
  * @param {string} text @param {boolean} [exact] whether the text is the only reading
  */
 export declare function readSecret(text: string, exact?: boolean): string[];
-/** The warning for a text with several readings. */
+/** The warning that a secret was used without its stray white space or encoding marks. */
 export declare const SECRET_WAS_CLEANED: string;
 /**
  * For each secret's text, the reading with which a backend of this process last attached. `issueToken` contacts no node, so it uses the

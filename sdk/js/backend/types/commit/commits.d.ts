@@ -14,13 +14,13 @@ export declare class Committer {
     after(finish: (saved: boolean) => void): void;
     /** Lets the next commit start as soon as none is in flight. */
     hurry(): void;
-    /** Records a reliable message. @param {string} client @param {number} size */
+    /** Tells the commit schedule of a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
     received(client: string, size: number): void;
     /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
     expectAck(client: string): void;
-    /** Records how late a tick has started. @param {number} late */
+    /** Records how late a tick has started. The commits of a room with late ticks are spaced further apart. @param {number} late */
     ticked(late: number): void;
-    /** Records the end of a session. @param {string} client */
+    /** Records the end of a session, whose unsaved messages make the next commit urgent. @param {string} client */
     left(client: string): void;
     /** Schedules the next commit. A commit that is due is queued behind the room's waiting tasks, so that it covers their changes too. */
     advance(): void;
@@ -31,7 +31,7 @@ export declare class Committer {
     /** Starts a commit that has waited behind too many tasks, or pauses an overdue room until a commit succeeds. */
     catchUp(): Promise<void>;
     /**
-     * Whether the room must call `shortenLead` before a reliable message. One client's upload never stops a game that has ticks.
+     * Whether a client has so many uncommitted bytes that the room must call `shortenLead` before its next message. Never so with ticks.
      * @param {SessionState} session @param {number} size
      */
     exceedsLead(session: SessionState, size: number): boolean;

@@ -14,9 +14,9 @@ export declare class StoreHealth {
     failedChecks: number;
     /** @param {Log} log */
     constructor(log: Log);
-    /** DEGRADED or FAILED, or 0 while the store works. */
+    /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
     get load(): number;
-    /** Begins or ends the wait of DOUBT_AFTER_MS. @param {boolean} doubts */
+    /** With true, makes the backend report DEGRADED after DOUBT_AFTER_MS, unless a call with false comes first. @param {boolean} doubts */
     setDoubt(doubts: boolean): void;
     /** @param {unknown} error @param {number} tookMs @param {CallKind} [kind] */
     checkFailed(error: unknown, tookMs: number, kind?: CallKind): void;

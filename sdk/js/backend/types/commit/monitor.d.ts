@@ -32,7 +32,7 @@ export declare class StoreMonitor implements Bucket {
     retryWorkedAt: number;
     /** @param {Bucket} bucket @param {Log} log */
     constructor(bucket: Bucket, log: Log);
-    /** DEGRADED or FAILED, or 0 while the store works. */
+    /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
     get health(): number;
     /** Checks the store until the signal aborts. @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms */
     run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;

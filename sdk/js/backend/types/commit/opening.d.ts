@@ -1,7 +1,7 @@
 import type { Bucket } from "../store/store.js";
 /** @import { Bucket } from "../store/store.js" */
 /**
- * The bucket with which a room is opened. It avoids two sequential calls, each of which would cost a round trip to a distant store.
+ * Wraps a bucket while a room is opened, to save two round trips: it can reuse a listing, and checks the store's ID during a listing.
  * @implements {Bucket}
  */
 export declare class OpeningBucket implements Bucket {

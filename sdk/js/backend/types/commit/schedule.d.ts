@@ -7,7 +7,7 @@ export declare class CommitSchedule {
     urgent: boolean;
     /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
     retryAt: number | undefined;
-    /** The time from which the room has run ahead of its store for too long. */
+    /** When the room must pause, because no commit has succeeded within `pauseAfter` of a commit's start. */
     pauseAt: number;
     /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
     constructor({ saveEvery, pauseAfter }: {

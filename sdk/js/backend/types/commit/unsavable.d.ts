@@ -22,11 +22,11 @@ export declare class UnsavableSearch {
     watches(client: string, seq: number): boolean;
     /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
     start(): void;
-    /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Input} input */
+    /** Runs an input's task between two calls of `save`, to see whether it breaks `save`. Only a task of the room may call it. @param {Task} task @param {Input} input */
     watch(task: Task, input: Input): Promise<void>;
     /** Records that `save` has succeeded and returns its result, or throws if the result is too large for a store. @param {Buffer} content */
     checkContent(content: Buffer): Buffer;
-    /** Returns the candidates. The first of consecutive failures of `save` determines them, because no later message can be the cause. */
+    /** Records that `save` has failed, and returns the messages that may be the cause: those before the first failure in a row. */
     saveFailed(): Candidates;
     /** Skips the cause, if known, and keeps the candidates for the next load. Call it after abandoning a room that cannot be saved. */
     gaveUp(): void;

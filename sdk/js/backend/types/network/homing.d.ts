@@ -4,7 +4,7 @@ export declare const NEAR_MS = 10;
 export declare const INTERVAL_MS = 2000;
 /** Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
 export declare const isNearer: (a: number, b: number) => boolean;
-/** Returns the time from a tunnel's start to its first round. It is random, because backends lose a node together. */
+/** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
 export declare const firstDelay: () => number;
 /** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
 export declare class Backoff {

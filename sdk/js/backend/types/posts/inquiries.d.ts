@@ -5,9 +5,9 @@ export type Inquiry = {
     upTo: number;
     asked: number;
 };
-/** Reports whether a wake comes from an operator. @param {Exchange} exchange */
+/** Reports whether a node's request to load the room carries an operator's question about its posts. @param {Exchange} exchange */
 export declare const isInquiry: ({ head }: Exchange) => boolean;
-/** The open inquiries of one stored room. */
+/** The operators' requests about one room's unsent posts. Each waits here until its result is known. */
 export declare class Inquiries {
     #private;
     /** @param {RoomState} room */

@@ -23,7 +23,7 @@ export declare class PostQueue {
     /** Reports whether an earlier try may have reached the target's handler. @param {Post} post @param {bigint} epoch the room's present one */
     mayBeHandled(post: Post, epoch: bigint): boolean;
     succeeded(): void;
-    /** Delays the first try of a new queue. @param {number} until @param {string} problem */
+    /** Starts a new queue as if a try had failed, with the next try due at `until`. @param {number} until @param {string} problem */
     wait(until: number, problem: string): void;
     /** @param {string} problem */
     failed(problem: string): void;

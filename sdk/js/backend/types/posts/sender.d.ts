@@ -27,9 +27,9 @@ export declare class PostSender {
     /** Whether the room has been deleted, so that only its posts remain. */
     get outlivesRoom(): boolean;
     get draining(): boolean;
-    /** Whether a room that leaves waits for its tries. */
+    /** Whether the room is leaving, but still waits for its targets to answer its posts. */
     get lingers(): boolean;
-    /** Whether an idle room must stay loaded. */
+    /** Whether posts keep an idle room loaded, because they await their commit, are being sent, or are retried soon. */
     get keepsRoom(): boolean;
     /** The room's kind, as reported to the targets. For a deleted room, only the stored kind is known. */
     get senderKind(): string;
@@ -38,7 +38,7 @@ export declare class PostSender {
         due: number;
         retry: number;
     };
-    /** Whether a target's first result may be about to arrive. */
+    /** Whether a batch was sent less than SLOW_TRY_MS ago to a target whose last try has not failed, so its result may be about to arrive. */
     get hasYoungTry(): boolean;
     /** Returns what an operator learns of each target whose posts are stuck. */
     describeStuck(): {
@@ -51,7 +51,7 @@ export declare class PostSender {
     }[];
     /** Ends a target's pause, and makes its next failed try give up the posts up to a counter. @param {string} target @param {number} upTo */
     giveUp(target: string, upTo: number): void;
-    /** Reports whether the store has a post that an operator has given up. @param {string} target @param {number} upTo */
+    /** Reports whether the committed outbox still has a post to the target with a counter of at most `upTo`. @param {string} target @param {number} upTo */
     stillHas(target: string, upTo: number): boolean;
     /** Throws unless the room can make all of these posts. @param {{ target: string, data: Data }[]} posts */
     check(posts: {
@@ -64,7 +64,7 @@ export declare class PostSender {
     hurry(): boolean;
     /** Sends what has been committed since the last call. Call it when the room is accepted, and after each commit. */
     advance(): void;
-    /** Call it when the room has a new tunnel, on which no earlier try gets a result. */
+    /** Counts the open tries as failed, and resumes sending. Call it when the room has a new tunnel, on which they would get no result. */
     resume(): void;
     /** Handles the node's report of a try. @param {Required<Frame>} frame */
     receive({ seq, payload }: Required<Frame>): void;

@@ -12,7 +12,7 @@ export declare class SenderList {
     /** @param {bigint} room @param {BatchedPost} post @param {number} outcome */
     record(room: bigint, post: BatchedPost, outcome: number): void;
     /**
-     * Refreshes the sender of a post that will be retried. Otherwise the horizon could move past that post in the meantime.
+     * Marks the sender of a post that will be retried as recent. Otherwise `#horizon` could pass that post, whose retry would be TOO_OLD.
      * @param {bigint} room @param {BatchedPost} post
      */
     expect(room: bigint, post: BatchedPost): void;

@@ -49,7 +49,7 @@ export declare class Exchange {
     handle(frame: Required<Frame>): void;
     /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
     get body(): Buffer | undefined;
-    /** Returns the request's body, and gives the node back its credit. */
+    /** Hands the request's body to the caller, and returns its bytes to the tunnel's flow control. */
     takeBody(): Buffer;
     /** Keeps the response that `send` will send. @param {Reply} reply */
     prepare(reply: Reply): this;

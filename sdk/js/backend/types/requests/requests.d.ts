@@ -45,7 +45,7 @@ export declare class RoomRequests {
     isKeyed(task: Task): boolean;
     /** Waits for the requests that have begun, except for event streams. @param {number} ms */
     settle(ms: number): Promise<void>;
-    /** Like `settle`, but no session or other request waits for more than LAST_WAIT_MS. @param {number} ms */
+    /** Like `settle`, but gives up after LAST_WAIT_MS if the room has sessions or waiting requests. @param {number} ms */
     settleForRelease(ms: number): Promise<void>;
     /** Tells the node that the room has loaded. */
     answerWakes(): void;

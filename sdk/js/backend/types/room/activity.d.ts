@@ -16,7 +16,7 @@ export declare class TickMeter {
     constructor(interval: number, now: number);
     /** @param {number} start @param {number} end */
     ticked(start: number, end: number): void;
-    /** Returns the first four fields of the answer. @param {number} now */
+    /** Returns the tick interval, the number of recent ticks, the time that they span, and their running time, in microseconds. @param {number} now */
     measure(now: number): number[];
 }
 /** Counts the exceptions after which a room has kept running. */
@@ -24,7 +24,7 @@ export declare class SurvivedErrors {
     #private;
     /** @param {TracedHandler} handler */
     add(handler: TracedHandler): void;
-    /** Returns the last three fields of the answer. @param {number} now */
+    /** Returns the number of exceptions, the handler of the last one, and its age in microseconds. @param {number} now */
     measure(now: number): number[];
 }
 /** Answers the node's request for a room's activity. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */

@@ -14,7 +14,7 @@ export declare class Expiry {
     get unproven(): boolean;
     /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
     get mayBlockKind(): boolean;
-    /** Call it when a request with a token has come. */
+    /** Records that a request with a token has come, so that the room is not released as soon as it is empty. */
     expectRequest(): void;
     /** Call it when a client with a token has come. It leaves the room's release to the application and to its option `releaseAfter`. */
     expectSession(): void;
@@ -22,7 +22,7 @@ export declare class Expiry {
     acceptSession(): void;
     /** Keeps a new room if the handler that has just refused a caller has changed it, as a count of wrong passwords does. */
     acceptIfChanged(): Promise<void>;
-    /** Call it when the room has loaded, because nobody may ever join. */
+    /** Starts the timer of `releaseAfter`. Call it when the room has loaded, because nobody may ever join. */
     start(): void;
     stop(): void;
     /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */

@@ -23,7 +23,10 @@ export declare class Failures {
      * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
      */
     call<T>(handler: Handler, call: () => T, session?: Session): T;
-    /** Excuses an exception of the running handler. Without a store, a reload loses the state, so the handler `error` still decides. */
+    /**
+     * Records that a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a store, a
+     * reload loses the state, so the handler `error` still decides if there is one.
+     */
     noteInterruption(): void;
     /**
      * Runs a handler of an active room, and reports whether it succeeded.

@@ -24,7 +24,7 @@ export declare class RoomNaming {
     get isStored(): boolean;
     /** Reports whether a caller's name selects other handlers than those of the running room. @param {string} name */
     conflicts(name: string): boolean;
-    /** Takes a name that does not conflict, unless the room has one. @param {string} name */
+    /** Gives a nameless room this name. The caller has checked that the name selects the room's handlers. @param {string} name */
     take(name: string): void;
     /**
      * Returns the refusal of a caller whose name conflicts. The room may have begun to leave meanwhile, and the caller then waits for its

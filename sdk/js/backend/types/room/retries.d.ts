@@ -1,4 +1,4 @@
-/** The pause doubles between these limits. */
+/** The pause before a failed handler runs again doubles between these limits. */
 export declare const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300000;
 /** How long a failing handler is tried. */
 export declare const RETRY_TIME_MS = 86400000;

@@ -12,12 +12,12 @@ export declare class Rejoins {
     constructor(room: RoomState, router: Router);
     /** Takes the players from the room's last commit. A room without a commit has none. @param {State} state */
     expect({ content, connected }: State): void;
-    /** Call it when the room is accepted. @param {boolean} loaded */
+    /** Starts to wait for a loaded room's players, for at most `rejoinWait`. Call it when the room is accepted. @param {boolean} loaded */
     start(loaded: boolean): void;
     stop(): void;
-    /** Call it after a session's `join`. @param {SessionState} session */
+    /** Counts a player as returned, and queues `rejoined` after the last one. Call it after a session's `join`. @param {SessionState} session */
     joined(session: SessionState): void;
-    /** Call it when a session has connected or disconnected. */
+    /** Makes the next commit store the list of connected players. Call it when a session has connected or disconnected. */
     changed(): void;
     /** Returns the list for a checkpoint, with the players who are still expected. */
     connected(): string[] | undefined;

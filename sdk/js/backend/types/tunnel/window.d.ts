@@ -24,6 +24,6 @@ export declare class ResponseWindow {
     sent(size: number): void;
     /** @param {number} seq */
     acknowledged(seq: number): void;
-    /** Returns the bytes that this window has borrowed, so that other windows can use them. */
+    /** Gives this window's share of MAX_BORROWED back, so that the tunnel's other responses can use it. */
     close(): void;
 }

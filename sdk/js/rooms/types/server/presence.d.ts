@@ -7,7 +7,7 @@ export declare class Presence {
     constructor(host: Host, rejoinWait: number);
     /** Throws a CloseError if the room refuses the user. @param {Session} session */
     join(session: Session): Promise<void>;
-    /** Call it when a page sends a message or reconnects. A page that is about to create the room must not run out of time. @param {Session} session */
+    /** Restarts a page's wait for a missing room, which that page may be about to create. Call it on a message or a reconnect. @param {Session} session */
     noteActivity(session: Session): void;
     /** Lets the waiting sessions join if the room has just been created. */
     admitWaiting(): Promise<void>;

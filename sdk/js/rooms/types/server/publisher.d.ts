@@ -41,7 +41,7 @@ export declare class Publisher {
     #private;
     /** @param {Room} room @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync @param {Source} source */
     constructor(room: Room, identity: Pick<Down, "version" | "life">, source: Source);
-    /** Call it in the handler that has made the change. @param {Change} change */
+    /** Sends a change to the pages once it is committed. Call it in the handler that has made the change. @param {Change} change */
     add(change: Change): void;
     /** Sends each page one message for all committed changes. */
     flush(): void;

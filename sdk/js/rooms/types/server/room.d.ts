@@ -98,7 +98,7 @@ export declare class RoomEvent<Data> {
  */
 export declare function event<Data = void>(): RoomEvent<Data>;
 /**
- * Return or throw this to undo the changes of a function, and to tell its caller why. A function that does neither with it fails.
+ * Return or throw the result to undo a function's changes, and to tell its caller why. A function that discards the result fails.
  * @template {string} Code
  * @param {Code} code up to 100 characters of ASCII, such as "no-item"
  * @param {string} [detail] the message of a call's error

@@ -26,7 +26,7 @@ export type Surroundings = {
      */
     runAfterEnd: () => Run;
 };
-/** Lets a room's object, or one of its events, find its runs. @param {object} member @param {Surroundings} surroundings */
+/** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
 /** Returns the run in which the code uses a room's object or one of its events. @param {object} member */
 export declare function runOf(member: object): Run;

@@ -35,7 +35,7 @@ declare class Release {
  */
 export declare class TestGame<R extends Rooms> {
     #private;
-    /** The kit below, for kinds with plain handlers. @type {TestApp} */
+    /** The underlying test app of @trunkline/backend/testing, for kinds with plain handlers. @type {TestApp} */
     app: TestApp;
     /** The exceptions of the typed rooms so far. */
     failures: unknown[];
