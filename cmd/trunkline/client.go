@@ -147,7 +147,7 @@ func loadCertPool(flag, path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// findDevApp returns the ID of the dev app, unless the cluster lacks it and has another app named "dev".
+// findDevApp returns the ID of the dev app. If no app has that ID but another one is named "dev", it returns that app's ID.
 func findDevApp(ctx context.Context, client *admin.Client) string {
 	id := wire.AppIDOf(server.DevSecret).String()
 	apps, _ := client.Apps(ctx) // the command's own request reports an unreachable node

@@ -153,8 +153,9 @@ type byAcks struct {
 	turn       Isolation // holds the Isolator of the session's path while a suspect message is in flight; needs no lock
 }
 
-// noteCrash records the end of the backend in previous, unless its owner node has reported that end. The owner node may have died too,
-// or may run an older version. A crash proves nothing against a suspect message that was sent together with others.
+// noteCrash remembers which of the session's messages were in flight when previous.Backend ended, in case its owner node never reports
+// that: the owner node may have died too, or may run an older version. It remembers nothing if the end was reported, or if a suspect
+// message was sent together with others, because the crash then proves nothing against that message.
 func (x *byAcks) noteCrash(log *InFlightLog, previous Row, messages *delivery.ToBackend) {
 	wasShared := x.turn.shared.Swap(false)
 	first, count := messages.InFlight()

@@ -97,7 +97,7 @@ export class Expiry {
     return this.#releaseAfter ?? (this.#use === "sessions" && !this.isNew ? Infinity : IDLE_MS);
   }
 
-  /** Schedules a check for idleness. Call it when a request or a session has ended. A wake does not count as use of the room. */
+  /** Schedules a check for idleness, after a request or a session has ended. For a wake, `used` is false, so the idle time goes on. */
   check(used = true) {
     if (used) this.#lastUsed = Date.now();
     if (this.#use === "nobody") this.#queueCheck();

@@ -116,7 +116,7 @@ export class ClientSession {
     this.#endsUnreliably = true;
   }
 
-  /** Makes `isFlushed` cover the unreliable messages too. */
+  /** Asks the backend to acknowledge all messages so far. An unreliable one gets no acknowledgement, so a reliable marker follows it. */
   flush() {
     if (this.status !== "connected") return;
     if (this.#endsUnreliably) this.send(this.#markers.encode());
