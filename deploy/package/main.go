@@ -17,7 +17,7 @@ import (
 
 const usage = `usage, in the root of Trunkline's clone:
   go run ./deploy/package deb amd64|arm64
-  go run ./deploy/package release PLATFORM...`
+  go run ./deploy/package release PLATFORM [PLATFORM ...]`
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"bufio"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -64,7 +63,7 @@ func TestFrameNeverGetsItsPageConfirmedFromTheCache(t *testing.T) {
 			t.Fatal(problem)
 		}
 
-		forwarded := strings.ToLower(fmt.Sprintf("%s", call.AppendHeaders(nil)))
+		forwarded := strings.ToLower(string(call.AppendHeaders(nil)))
 		if strings.Contains(forwarded, "if-none-match") != isConditional || strings.Contains(forwarded, "if-modified-since") != isConditional {
 			t.Errorf("for a %s, the server gets %q", destination, forwarded)
 		}
