@@ -27,6 +27,6 @@ export declare class Expiry {
     stop(): void;
     /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */
     postpone(): void;
-    /** Schedules a check for idleness. Call it when a request or a session has ended. A wake does not count as use of the room. */
+    /** Schedules a check for idleness, after a request or a session has ended. For a wake, `used` is false, so the idle time goes on. */
     check(used?: boolean): void;
 }

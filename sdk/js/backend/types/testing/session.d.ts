@@ -32,7 +32,7 @@ export declare class ClientSession {
     send(data: Buffer): number;
     /** @param {Buffer} payload */
     sendUnreliable(payload: Buffer): void;
-    /** Makes `isFlushed` cover the unreliable messages too. */
+    /** Asks the backend to acknowledge all messages so far. An unreliable one gets no acknowledgement, so a reliable marker follows it. */
     flush(): void;
     /** Whether the backend has handled all of this session's messages. It is also true while the session cannot send. */
     get isFlushed(): boolean;
