@@ -98,8 +98,10 @@ func (c *crowdBackendCommand) Run(ctx context.Context, out io.Writer) error {
 		Load: func(*sdk.Room) error { return nil },
 		Message: func(_ *sdk.Room, from *sdk.Session, data []byte) {
 			user, _ := strconv.Atoi(from.User())
-			m, own := decodeCrowdMessage(data), tallies[user*tallySize:]
-			m.Backend, m.Tally = c.Index, tallyAt(own)
+			m := decodeCrowdMessage(data)
+			own := tallies[user*tallySize:]
+			m.Backend = c.Index
+			m.Tally = tallyAt(own)
 			m.Tally.add(m.Number, c.Index)
 			m.Tally.put(own)
 			_ = from.Send(m.encode()) // a client notices only if its last reply is missing

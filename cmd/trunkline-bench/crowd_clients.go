@@ -163,7 +163,9 @@ func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player,
 		return nil, err
 	}
 
-	p, joined, node := new(player), make(chan error, 1), ""
+	p := new(player)
+	joined := make(chan error, 1)
+	node := ""
 	newClient := func(cfg sdk.ClientConfig) (crowdClient, error) { return newLightClient(cfg), nil }
 	if share.UsesSDK {
 		newClient = func(cfg sdk.ClientConfig) (crowdClient, error) { return sdk.NewClient(cfg) }

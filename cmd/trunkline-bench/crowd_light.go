@@ -164,7 +164,8 @@ func (c *lightClient) resend(conn *conn, first uint64) error {
 	if first <= c.acked {
 		return errors.New("node asks for an acknowledged message")
 	}
-	c.conn, conn.seq = conn, first-1
+	c.conn = conn
+	conn.seq = first - 1
 	for _, data := range c.pending[min(conn.seq-c.acked, uint64(len(c.pending))):] {
 		conn.queue(data)
 	}

@@ -57,7 +57,8 @@ func (c *echoCommand) measure(ctx context.Context, t *target) (sample, error) {
 	}
 	// At full load, latency mostly reflects queueing, so measure latency in a second run with one message in flight.
 	single := *c
-	single.Conns, single.Window, single.Profile = 1, 1, ""
+	single.Conns, single.Window = 1, 1
+	single.Profile = ""
 	unloaded, err := single.measureLoad(ctx, t)
 	result.P50Micros, result.P99Micros = unloaded.P50Micros, unloaded.P99Micros
 	result.Lost += unloaded.Lost
@@ -87,7 +88,8 @@ func (l *workload) startClosedLoop(window uint64) {
 }
 
 func (l *workload) closedLoop(index int, window uint64) error {
-	c, r := l.conns[index], receiver{workload: l, index: index}
+	c := l.conns[index]
+	r := receiver{workload: l, index: index}
 	message := bytes.Clone(l.template)
 	var sent uint64
 	for {

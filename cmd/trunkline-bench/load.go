@@ -102,7 +102,8 @@ type receiver struct {
 // receive reads from the connection once, and verifies and counts the messages. timedOut is true if no datagram arrived
 // within lossTimeout.
 func (r *receiver) receive() (timedOut bool, err error) {
-	l, c := r.workload, r.workload.conns[r.index]
+	l := r.workload
+	c := l.conns[r.index]
 	r.batch = r.batch[:0]
 	err = c.receive(r.verify)
 	if l.recording.Load() {

@@ -48,7 +48,8 @@ func (c *conn) parseNATS(handle func(message []byte) error) error {
 			} else if len(rest) < n+len(crlf) {
 				return nil
 			}
-			err, rest = handle(rest[:n]), rest[n+len(crlf):]
+			err = handle(rest[:n])
+			rest = rest[n+len(crlf):]
 		} else if string(line) == "PING" {
 			err = c.write([]byte("PONG" + crlf))
 		} else if !bytes.HasPrefix(line, []byte("INFO ")) {

@@ -64,7 +64,8 @@ func tcpBytes(ctx context.Context, pid int) (external, toNodes float64, err erro
 	}
 
 	for line := range strings.Lines(string(out)) {
-		fields, text := strings.Fields(line), []byte(strings.ReplaceAll(line, ",", " "))
+		fields := strings.Fields(line)
+		text := []byte(strings.ReplaceAll(line, ",", " "))
 		uses := func(port string) bool {
 			return len(fields) > 4 && (strings.HasSuffix(fields[3], port) || strings.HasSuffix(fields[4], port))
 		}

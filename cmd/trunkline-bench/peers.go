@@ -155,7 +155,9 @@ func (k *contest) judge(e entry) verdict {
 	v := verdict{Row: k.name, Clients: e.clients, Unit: m.title, Value: m.values(e.ours), Target: k.target, Absolute: k.absolute, contest: k}
 	if len(e.peers) > 0 {
 		best := slices.MinFunc(e.peers, func(a, b *row) int { return m.compare(m.values(a).Median, m.values(b).Median) })
-		v.Peer, v.PeerValue, v.Ratio = cmp.Or(e.peer, strings.TrimPrefix(best.Name, k.name+": ")), m.values(best), m.ratios(e.ours, best)
+		v.Peer = cmp.Or(e.peer, strings.TrimPrefix(best.Name, k.name+": "))
+		v.PeerValue = m.values(best)
+		v.Ratio = m.ratios(e.ours, best)
 		if e.ours.against != nil {
 			v.Against = m.ratios(e.ours.against, cmp.Or(best.against, best))
 		}

@@ -180,7 +180,8 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 	ln.Close()
 
 	upstream, upstreamTLS := strings.CutPrefix(upstream, "https://")
-	if s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls, upstreamTLS}); err != nil {
+	s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls, upstreamTLS})
+	if err != nil {
 		return nil, err
 	}
 	proc, err := e.group.Start(ctx, subprocess.Command{Name: p.name, Path: path, Args: p.args, Dir: e.dir})

@@ -114,7 +114,15 @@ func (r *realtimeRun) rows() (rows []*row) {
 
 func (r *realtimeRun) storesOf(row string) []string {
 	return slices.DeleteFunc(slices.Clone(r.Store), func(store string) bool {
-		return row == "kill" && store == slowStore || row == "calls" && store != slowStore || row == "recovery" && store != directoryStore
+		switch row {
+		case "kill":
+			return store == slowStore
+		case "calls":
+			return store != slowStore
+		case "recovery":
+			return store != directoryStore
+		}
+		return false
 	})
 }
 
@@ -144,7 +152,8 @@ func (r *realtimeRun) trials(row string) []trial {
 	for _, every := range r.SaveEvery {
 		label, duration := "no saveEvery", r.Duration
 		if every > 0 {
-			label, duration = "saveEvery "+every.String(), (duration + every - 1).Truncate(every)
+			label = "saveEvery " + every.String()
+			duration = (duration + every - 1).Truncate(every)
 		}
 		game.SaveEveryMs = every.Milliseconds()
 		trials = append(trials, trial{label, 1, game, playFor(duration), r.reportCalls})
@@ -160,7 +169,10 @@ func (r *realtimeRun) row(t trial, language, store string) *row {
 	return &row{Name: line + ", " + realtimeLabels[store], measure: func(ctx context.Context, e *environment) (sample, error) {
 		defer e.group.Kill() // a backend that shuts down gracefully would wait for another one
 		m := &match{env: e, game: t.game}
-		m.game.Store, m.game.Directory, m.game.PostgresURL, m.game.Secret = store, e.dir, r.postgresURL, rand.Text()
+		m.game.Store = store
+		m.game.Directory = e.dir
+		m.game.PostgresURL = r.postgresURL
+		m.game.Secret = rand.Text()
 		if language != goSDK {
 			m.script = r.Script
 		}

@@ -34,7 +34,8 @@ func newMeteredBucket(game gameConfig) (*meteredBucket, error) {
 	case directoryStore:
 		b.inner = store.Dir(game.Directory)
 	case slowStore: // like a remote store, it uses neither this machine's disk nor its CPUs
-		b.inner, b.delay = new(membucket.Bucket), slowCall
+		b.inner = new(membucket.Bucket)
+		b.delay = slowCall
 	case postgresStore:
 		db, err := sql.Open("pgx", game.PostgresURL)
 		if err != nil {

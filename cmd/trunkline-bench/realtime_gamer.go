@@ -36,7 +36,8 @@ type ackedMessage struct {
 
 func newGamer(seat int, cfg sdk.ClientConfig) (g *gamer, err error) {
 	g = &gamer{seat: seat}
-	cfg.OnMessage, cfg.Log = g.receive, slog.New(slog.DiscardHandler)
+	cfg.OnMessage = g.receive
+	cfg.Log = slog.New(slog.DiscardHandler)
 	g.client, err = sdk.NewClient(cfg)
 	return g, err
 }

@@ -71,8 +71,10 @@ func (m *match) setUp(ctx context.Context, binary string, rooms int) error {
 	if err != nil {
 		return err
 	}
-	m.game.Tunnel, m.nodeURL = node.tunnelAddr, "http://"+node.clientAddr
-	if m.backend, err = m.startBackend(ctx); err != nil {
+	m.game.Tunnel = node.tunnelAddr
+	m.nodeURL = "http://" + node.clientAddr
+	m.backend, err = m.startBackend(ctx)
+	if err != nil {
 		return err
 	}
 
@@ -225,7 +227,8 @@ func (m *match) killBackend(ctx context.Context) error {
 // replaceBackend kills the backend, and waits for the ticks of a spare. It starts the spare only just before the kill, so that all rooms
 // are on the backend that dies.
 func (m *match) replaceBackend(ctx context.Context) (err error) {
-	if m.spare, err = m.startBackend(ctx); err != nil {
+	m.spare, err = m.startBackend(ctx)
+	if err != nil {
 		return err
 	}
 	m.from = kill(m.backend)
@@ -273,7 +276,8 @@ func (m *match) await(ctx context.Context, check func(*gamer) error) error {
 func (m *match) addTimes(r *matchResult) error {
 	for _, g := range m.gamers {
 		gaps, acks := g.timesBetween(m.from, m.from.Add(r.duration))
-		r.gaps, r.acks = append(r.gaps, gaps...), append(r.acks, acks...)
+		r.gaps = append(r.gaps, gaps...)
+		r.acks = append(r.acks, acks...)
 		r.ticks = append(r.ticks, g.ticksSince(m.from, r.duration))
 	}
 	if len(r.acks) == 0 {

@@ -95,7 +95,8 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 	}
 
 	if t.transport.unreliable {
-		c.nc, c.unreliable = nc.(datagramConn).datagrams(), true
+		c.nc = nc.(datagramConn).datagrams()
+		c.unreliable = true
 	}
 	return c, nil
 }

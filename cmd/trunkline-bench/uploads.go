@@ -86,7 +86,8 @@ func (c *uploadsCommand) measureCaddys(ctx context.Context, e *environment, encr
 		if err != nil {
 			return sample{}, err
 		}
-		chain.addr, chain.pids[hop] = proxy.clientAddr, proxy.pids[0]
+		chain.addr = proxy.clientAddr
+		chain.pids[hop] = proxy.pids[0]
 		if tr.tls {
 			chain.addr = "https://" + chain.addr
 		}
@@ -137,7 +138,8 @@ type uploaderCommand struct {
 
 func (c *uploaderCommand) Run(ctx context.Context, out io.Writer) error {
 	go exitWithParent(ctx)
-	chain, start := proxyChain{addr: c.Addr, token: c.Token}, time.Now()
+	chain := proxyChain{addr: c.Addr, token: c.Token}
+	start := time.Now()
 	uploads, uploadCtx := errgroup.WithContext(ctx)
 	for range c.Conns {
 		uploads.Go(func() error { return chain.upload(uploadCtx, c.Megabytes*megabyte) })

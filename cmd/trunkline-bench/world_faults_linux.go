@@ -94,7 +94,8 @@ func (s *stage) joinEachRoom(ctx context.Context, app *world.App, regions ...*wo
 
 // longestPing has all players ping repeatedly for the duration watch, and returns the slowest round trip.
 func longestPing(ctx context.Context, players []*world.Player, watch time.Duration) (time.Duration, error) {
-	longest, end := make([]time.Duration, len(players)), time.Now().Add(watch)
+	longest := make([]time.Duration, len(players))
+	end := time.Now().Add(watch)
 	err := inParallel(len(players), func(i int) error {
 		for {
 			took, err := players[i].Ping(ctx)

@@ -96,7 +96,8 @@ func (s *stage) measureNewRooms(ctx context.Context) error {
 
 func (s *stage) measureDownload(ctx context.Context) error {
 	const table = "download from fra to syd at 50 Mbit/s, ms"
-	line, size := fmt.Sprintf("%d MB", s.flags.Megabytes), int(s.flags.Megabytes)*1e6
+	line := fmt.Sprintf("%d MB", s.flags.Megabytes)
+	size := int(s.flags.Megabytes) * 1e6
 	app, err := s.startRunningRoom(ctx, s.FRA)
 	if err != nil {
 		return err

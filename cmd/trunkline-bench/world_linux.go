@@ -147,7 +147,8 @@ func (s *stage) run(ctx context.Context, moreNodes []string, trials []worldTrial
 
 	s.direct = map[*world.Region]*world.DirectServer{}
 	for _, r := range s.Regions() {
-		if s.direct[r], err = s.StartDirectServer(r); err != nil {
+		s.direct[r], err = s.StartDirectServer(r)
+		if err != nil {
 			return err
 		}
 	}

@@ -83,7 +83,8 @@ func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLos
 	began := time.Now()
 	chans.Sleep(ctx, s.flags.Duration)
 
-	delays, minimum := map[string][]time.Duration{}, (s.RoundTrip(s.FRA, s.SYD)+faultnet.LastMile)/2
+	delays := map[string][]time.Duration{}
+	minimum := (s.RoundTrip(s.FRA, s.SYD) + faultnet.LastMile) / 2
 	for i, p := range players {
 		ticks, err := p.TicksBetween(ctx, began, began.Add(s.flags.Duration))
 		if err != nil {
