@@ -152,7 +152,8 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	if err != nil {
 		return cfg, err
 	}
-	cfg.Secret, cfg.ExactSecret = sdk.Secret(cmp.Or(file.Text, server.DevSecret)), c.RawSecret
+	cfg.Secret = sdk.Secret(cmp.Or(file.Text, server.DevSecret))
+	cfg.ExactSecret = c.RawSecret
 	if file.Raw != file.Text {
 		// The SDK first tries the secret as given, which a node of 0.2.0 with open apps accepts. So pass the form that an existing
 		// app has got from this file: the raw text, or the exact bytes if trimming has cut a UTF-16 character in half.

@@ -26,7 +26,8 @@ const (
 // with the best nodeState, or else the last client. clients must not be empty.
 func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client {
 	var best *admin.Client
-	bestState, last := nodeSilent, clients[len(clients)-1]
+	bestState := nodeSilent
+	last := clients[len(clients)-1]
 	for _, c := range clients {
 		if c == last && best == nil { // no probe is needed: the command's own request reports what is wrong with the last node
 			break

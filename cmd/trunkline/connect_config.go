@@ -30,7 +30,8 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 		}
 	}
 
-	if cfg.Token, err = readOptionalSecret("--token-file", c.TokenFile); err != nil {
+	cfg.Token, err = readOptionalSecret("--token-file", c.TokenFile)
+	if err != nil {
 		return cfg, err
 	}
 	if len(c.URL) == 0 || cfg.Token == "" {
@@ -43,10 +44,12 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 	if len(c.URL) == 0 {
 		cfg.Room = c.roomInCluster(ctx, nodes, app)
 		var statuses []admin.Status
-		if cfg.Addrs, statuses, err = discoverNodes(ctx, nodes); err != nil {
+		cfg.Addrs, statuses, err = discoverNodes(ctx, nodes)
+		if err != nil {
 			return cfg, err
 		}
-		ca, cfg.TLS.ServerName = cmp.Or(ca, statuses[0].CAFile), sharedCertificateName(statuses)
+		ca = cmp.Or(ca, statuses[0].CAFile)
+		cfg.TLS.ServerName = sharedCertificateName(statuses)
 	}
 
 	if cfg.Token == "" {
@@ -81,8 +84,12 @@ func checkClientURL(text string) error {
 		return usageErrorf("invalid --url %.64q: only ws and wss can have a path prefix", text)
 	}
 
+	omitsPort := u.Port() == "" && !strings.HasSuffix(u.Host, ":")
+	if omitsPort && strings.HasPrefix(u.Scheme, "ws") {
+		return nil
+	}
 	port, err := strconv.ParseUint(u.Port(), 10, 16)
-	if bare := u.Port() == "" && !strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Scheme, "ws"); !bare && (err != nil || port == 0) {
+	if err != nil || port == 0 {
 		return usageErrorf("invalid --url %.64q: port must be between 1 and 65535", text)
 	}
 	return nil
@@ -123,7 +130,8 @@ func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, s
 		if err != nil {
 			return nil, nil, err
 		}
-		urls, statuses = append(urls, u), append(statuses, status)
+		urls = append(urls, u)
+		statuses = append(statuses, status)
 	}
 
 	if len(urls) == 0 {

@@ -85,8 +85,9 @@ func (c *consoleCommand) createCode(ctx context.Context, w *cli, client *admin.C
 	code, err := client.CreateLoginCode(ctx)
 	failure, _ := errors.AsType[*admin.Failure](err)
 	rejected := failure != nil && failure.Status == http.StatusUnauthorized
+	ignored := err == nil && code.App == "" // a node without an admin token ignores an unknown secret
 	switch {
-	case secret != "" && (rejected || err == nil && code.App == ""): // a node without an admin token ignores an unknown secret
+	case secret != "" && (rejected || ignored):
 		return code, fmt.Errorf("create login link: %w", file.errNoApp())
 	case rejected:
 		return code, errors.New("create login link: missing or invalid admin token; use --admin-token-file, or --app-secret-file for one app")

@@ -108,7 +108,8 @@ func (d *nodeDrain) redirectClients(ctx context.Context, rate int, force bool) {
 		return d.left.SDKClients
 	}
 
-	total, patience := count(), clientPatience
+	total := count()
+	patience := clientPatience
 	if force {
 		patience += time.Duration(d.left.StopMillis) * time.Millisecond
 	}

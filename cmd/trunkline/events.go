@@ -50,7 +50,8 @@ func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client
 	}
 
 	if c.Follow {
-		q.After, q.Limit = list.Cursor, admin.DefaultPage
+		q.After = list.Cursor
+		q.Limit = admin.DefaultPage
 		return followEvents(ctx, &eventFollower{w: w, clients: clients, client: client}, q, out)
 	}
 

@@ -295,7 +295,8 @@ func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []pl
 	var order [][3]string
 	groups := map[[3]string][]*backendShare{}
 	for _, b := range backends {
-		if b.Kind != "native" || b.OtherStore || !b.Connected && !b.Elsewhere {
+		isReachable := b.Connected || b.Elsewhere
+		if b.Kind != "native" || b.OtherStore || !isReachable {
 			continue
 		}
 
@@ -354,7 +355,8 @@ func planGroup(group []*backendShare) (plan []plannedMove) {
 		}
 
 		move := planMove(from.movable[0], to.backend)
-		move.Reason, move.Home = reasonLoad, from.movable[0].Home
+		move.Reason = reasonLoad
+		move.Home = from.movable[0].Home
 		plan = append(plan, move)
 		from.movable = from.movable[1:]
 		from.count--

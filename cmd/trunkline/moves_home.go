@@ -51,7 +51,8 @@ func planReturns(shares []*backendShare) (plan []plannedMove) {
 		}
 
 		move := planMove(e.Room, to.backend)
-		move.Reason, move.Home = reasonHome, e.Home
+		move.Reason = reasonHome
+		move.Home = e.Home
 		plan = append(plan, move)
 		isPlanned[[2]string{e.App, e.Room.Room}] = true
 		e.from.count--
@@ -75,7 +76,12 @@ func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backen
 	var fit, sameVersion []*backendShare
 	for _, s := range shares {
 		b := s.backend
-		if b.App != r.App || b.Region != r.Home.Region || !takesRooms(b) || s.utilization(1) > 1 || b.Load >= 1000 {
+		isAtHome := b.App == r.App && b.Region == r.Home.Region
+		if !isAtHome || !takesRooms(b) {
+			continue
+		}
+		isFull := s.utilization(1) > 1 || b.Load >= 1000
+		if isFull {
 			continue
 		}
 		fit = append(fit, s)

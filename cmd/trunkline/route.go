@@ -30,7 +30,9 @@ type routeSetCommand struct {
 
 func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	host, hostErr := hostroute.ParseRouteHost(c.Host) // an invalid host is left for the node to report
-	if _, isWildcard := hostroute.CutWildcard(host); hostErr == nil && !isWildcard && len(c.Rules()) == 0 && c.DefaultRoom == "" {
+	_, isWildcard := hostroute.CutWildcard(host)
+	isExactHost := hostErr == nil && !isWildcard
+	if isExactHost && len(c.Rules()) == 0 && c.DefaultRoom == "" {
 		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
 	}
 

@@ -46,7 +46,8 @@ func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.
 		return nil, nil
 	}
 	if !s.fileLoaded {
-		s.fileLoaded, s.fileErr = true, s.readFile(ctx, parent.Flags)
+		s.fileErr = s.readFile(ctx, parent.Flags)
+		s.fileLoaded = true
 	}
 
 	value, ok := s.values[flag.Name]
@@ -116,7 +117,8 @@ func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) (err erro
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	if s.values, err = parseConfig(f, known); err != nil {
+	s.values, err = parseConfig(f, known)
+	if err != nil {
 		return fmt.Errorf("parse %s: %w", s.path, err)
 	}
 	return nil
@@ -170,7 +172,8 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 		if _, twice := values[key.Value]; twice {
 			return nil, fmt.Errorf("line %d: duplicate key %q; remove this line", key.Line, key.Value)
 		}
-		if values[key.Value], err = yamlToFlagValue(node); err != nil {
+		values[key.Value], err = yamlToFlagValue(node)
+		if err != nil {
 			return nil, fmt.Errorf("line %d: invalid value for %q: %w", node.Line, key.Value, err)
 		}
 	}

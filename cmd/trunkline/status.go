@@ -184,7 +184,8 @@ func formatLevel(c *admin.ClusterStatus) string {
 // formatTolerance describes how many more voters can fail before the cluster loses its quorum. It adds a note if the cluster
 // can survive the loss of any one region.
 func formatTolerance(c *admin.ClusterStatus) string {
-	responding, largest, regions := 0, 0, map[string]int{}
+	responding, largest := 0, 0
+	regions := map[string]int{}
 	for _, n := range c.Nodes {
 		if n.Error == "" && slices.Contains(c.Voters, n.NodeID) {
 			responding++

@@ -24,7 +24,8 @@ const (
 	// postgresConnections limits this command's connections, to leave most of a small database's to the backends.
 	postgresConnections = 4
 
-	undefinedTable, insufficientPrivilege = "42P01", "42501"
+	undefinedTable        = "42P01"
+	insufficientPrivilege = "42501"
 )
 
 var (

@@ -20,11 +20,13 @@ type timeFlag struct{ time time.Time }
 
 func (f *timeFlag) UnmarshalText(text []byte) (err error) {
 	for layout, zone := range map[string]*time.Location{time.RFC3339: time.UTC, time.DateOnly: time.UTC, "2006-01-02 15:04": time.Local} {
-		if f.time, err = time.ParseInLocation(layout, string(text), zone); err == nil {
+		f.time, err = time.ParseInLocation(layout, string(text), zone)
+		if err == nil {
 			return nil
 		}
 	}
-	if f.time, err = time.ParseInLocation("2006-01-02 15:04", time.Now().Format("2006-01-02 ")+string(text), time.Local); err == nil {
+	f.time, err = time.ParseInLocation("2006-01-02 15:04", time.Now().Format("2006-01-02 ")+string(text), time.Local)
+	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("invalid time %q: use 2026-03-14, 14:05 or '2026-03-14 14:05' in local time, or 2026-03-14T14:05:00Z", text)
@@ -75,13 +77,15 @@ const (
 
 func (c *usageCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) (err error) {
 	q := admin.UsageQuery{App: app, Metrics: c.Metrics, By: c.By, Step: c.Step}
-	if q.From, q.To, err = c.check(); err != nil {
+	q.From, q.To, err = c.check()
+	if err != nil {
 		return err
 	}
 
 	write := writeUsageSteps
 	if len(q.Metrics) == 0 {
-		q, write = summaryQuery(q), writeUsageSummary
+		q = summaryQuery(q)
+		write = writeUsageSummary
 	}
 	if len(q.Metrics) == 0 {
 		return usageErrorf("no metric has the label %.64q; see 'trunkline usage --help'", c.By)
@@ -186,7 +190,8 @@ func formatValue(value *float64, unit string) string {
 	if value == nil {
 		return "-"
 	}
-	v, suffix := *value, map[string]string{"milliseconds": "ms", "percent": "%", "bytes": "B"}[unit]
+	v := *value
+	suffix := map[string]string{"milliseconds": "ms", "percent": "%", "bytes": "B"}[unit]
 	for _, larger := range []string{"KiB", "MiB", "GiB", "TiB"} {
 		if unit == "bytes" && v >= 1024 {
 			v, suffix = v/1024, larger

@@ -72,7 +72,8 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 // allEventsOf returns all stored events of the user ID q.User. It omits the events of users who have that ID as their display name.
 func allEventsOf(ctx context.Context, client *admin.Client, q admin.EventQuery) (admin.EventList, error) {
 	all := admin.EventList{Events: []admin.Event{}, Missing: []admin.MissingDay{}, Silent: []admin.Silence{}}
-	q.From, q.After = time.Unix(0, 0), admin.CursorStart
+	q.From = time.Unix(0, 0)
+	q.After = admin.CursorStart
 	for {
 		page, err := client.Events(ctx, q)
 		if err != nil {
@@ -82,7 +83,8 @@ func allEventsOf(ctx context.Context, client *admin.Client, q admin.EventQuery) 
 		all.Events = append(all.Events, slices.DeleteFunc(page.Events, func(e admin.Event) bool { return e.User != q.User })...)
 		if q.After == admin.CursorStart { // the first page describes the whole range
 			all.Missing = append(all.Missing, slices.DeleteFunc(page.Missing, func(m admin.MissingDay) bool { return !m.UserMissing })...)
-			all.Silent, all.KeptSince = append(all.Silent, page.Silent...), page.KeptSince
+			all.Silent = append(all.Silent, page.Silent...)
+			all.KeptSince = page.KeptSince
 		}
 
 		q.After = page.Cursor

@@ -63,7 +63,8 @@ func (c *unbanCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if err != nil {
 		return err
 	}
-	if c.User, err = match.resolve(w); err != nil {
+	c.User, err = match.resolve(w)
+	if err != nil {
 		return err
 	}
 	err = client.UnbanUser(ctx, app, c.User)

@@ -91,7 +91,8 @@ func (c cleaner) decodeList(ctx *kong.DecodeContext, target reflect.Value) error
 	if err := c.parse.Decode(ctx, given); err != nil {
 		return err
 	}
-	v, items := ctx.Value, given.Interface().([]string)
+	v := ctx.Value
+	items := given.Interface().([]string)
 	if v.Flag == nil { // kong splits only flags
 		items = strings.Split(strings.Join(items, ","), ",")
 	}
@@ -101,7 +102,8 @@ func (c cleaner) decodeList(ctx *kong.DecodeContext, target reflect.Value) error
 		if err != nil {
 			return err
 		}
-		if v.Tag.Sep == ',' && !isPath(v) && !strings.HasPrefix(item, admin.SocketPrefix) && wrongSeparator.MatchString(item) {
+		mayBePath := isPath(v) || strings.HasPrefix(item, admin.SocketPrefix)
+		if v.Tag.Sep == ',' && !mayBePath && wrongSeparator.MatchString(item) {
 			// The warning omits the item, which may be a secret invite.
 			c.resolver.warn("an item of %s has a space or a semicolon; separate items with commas", v.ShortSummary())
 		}

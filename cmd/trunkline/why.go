@@ -171,7 +171,8 @@ func describeLastFailure(assignments []admin.Assignment) string {
 }
 
 func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {
-	at, wait := formatAlarm(&alarm), alarm.Time.Sub(now).Round(time.Second)
+	at := formatAlarm(&alarm)
+	wait := alarm.Time.Sub(now).Round(time.Second)
 	text := fmt.Sprintf("Its next alarm is at %s (in %v).", at, wait)
 	switch {
 	case alarm.Time.IsZero() && !alarm.Retry.IsZero():

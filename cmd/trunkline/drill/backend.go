@@ -90,7 +90,8 @@ func handlers(name string) sdk.Handlers {
 		Save: func(r *sdk.Room) ([]byte, error) { return json.Marshal(r.Data) },
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
 			number, _ := strconv.Atoi(string(data)) // the client notices a wrong number
-			content, user := r.Data.(handledSpans), from.User()
+			content := r.Data.(handledSpans)
+			user := from.User()
 			content[user] = appendNumber(content[user], number)
 			answer, _ := json.Marshal(reply{number, name, uint64(r.Epoch()), content[user]})
 			_ = from.Send(answer) // the client counts lost replies

@@ -37,9 +37,11 @@ type client struct {
 
 // countReply checks the order of replies. A room's next backend may repeat the replies to messages that were not committed.
 func (c *client) countReply(r reply, now time.Time) {
-	if r.Number > c.Sent || r.Epoch < c.latest.Epoch || r.Epoch == c.latest.Epoch && r.Number <= c.latest.Number {
+	isStray := r.Number > c.Sent
+	isBehind := r.Epoch < c.latest.Epoch || r.Epoch == c.latest.Epoch && r.Number <= c.latest.Number
+	if isStray || isBehind {
 		c.RepliesOutOfOrder++
-		c.strayReplies += count(r.Number > c.Sent)
+		c.strayReplies += count(isStray)
 		return
 	}
 
@@ -58,7 +60,8 @@ func (c *client) countReply(r reply, now time.Time) {
 	}
 	c.longestWait = max(c.longestWait, now.Sub(c.sendTimes[0]))
 	c.RepliesLost += r.Number - c.answered - 1
-	c.sendTimes, c.answered = c.sendTimes[r.Number-c.answered:], r.Number
+	c.sendTimes = c.sendTimes[r.Number-c.answered:]
+	c.answered = r.Number
 }
 
 func (c *client) countDisconnect() {
@@ -81,7 +84,8 @@ func (c *client) finalCounts() Counts {
 		out.RepliesLostWithoutGap = c.RepliesLost
 	}
 
-	handled, highest := map[int]bool{}, 0
+	handled := map[int]bool{}
+	highest := 0
 	for _, s := range c.latest.Handled {
 		for number := s.First; number <= s.Last; number++ {
 			if handled[number] {
@@ -89,7 +93,8 @@ func (c *client) finalCounts() Counts {
 			} else if number < highest {
 				out.OutOfOrder++
 			}
-			handled[number], highest = true, max(highest, number)
+			handled[number] = true
+			highest = max(highest, number)
 		}
 	}
 	out.Lost = highest - len(handled)
@@ -126,7 +131,8 @@ func (cl *cluster) startClients(ctx context.Context) error {
 }
 
 func (cl *cluster) startClient(ctx context.Context, id int, cfg sdk.ClientConfig) error {
-	c, nodeByAddr := &client{room: cfg.Room}, map[string]*node{}
+	c := &client{room: cfg.Room}
+	nodeByAddr := map[string]*node{}
 	cl.withLock(func() { cl.clients = append(cl.clients, c) })
 	for i := range nodeCount {
 		n := cl.nodes[(id+i)%nodeCount]

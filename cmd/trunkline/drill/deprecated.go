@@ -105,7 +105,8 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 		cl.eachClient(func(c *client) { watched[c].before.Sent = c.Sent })
 
 		look := func(c *client) {
-			w, seconds := watched[c], time.Since(cl.killedAt).Seconds()
+			w := watched[c]
+			seconds := time.Since(cl.killedAt).Seconds()
 			w.after = *c
 			if c.node != w.before.node {
 				w.reconnected = cmp.Or(w.reconnected, seconds)
@@ -128,8 +129,12 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 func roomsOf(v victim, clients []*watchedClient) map[string]*watchedClient {
 	rooms := map[string]*watchedClient{}
 	for _, c := range clients {
+		if !slices.Contains(v.backends, c.before.latest.Backend) {
+			continue
+		}
 		first := rooms[c.before.room]
-		if slices.Contains(v.backends, c.before.latest.Backend) && (first == nil || first.answered == 0 || 0 < c.answered && c.answered < first.answered) {
+		hasAnswer := first != nil && first.answered != 0
+		if !hasAnswer || 0 < c.answered && c.answered < first.answered {
 			rooms[c.before.room] = c
 		}
 	}
@@ -153,7 +158,8 @@ func describeNodeDeath(v victim, clients []*watchedClient) nodeDeath {
 			d.Clients++
 			d.Reconnects += count(c.reconnected > 0)
 			d.Unanswered += count(c.answered == 0)
-			d.Reconnected, d.Answered = max(d.Reconnected, c.reconnected), max(d.Answered, c.answered)
+			d.Reconnected = max(d.Reconnected, c.reconnected)
+			d.Answered = max(d.Answered, c.answered)
 		}
 	}
 

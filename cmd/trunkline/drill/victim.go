@@ -55,7 +55,9 @@ func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) 
 			}
 		}
 		leads := n.name == raft.Leader
-		if role == killOwnerNode && slices.Contains(v.backends, backend) || role == killLeader && leads || role == killClientNode && !leads && v.backends == nil {
+		owns := slices.Contains(v.backends, backend)
+		hasOnlyClients := !leads && v.backends == nil
+		if role == killOwnerNode && owns || role == killLeader && leads || role == killClientNode && hasOnlyClients {
 			return v, nil
 		}
 	}
@@ -105,7 +107,8 @@ func (cl *cluster) kill(ctx context.Context, role string) error {
 }
 
 func (cl *cluster) killAndAwaitReplies(ctx context.Context, p *subprocess.Process) error {
-	disconnects, sent := 0, map[*client]int{}
+	disconnects := 0
+	sent := map[*client]int{}
 	cl.eachClient(func(c *client) { disconnects -= c.Disconnects })
 	start := time.Now()
 	cl.withLock(func() { cl.killedAt = start })

@@ -20,11 +20,14 @@ import (
 const (
 	sampleInterval = 500 * time.Millisecond
 	// A burst is over when calmIntervals consecutive intervals each allocate less than 1/calmDivisor of the busiest interval.
-	calmIntervals, calmDivisor = 2, 8
+	calmIntervals = 2
+	calmDivisor   = 8
 	// A collection is worthwhile if memory has grown by at least minGrowth bytes, and by at least 1/growthDivisor of its former size.
-	minGrowth, growthDivisor = 4 << 20, 4
+	minGrowth     = 4 << 20
+	growthDivisor = 4
 	// In the long run, releases are as rare as the collections that the runtime forces on an idle process.
-	releaseInterval, releasesInARow = 2 * time.Minute, 3
+	releaseInterval = 2 * time.Minute
+	releasesInARow  = 3
 )
 
 // Run releases memory after each burst until ctx ends. It returns at once if GOGC is set, because the operator has then chosen

@@ -52,7 +52,8 @@ func retry[T any](ctx context.Context, call func(context.Context) (T, error)) (T
 		result, err := call(callCtx)
 		cancel()
 		failure, answered := errors.AsType[*admin.Failure](err)
-		if err == nil || answered && failure.Status < http.StatusInternalServerError || time.Now().After(deadline) {
+		isRefused := answered && failure.Status < http.StatusInternalServerError
+		if err == nil || isRefused || time.Now().After(deadline) {
 			return result, err
 		}
 

@@ -72,7 +72,8 @@ func newJudge(c *cluster, f *fleet, cfg Config) *judge {
 func (j *judge) isFailing(room admin.Room) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.excused[room.Room] || j.tolerated[room.Room] || room.Crash != nil && room.Crash.Action == "quarantined"
+	isQuarantined := room.Crash != nil && room.Crash.Action == "quarantined"
+	return j.excused[room.Room] || j.tolerated[room.Room] || isQuarantined
 }
 
 // wasFailing reports whether a room has been excused, because it was already failing on the old backends.
@@ -169,7 +170,8 @@ func (j *judge) knownFailures(why admin.RoomExplanation, movedIn uint64) (handle
 		j.noteSurvivedErrors(why)
 	}
 	for _, a := range why.Assignments {
-		if j.fleet.isWitness(a.Backend, a.BackendName) && (movedIn == 0 || a.Epoch < movedIn) && j.isRecent(a.FailedHandler, a.FailedAt) {
+		isBeforeMove := movedIn == 0 || a.Epoch < movedIn
+		if j.fleet.isWitness(a.Backend, a.BackendName) && isBeforeMove && j.isRecent(a.FailedHandler, a.FailedAt) {
 			handlers = append(handlers, a.FailedHandler)
 		}
 	}

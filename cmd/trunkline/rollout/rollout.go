@@ -210,7 +210,8 @@ func (r *rollout) moveRunningRooms(ctx context.Context) error {
 			return err
 		}
 		hasPassed = r.trials.countPassed() > before
-		early, waiting = nil, waiting[count:]
+		early = nil
+		waiting = waiting[count:]
 	}
 
 	if len(waiting) > 0 {

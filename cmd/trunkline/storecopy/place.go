@@ -18,7 +18,8 @@ import (
 
 // The folder "store" holds the store's ID, and the marks: small files that record how far a copy has got.
 const (
-	storeFolder, idFile = "store", "id"
+	storeFolder = "store"
+	idFile      = "id"
 
 	copyOfFile   = "copy-of"       // in a target: the ID of the original
 	completeFile = "copy-complete" // in a target that has had all rooms once
@@ -74,7 +75,10 @@ func (p *place) hasMoved(ctx context.Context) bool {
 
 // isOpen reports whether the place is a store for backends. Such a store may have lost its ID to a clean-up.
 func (p *place) isOpen() bool {
-	return !p.has(movedFile) && (p.id != 0 || !p.has(idFile) && !p.has(copyOfFile))
+	if p.has(movedFile) {
+		return false
+	}
+	return p.id != 0 || !p.has(idFile) && !p.has(copyOfFile)
 }
 
 func (p *place) isClosed() bool { return strings.HasPrefix(p.marks[idFile], closedPrefix) }

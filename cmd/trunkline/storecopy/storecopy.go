@@ -77,7 +77,8 @@ func (e SourceError) Unwrap() error { return e.error }
 
 // Run makes the copy. After an error, another Run continues it.
 func (c Copy) Run(ctx context.Context) (Result, error) {
-	source, target := &place{Bucket: c.Source, role: "source"}, &place{Bucket: c.Target, role: "target"}
+	source := &place{Bucket: c.Source, role: "source"}
+	target := &place{Bucket: c.Target, role: "target"}
 	ids, err := source.rooms(ctx)
 	if err != nil && !source.hasMoved(ctx) { // an interrupted move may leave an empty store without store/id
 		return Result{}, SourceError{err}
@@ -127,7 +128,8 @@ func (c Copy) isCopied(source, target *place) bool {
 	if c.Mode != Move {
 		return isOpening
 	}
-	return source.has(movedFile) && (isOpening || target.id != 0 && target.id == source.origin() && !target.has(movedFile))
+	hasOpened := target.id != 0 && target.id == source.origin() && !target.has(movedFile)
+	return source.has(movedFile) && (isOpening || hasOpened)
 }
 
 // fill copies the rooms into a claimed target. A move copies them once before it closes the source, so that a faulty target or a
