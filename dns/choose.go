@@ -206,7 +206,8 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 		}
 		addReason("%s", why)
 		if nodes := p.regions[region]; len(nodes) > 0 {
-			c.region, c.nodes, c.by = region, nodes, reason(i)
+			c.region, c.nodes = region, nodes
+			c.by = reason(i)
 			return c
 		}
 		addReason("no node of region %s is ready", region)
@@ -217,12 +218,14 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 		c.scopeBits = max(c.scopeBits, length)
 		if ok {
 			addReason("--geo-db: region %s is nearest, %.0f km away", region, km)
-			c.region, c.nodes, c.by = region, p.regions[region], byLocation
+			c.region, c.nodes = region, p.regions[region]
+			c.by = byLocation
 			return c
 		}
 	}
 
-	c.region, c.nodes, c.by = p.nearestRegion, p.regions[p.nearestRegion], byQueriedNode
+	c.region, c.nodes = p.nearestRegion, p.regions[p.nearestRegion]
+	c.by = byQueriedNode
 	addReason("no other rule has chosen a ready region: region %s is nearest to %s, which received the query", p.nearestRegion, s.cfg.Node)
 	return c
 }

@@ -21,7 +21,8 @@ const (
 	serverCookieSize = 16
 	// A cookie is valid for an hour. Timestamps up to five minutes in the future are accepted, to allow for clock skew
 	// between nodes.
-	maxCookieAge, maxClockSkew = time.Hour, 5 * time.Minute
+	maxCookieAge = time.Hour
+	maxClockSkew = 5 * time.Minute
 )
 
 func newCookieSigner(secret [32]byte) cookieSigner {
@@ -36,7 +37,8 @@ func newCookieSigner(secret [32]byte) cookieSigner {
 // recently issued the cookie to this source address. ok is false if the cookie is malformed.
 func (c cookieSigner) verifyAndRenew(received string, from netip.Addr, now time.Time) (cookie string, verified, ok bool) {
 	b, err := hex.DecodeString(received)
-	if err != nil || len(b) != clientCookieSize && (len(b) < 2*clientCookieSize || len(b) > 40) {
+	hasValidSize := len(b) == clientCookieSize || len(b) >= 2*clientCookieSize && len(b) <= 40
+	if err != nil || !hasValidSize {
 		return "", false, false
 	}
 

@@ -37,7 +37,8 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 
 	q := query{question: msg.Question[0], answer: new(dns.Msg), maxSize: dns.MinMsgSize}
 	q.from, q.tcp = sourceAddr(w.RemoteAddr())
-	q.client, q.validated = q.from, q.tcp
+	q.client = q.from
+	q.validated = q.tcp
 	q.answer.SetReply(msg)
 	q.answer.Compress = true
 	q.answer.Rcode = s.readOptions(&q, msg)
@@ -95,7 +96,8 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 		return dns.RcodeBadVers
 	}
 
-	reply, hasCookie := q.answer.IsEdns0(), false
+	reply := q.answer.IsEdns0()
+	hasCookie := false
 	for _, o := range opt.Option {
 		switch o := o.(type) {
 		case *dns.EDNS0_SUBNET:
@@ -130,7 +132,9 @@ func parseClientSubnet(o *dns.EDNS0_SUBNET) (netip.Prefix, bool) {
 		return netip.Prefix{}, true
 	}
 	addr, ok := netip.AddrFromSlice(o.Address)
-	if addr = addr.Unmap(); !ok || o.SourceScope != 0 || (o.Family == 1) != addr.Is4() || int(o.SourceNetmask) > addr.BitLen() {
+	addr = addr.Unmap()
+	fitsFamily := (o.Family == 1) == addr.Is4()
+	if !ok || o.SourceScope != 0 || !fitsFamily || int(o.SourceNetmask) > addr.BitLen() {
 		return netip.Prefix{}, false
 	}
 	p := netip.PrefixFrom(addr, int(o.SourceNetmask))

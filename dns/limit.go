@@ -30,7 +30,8 @@ type limiter struct {
 func (l *limiter) allow(from netip.Addr, now time.Time) bool {
 	const each = int64(time.Second / answersPerSecond)
 	network := ratelimit.Network(from, 24, 56)
-	due, at := &l.refilledAt[maphash.Comparable(hashSeed, network)%limiterBuckets], now.UnixNano()
+	due := &l.refilledAt[maphash.Comparable(hashSeed, network)%limiterBuckets]
+	at := now.UnixNano()
 	for {
 		was := due.Load()
 		next := max(was, at) + each

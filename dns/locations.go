@@ -125,7 +125,9 @@ func (l *Locations) nearestRegion(addr netip.Addr, places map[string]coordinates
 		if !known {
 			continue
 		}
-		if d := at.distance(to); !ok || d < km || d == km && name < region {
+		d := at.distance(to)
+		isBetter := d < km || d == km && name < region
+		if !ok || isBetter {
 			region, km, ok = name, d, true
 		}
 	}

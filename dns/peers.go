@@ -50,17 +50,20 @@ func (p *Peers) StartProbes(peers []Peer, nameServer bool, turn int) (due []Peer
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	regions, owing := map[string][]string{}, map[string]bool{}
+	regions := map[string][]string{}
+	owing := map[string]bool{}
 	for _, peer := range peers {
 		regions[peer.Region] = append(regions[peer.Region], peer.Name)
 		owing[peer.Region] = owing[peer.Region] || !p.reports[peer.Name].owedSince.IsZero()
 	}
 
 	for _, peer := range peers {
-		r, region := p.reports[peer.Name], regions[peer.Region]
+		r := p.reports[peer.Name]
+		region := regions[peer.Region]
 		watched := nameServer && (owing[peer.Region] || region[turn%len(region)] == peer.Name)
 		if watched || r.start != peer.Start || !r.owedSince.IsZero() || time.Since(p.usedAt) < useTimeout {
-			if due = append(due, peer); r.owedSince.IsZero() {
+			due = append(due, peer)
+			if r.owedSince.IsZero() {
 				r.owedSince = time.Now()
 				p.store(peer.Name, r)
 			}

@@ -112,7 +112,8 @@ func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
 }
 
 func (s *Server) serve(ctx context.Context, server *dns.Server) error {
-	started, ended := make(chan struct{}), make(chan error, 1)
+	started := make(chan struct{})
+	ended := make(chan error, 1)
 	server.Handler = s
 	server.MsgAcceptFunc = filterMessage
 	server.NotifyStartedFunc = func() { close(started) }

@@ -57,7 +57,8 @@ func (s *Server) nameServers(nodes []Node) (list []NameServer) {
 	}
 
 	var serving []*Node
-	turn, perRegion := map[*Node]int{}, map[string]int{} // sorting by turn orders the nodes round-robin by region
+	turn := map[*Node]int{} // sorting by turn orders the nodes round-robin by region
+	perRegion := map[string]int{}
 	for i := range nodes {
 		if n := &nodes[i]; n.ServesDNS && len(n.addrs()) > 0 {
 			serving = append(serving, n)

@@ -101,7 +101,8 @@ func (m *Map) SetNodes(nodes []Node) {
 			c = &nodeSamples{networks: map[network]sample{}}
 			m.samples[n.Name] = c
 		}
-		c.region, c.lastSeen = n.Region, now
+		c.region = n.Region
+		c.lastSeen = now
 		ready[n.Region] = ready[n.Region] || n.Ready
 	}
 	m.recordRegionRTTs(nodes)
@@ -117,7 +118,9 @@ func (m *Map) SetNodes(nodes []Node) {
 // recordRegionRTTs records the round trips to other nodes. Only the smallest round trip to a region is used, so it skips any that is not
 // clearly smaller than the known one. Otherwise the jitter of an idle cluster would keep producing measurements for the peers.
 func (m *Map) recordRegionRTTs(nodes []Node) {
-	own, hour, best := m.samples[m.node], m.currentHour(), map[string]time.Duration{}
+	own := m.samples[m.node]
+	hour := m.currentHour()
+	best := map[string]time.Duration{}
 	for _, n := range nodes {
 		s, ok := own.networks[networkOfNode(n.Name)]
 		if rtt := time.Duration(s.rtt) * rttUnit; ok && hour-s.hour < replaceAfterHours {
@@ -126,7 +129,9 @@ func (m *Map) recordRegionRTTs(nodes []Node) {
 	}
 
 	for _, n := range nodes {
-		if old, ok := best[n.Region]; n.Region != own.region && n.RTT > 0 && (!ok || n.RTT < old-old/20-time.Millisecond) {
+		old, ok := best[n.Region]
+		isClearlySmaller := !ok || n.RTT < old-old/20-time.Millisecond
+		if n.Region != own.region && n.RTT > 0 && isClearlySmaller {
 			best[n.Region] = n.RTT
 			m.record(networkOfNode(n.Name), n.RTT)
 		}

@@ -62,7 +62,8 @@ func (l Log) Write(node string, data []byte) error {
 
 	m := l.Map
 	m.mu.Lock()
-	c, origin := m.samples[node], binary.BigEndian.Uint64(data)
+	c := m.samples[node]
+	origin := binary.BigEndian.Uint64(data)
 	if c != nil && c.origin != origin {
 		c.origin, c.nextSeq = origin, 0
 	}

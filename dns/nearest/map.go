@@ -56,7 +56,10 @@ func networkOfNode(name string) network {
 
 func (n network) valid() bool {
 	of := n >> familyShift
-	return of >= familyIPv4 && of <= familyNode && n&(1<<familyShift-1) <= prefixMask && (of != familyIPv4 || n&prefixMask < 1<<networkBits4)
+	isKnownFamily := of >= familyIPv4 && of <= familyNode
+	fitsMask := n&(1<<familyShift-1) <= prefixMask
+	fitsFamily := of != familyIPv4 || n&prefixMask < 1<<networkBits4
+	return isKnownFamily && fitsMask && fitsFamily
 }
 
 type sample struct {

@@ -95,7 +95,9 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	defer m.mu.RUnlock()
 
 	var buf [16]uint16
-	hour, rtts, how := m.currentHour(), buf[:0], "measured"
+	hour := m.currentHour()
+	rtts := buf[:0]
+	how := "measured"
 	for i := range m.regions {
 		rtts = append(rtts, m.regions[i].measuredRTT(n, hour))
 	}
@@ -126,7 +128,8 @@ func (m *Map) estimateRTTs(n network, measured []uint16, hour uint16) (all []uin
 	for i, rtt := range measured {
 		if rtt == unknownRTT {
 			median, found := m.regions[i].blockMedian(n, hour)
-			rtt, hasSamples = median, hasSamples || found
+			rtt = median
+			hasSamples = hasSamples || found
 		} else {
 			hasSamples = true
 		}
@@ -152,7 +155,8 @@ func (m *Map) bestRegion(rtts, measured []uint16) (best int, certain bool) {
 			rtt = least
 		}
 		if rtt < nearest {
-			best, nearest, certain = i, rtt, !uncertain
+			best, nearest = i, rtt
+			certain = !uncertain
 		}
 	}
 	return best, certain
