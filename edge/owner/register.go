@@ -107,7 +107,10 @@ func (r *registrar) authenticate(reg *tunnel.Registration) (app wire.AppID, refu
 	if listed, ok := table.AppBySecret(hash); ok { // the backend sent an additional secret without the app's ID
 		return listed, ""
 	}
-	if _, exists := table.App(app); r.env.Config.OpenApps && secret != "" && (exists || !reg.ExistingApp) {
+
+	_, exists := table.App(app)
+	admitsUnlisted := r.env.Config.OpenApps && secret != ""
+	if admitsUnlisted && (exists || !reg.ExistingApp) {
 		return app, ""
 	}
 	return app, refusedApp

@@ -47,7 +47,8 @@ func (s *HostedSession) mayOpenExchange() bool {
 	if !s.info.Kind.IsRequest() {
 		return true
 	}
-	return !h.backend.shuttingDown.Load() && !h.tunnel.stopper.pausesRequests() && h.requestPauses.Load() == 0 && !s.awaitsLoadByID()
+	takesRequests := !h.backend.shuttingDown.Load() && !h.tunnel.stopper.pausesRequests() && h.requestPauses.Load() == 0
+	return takesRequests && !s.awaitsLoadByID()
 }
 
 // openWaitingRequests opens the requests that mayOpenExchange has kept back, unless they must still wait.

@@ -85,9 +85,14 @@ func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, denial *room.Denia
 // clients who come next get the denial.
 func (k *rowKeeper) removeUnknownRoom(key room.Key, epoch wire.Epoch, denial room.Denial) {
 	k.rooms.Update(key, func(r *room.Room) {
-		if h := hostedRoomOf(r); r.Frozen() || k.rooms.Row(key).Epoch != epoch || h != nil && len(h.sessions) > 0 {
+		h := hostedRoomOf(r)
+		if r.Frozen() || k.rooms.Row(key).Epoch != epoch {
 			return
 		}
+		if h != nil && len(h.sessions) > 0 {
+			return
+		}
+
 		k.rooms.Deny(key, denial)
 		k.removeRow(r, epoch, &denial)
 	})
@@ -108,7 +113,8 @@ func (k *rowKeeper) sweep() {
 	for _, key := range k.takeExpired(time.Now()) {
 		k.rooms.Update(key, func(r *room.Room) {
 			row := k.rooms.Row(key)
-			if row.Tentative && !k.deps.Remote.IsPeer(row.Node) && r.Hosted == nil && !r.HasClients() && !r.Frozen() {
+			isUnused := r.Hosted == nil && !r.HasClients() && !r.Frozen()
+			if row.Tentative && !k.deps.Remote.IsPeer(row.Node) && isUnused {
 				k.removeRow(r, row.Epoch, nil)
 			}
 		})

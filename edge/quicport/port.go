@@ -129,7 +129,8 @@ func New(cfg Config, d Deps) (*Port, error) {
 func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	defer func() { _ = socket.Close() }()
 
-	token, reset := quic.TokenGeneratorKey(p.cfg.TokenKey), p.resetKey(socket.LocalAddr())
+	token := quic.TokenGeneratorKey(p.cfg.TokenKey)
+	reset := p.resetKey(socket.LocalAddr())
 	transport := &quic.Transport{
 		Conn: socket, TokenGeneratorKey: &token, StatelessResetKey: &reset,
 		VerifySourceAddress: p.needsRetry, ConnContext: p.reserveHandshake,

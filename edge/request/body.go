@@ -148,7 +148,9 @@ func (b *body) framing(streams bool) (lines wire.Headers) {
 // invite sends status 100 if the client waits for it. net/http would send it on the first read, but that could collide with an interim
 // response.
 func (b *body) invite() {
-	if r := b.request; !b.invited && !b.done.Load() && r.http.Header["Expect"] != nil && r.http.ProtoAtLeast(1, 1) {
+	r := b.request
+	mayInvite := !b.invited && !b.done.Load()
+	if mayInvite && r.http.Header["Expect"] != nil && r.http.ProtoAtLeast(1, 1) {
 		r.w.WriteHeader(http.StatusContinue)
 	}
 	b.invited = true

@@ -58,7 +58,9 @@ func (s *response) relay() (complete bool, why *entrance.Refusal) {
 		queue, ended := s.in.take()
 		ok := s.write(queue)
 		s.in.recycle(queue)
-		if ok && (s.next == partNone || s.next != partHead && ended != nil && ended.Code == wire.CodeNormal && s.left <= 0) {
+		endedNormally := ended != nil && ended.Code == wire.CodeNormal
+		isBodyComplete := s.next != partHead && endedNormally && s.left <= 0
+		if ok && (s.next == partNone || isBodyComplete) {
 			return true, nil
 		}
 

@@ -136,7 +136,8 @@ func (b *Batch) splitOutputs() (inline, later []*Output) {
 // spreadsOverClients reports whether the backend is sending to the users of a large room one by one, as Hathora's backends do
 // for a broadcast. That starts with a long batch in which most clients have a single message.
 func (b *Batch) spreadsOverClients() bool {
-	return b.messages > longBatchMessages && b.bytes > longBatchBytes && (b.background != nil || b.messages < 2*len(b.outputs))
+	isLong := b.messages > longBatchMessages && b.bytes > longBatchBytes
+	return isLong && (b.background != nil || b.messages < 2*len(b.outputs))
 }
 
 // limitReadAhead blocks until the background flushes finish, if the batch has reached MaxReadAhead or maxTotalReadAhead since they

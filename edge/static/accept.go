@@ -19,7 +19,8 @@ func isNavigation(r *http.Request, target string) bool {
 	case accepts(accept, "text/html"):
 		return true
 	}
-	return (accept == "" || accept == "*/*") && r.Header.Get("Sec-Fetch-Dest") == "" && path.Ext(target) == ""
+	acceptsAnything := accept == "" || accept == "*/*"
+	return acceptsAnything && r.Header.Get("Sec-Fetch-Dest") == "" && path.Ext(target) == ""
 }
 
 // asksForPage reports whether a request comes from a browser's address bar or from a link. Over plain HTTP, only Accept reveals that.

@@ -135,7 +135,8 @@ func (d folder) spell(name string) string {
 
 // leadsToHidden follows the links in a name that os.Root has opened, and reports whether they end at a hidden file.
 func (d folder) leadsToHidden(name string) bool {
-	resolved, pending := "", strings.Split(name, "/")
+	resolved := ""
+	pending := strings.Split(name, "/")
 	for links := 0; len(pending) > 0; {
 		next := path.Join(resolved, pending[0])
 		pending = pending[1:]

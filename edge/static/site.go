@@ -94,7 +94,10 @@ func (s *Site) hasAnswer(r *http.Request, target string) bool {
 	if dir.has(name) {
 		return true
 	}
-	return asksForPage(r) && (dir.has(path.Join(name, indexFile)) || isNavigation(r, target) && dir.has(indexFile))
+	if !asksForPage(r) {
+		return false
+	}
+	return dir.has(path.Join(name, indexFile)) || isNavigation(r, target) && dir.has(indexFile)
 }
 
 // ServeHTTP answers a request that Serves has accepted.

@@ -94,7 +94,8 @@ func (l *listener) handshake(ctx context.Context, from *path, packets <-chan []b
 // establish negotiates a connection and registers it. It sends the node's last flight only after the registration, so that the client's
 // first data finds the connection.
 func (l *listener) establish(ctx context.Context, from *path, packets <-chan []byte) (s *Stream, err error) {
-	began, id := time.Now(), dtls.RandomCIDGenerator(idSize)()
+	began := time.Now()
+	id := dtls.RandomCIDGenerator(idSize)()
 	server, err := dtls.DetachedServer(from, l.dtlsOptions(id)...)
 	if err != nil {
 		return nil, err

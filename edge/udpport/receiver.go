@@ -60,7 +60,8 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 		r.outOfOrder = slices.Replace(r.outOfOrder, first, last, s)
 		return false
 	}
-	r.next, r.outOfOrder = s.to, slices.Delete(r.outOfOrder, first, last)
+	r.next = s.to
+	r.outOfOrder = slices.Delete(r.outOfOrder, first, last)
 	return ordered
 }
 

@@ -51,7 +51,8 @@ func (s *sender) enqueue(p []byte, now time.Time) int {
 		return 0
 	}
 	if len(s.buf) == 0 {
-		s.waitingSince, s.retransmitAt = now, now.Add(s.retransmitTimeout())
+		s.waitingSince = now
+		s.retransmitAt = now.Add(s.retransmitTimeout())
 	}
 	s.buf = append(memory.Grow(s.buf, n), p[:n]...)
 	return n
@@ -95,18 +96,25 @@ func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 		s.updateRTT(now.Sub(s.sampleStart))
 	}
 
-	got, full := int(n-s.acked), len(s.buf) > s.window-maxSegmentSize
+	got := int(n - s.acked)
+	full := len(s.buf) > s.window-maxSegmentSize
 	s.buf = s.buf[:copy(s.buf, s.buf[got:])]
 	if len(s.buf) == 0 {
 		memory.ReturnBuffer(s.buf)
 		s.buf = nil
 	}
-	s.acked, s.next = n, max(s.next, n)
-	s.duplicateAckCount, s.timeouts, s.waitingSince, s.retransmitAt = 0, 0, now, now.Add(s.retransmitTimeout())
+
+	s.acked = n
+	s.next = max(s.next, n)
+	s.waitingSince = now
+	s.retransmitAt = now.Add(s.retransmitTimeout())
+	s.duplicateAckCount = 0
+	s.timeouts = 0
 
 	switch {
 	case s.recoveryEnd > 0 && n >= s.recoveryEnd:
-		s.recoveryEnd, s.window = 0, s.threshold
+		s.recoveryEnd = 0
+		s.window = s.threshold
 	case s.window < s.threshold && (full || s.recoveryEnd > 0):
 		s.window = min(s.window+got, s.threshold, s.windowLimit)
 	case full:
@@ -120,8 +128,11 @@ func (s *sender) onPacketLoss(now time.Time) {
 	if s.recoveryEnd == 0 {
 		s.threshold = max(s.window/2, 2*maxSegmentSize)
 	}
-	s.recoveryEnd, s.window = s.sent, maxSegmentSize
-	s.next, s.duplicateAckCount, s.sampleStart = s.acked, 0, time.Time{} // retransmissions give no RTT sample
+	s.recoveryEnd = s.sent
+	s.window = maxSegmentSize
+	s.next = s.acked
+	s.duplicateAckCount = 0
+	s.sampleStart = time.Time{} // retransmissions give no RTT sample
 	s.retransmitAt = now.Add(s.retransmitTimeout())
 }
 

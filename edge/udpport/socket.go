@@ -34,7 +34,8 @@ type batchConn interface {
 func newBatchConn(socket net.PacketConn) batchConn {
 	udp, ok := socket.(*net.UDPConn)
 	if ok {
-		_, _ = udp.SetReadBuffer(kernelBufferSize), udp.SetWriteBuffer(kernelBufferSize) // best effort
+		_ = udp.SetReadBuffer(kernelBufferSize) // best effort
+		_ = udp.SetWriteBuffer(kernelBufferSize)
 	}
 	if ok && runtime.GOOS == "linux" {
 		reportDestinations(udp)
