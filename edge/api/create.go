@@ -198,7 +198,8 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if err := json.Unmarshal(body, &in); err != nil {
 		return problemJSON
 	}
-	if in.Visibility != "private" && in.Visibility != "public" && in.Visibility != "local" || !validRegion(in.Region) {
+	isKnownVisibility := in.Visibility == "private" || in.Visibility == "public" || in.Visibility == "local"
+	if !isKnownVisibility || !validRegion(in.Region) {
 		return problemVisibility
 	}
 	if len(in.InitialConfig) > limit.bytes {

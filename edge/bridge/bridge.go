@@ -167,7 +167,10 @@ func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
 // MayRespond implements owner.Remote. A probe needs a direct connection, so it fails where a third node relays the link.
 func (b *Bridge) MayRespond(ctx context.Context, entry *placement.Backend) bool {
 	alive, err := b.probe(ctx, entry)
-	return err == nil && alive || err != nil && b.Reachable(entry)
+	if err != nil {
+		return b.Reachable(entry)
+	}
+	return alive
 }
 
 func (b *Bridge) probe(ctx context.Context, entry *placement.Backend) (alive bool, err error) {

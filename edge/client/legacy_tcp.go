@@ -74,8 +74,10 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 // readHandshake authenticates the client and records its join request. See transport.read for the meaning of the results.
 func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 	h, n, err := hathora.ParseTCPHandshake(b)
+	hasShortToken := n > 0 && len(h.Token) < hathora.MinToken
+	isTooLong := n == 0 && len(b) > hathora.MaxTCPHandshake
 	switch {
-	case err != nil || n > 0 && len(h.Token) < hathora.MinToken || n == 0 && len(b) > hathora.MaxTCPHandshake:
+	case err != nil || hasShortToken || isTooLong:
 		t.c.closeWithLabel(wire.CodeProtocol, "", "bad_request")
 		return 0, 0, false
 	case n == 0:

@@ -95,8 +95,10 @@ func (p *prelude) serveTCP(ctx context.Context) {
 		return
 	}
 	start := string(b[:len(wire.Magic)])
-	if start == "GET " || start == "POST" || start == "OPTI" || start[:2] == `{"` {
-		p.reportWrongPort() // an HTTP request or a legacy backend's registration
+	isHTTP := start == "GET " || start == "POST" || start == "OPTI"
+	isLegacyRegistration := start[:2] == `{"`
+	if isHTTP || isLegacyRegistration {
+		p.reportWrongPort()
 	}
 
 	hs := &handshake{prelude: p}

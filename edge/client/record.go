@@ -188,7 +188,9 @@ func (c *client) cause() Cause {
 // scans and latency probes.
 func (c *client) recordDisconnect() {
 	rejected := c.session == nil
-	if label := c.closeReasonLabel(); rejected && (label == "silent" || label == "bad_request" || label == labelClient) {
+	label := c.closeReasonLabel()
+	neverAsked := rejected && (label == "silent" || label == "bad_request" || label == labelClient)
+	if neverAsked {
 		return
 	}
 

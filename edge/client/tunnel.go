@@ -78,7 +78,8 @@ func (u *upgradeRouter) passToTunnels(remote net.Addr) {
 func (u *upgradeRouter) protectsSecret() bool {
 	plainFrom := u.srv.cfg.PlainFrom
 	scheme := forwardedScheme(&u.head)
-	if u.srv.addresses.IsProxy(u.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, u.addr) {
+	isPlainScheme := scheme == "http" || scheme == "ws"
+	if u.srv.addresses.IsProxy(u.peerAddr()) && isPlainScheme && !ratelimit.Contains(plainFrom, u.addr) {
 		return false
 	}
 	return u.nc != net.Conn(u.pc) || ratelimit.Contains(plainFrom, u.peerAddr())

@@ -122,7 +122,8 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	}
 
 	version, inQuery := c.requiredVersion()
-	c.BackendVersion, c.VersionInQuery = strings.Clone(version), inQuery
+	c.BackendVersion = strings.Clone(version)
+	c.VersionInQuery = inQuery
 	if len(version) > wire.MaxVersionText && !inQuery {
 		return c, LongVersion
 	}
@@ -159,7 +160,8 @@ func (c *Call) takeRoom() (name string, p *Problem) {
 		return name, nil
 	}
 
-	r, ambiguous := c.request, false
+	r := c.request
+	ambiguous := false
 	name, ok := c.Route.Room(c.path, c.query, func(header string) string {
 		if strings.EqualFold(header, "Host") {
 			return r.Host
@@ -209,7 +211,8 @@ func (c *Call) takeURLToken(isForNode func(token string) bool) {
 			c.Token, c.TokenInURL = token, true
 		}
 	}
-	c.query, c.hasQuery = strings.Join(others, "&"), len(others) > 0
+	c.query = strings.Join(others, "&")
+	c.hasQuery = len(others) > 0
 }
 
 // bearerOf returns the token in a value of Authorization, with or without "Bearer", or "" for another scheme.

@@ -90,7 +90,8 @@ func checkTarget(r *http.Request, path string) *Problem {
 func isHost(host string) bool {
 	_, port, _ := strings.Cut(host[strings.LastIndexByte(host, ']')+1:], ":")
 	bracketsFit := strings.HasPrefix(host, "[") || !strings.Contains(host, "]")
-	return len(host) <= maxHost && !strings.ContainsFunc(host, isNotOfHost) && bracketsFit && strings.Trim(port, "0123456789") == ""
+	isPortNumeric := strings.Trim(port, "0123456789") == ""
+	return len(host) <= maxHost && !strings.ContainsFunc(host, isNotOfHost) && bracketsFit && isPortNumeric
 }
 
 func isNotOfHost(c rune) bool {

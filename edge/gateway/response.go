@@ -113,7 +113,8 @@ func addShared(dst http.Header, name string, values []string) {
 func (c *Call) withToken(location string, status uint16) string {
 	target, _, _ := strings.Cut(location, "#")
 	_, query, hasQuery := strings.Cut(target, "?")
-	if status/100 != 3 || target == "" || strings.Contains("&"+query, "&token=") || !c.staysOnSite(target) {
+	isRedirect := status/100 == 3 && target != ""
+	if !isRedirect || strings.Contains("&"+query, "&token=") || !c.staysOnSite(target) {
 		return location
 	}
 	separator := "?"

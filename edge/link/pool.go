@@ -66,7 +66,8 @@ func (ls *lanes) demandChanged() {
 		main.wakeWriter()
 	}
 
-	if ls.pool.nextCheck == nil && (len(ls.active) > 0 || len(ls.list) > 1) && main.endError() == nil {
+	needsReview := len(ls.active) > 0 || len(ls.list) > 1
+	if ls.pool.nextCheck == nil && needsReview && main.endError() == nil {
 		ls.pool.nextCheck = time.AfterFunc(main.links.cfg.Review, ls.review)
 	}
 }

@@ -281,7 +281,9 @@ func (s *stream) isSpare() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isConnecting := s.lane != mainLane && s.conn.current == nil && time.Since(s.conn.downSince) < s.links.cfg.Silence
-	return s.retired.Load() || isConnecting || !s.conn.everConnected() && !s.out.hasQueued() && (s.outgoing || s.lane != mainLane)
+	isUnused := !s.conn.everConnected() && !s.out.hasQueued()
+	isOpenedAhead := isUnused && (s.outgoing || s.lane != mainLane)
+	return s.retired.Load() || isConnecting || isOpenedAhead
 }
 
 func (s *stream) addStatsTo(p *Peer) {

@@ -118,7 +118,9 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 // requestLoad makes the backend load a room that may have no sessions. Any Handled frame does that, even one without a client.
 func (mv *mover) requestLoad(t *Tunnel, key room.Key, epoch wire.Epoch) {
 	mv.rooms.Update(key, func(r *room.Room) { // the room's lock orders the list before the first Open
-		if h := hostedRoomOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.isAssigned(key.ID, epoch) {
+		h := hostedRoomOf(r)
+		isHandedOver := h != nil && h.epoch == epoch && h.handedOver
+		if isHandedOver || r.Frozen() || !t.isAssigned(key.ID, epoch) {
 			return
 		}
 

@@ -149,8 +149,9 @@ func (c *Creations) takeOld() (ended, unfinished []assignment) {
 	for a, e := range c.entries {
 		row := c.rooms.Row(a.Key)
 		isOld := time.Since(e.since) > 2*cfg.AcceptWait+cfg.TentativeTTL
+		isOutdated := !row.Placed() || row.Epoch != a.epoch || row.Gen != e.gen
 		switch {
-		case !row.Placed() || row.Epoch != a.epoch || row.Gen != e.gen || isOld && !e.committed:
+		case isOutdated || isOld && !e.committed:
 			c.remove(a)
 			ended = append(ended, a)
 		case isOld:

@@ -69,7 +69,9 @@ func (c *crashLog) rulesOut(key room.Key, hasLoaded bool) bool {
 	defer c.mu.Unlock()
 	crashes, recent := c.apps.Get(key.App)
 	of, _ := c.rooms.Get(key)
-	return crashes >= maxCrashes && !hasLoaded || recent && of.removed
+	appKeepsCrashing := crashes >= maxCrashes && !hasLoaded
+	roomWasRemoved := recent && of.removed
+	return appKeepsCrashing || roomWasRemoved
 }
 
 // add counts a crash, and returns the app's count.
