@@ -180,7 +180,8 @@ func (c *Conn) CloseWrite() error {
 // Close interrupts reads and writes at once. It closes the wrapped connection after the data in flight has been delivered.
 func (c *Conn) Close() error {
 	c.mu.Lock()
-	r, wasClosed := c.relay.Load(), c.closed
+	r := c.relay.Load()
+	wasClosed := c.closed
 	c.closed = true
 	c.mu.Unlock()
 

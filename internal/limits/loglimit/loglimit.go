@@ -58,7 +58,8 @@ func (l *Limiter) allow(kind, key string) (suppressed int, ok bool) {
 		l.kinds[kind] = map[string]keyState{}
 	}
 
-	keys, now := l.kinds[kind], time.Now()
+	keys := l.kinds[kind]
+	now := time.Now()
 	state := keys[key]
 	if now.Before(state.next) {
 		keys[key] = keyState{state.next, state.suppressed + 1}

@@ -38,7 +38,8 @@ func (u *usage) isSlight() bool {
 	}
 
 	first, last := u.samples[0], u.samples[len(u.samples)-1]
-	used, slight := float64(last.used-first.used), slightShare*float64(last.at.Sub(first.at))
+	used := float64(last.used - first.used)
+	slight := slightShare * float64(last.at.Sub(first.at))
 	if last.used == 0 || used >= slight {
 		return false
 	}

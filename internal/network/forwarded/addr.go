@@ -8,7 +8,9 @@ import (
 // ClientAddr returns the client's address from X-Forwarded-For, or else from Forwarded (RFC 7239). Each proxy
 // appends its peer's address, so the last untrusted address is the client. Earlier entries may be forged.
 func ClientAddr(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, forwarded []string) netip.Addr {
-	lines, split, element := xForwardedFor, strings.Split, strings.TrimSpace
+	lines := xForwardedFor
+	split := strings.Split
+	element := strings.TrimSpace
 	if len(lines) == 0 {
 		lines = forwarded
 		split = splitUnquoted
@@ -53,7 +55,8 @@ func parseAddr(text string) (netip.Addr, bool) {
 // splitUnquoted splits text at separators outside quotes. Clients may control quoted values, so splitting inside quotes
 // would let a client forge its address.
 func splitUnquoted(text, separator string) (parts []string) {
-	quoted, start := false, 0
+	quoted := false
+	start := 0
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"':

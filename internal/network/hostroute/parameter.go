@@ -30,7 +30,10 @@ func isSpellingOf(key, parameter string) bool {
 	key, _, _ = strings.Cut(strings.TrimSpace(key), "\x00")
 	same := func(a, b string) bool { return strings.EqualFold(phpNames.Replace(a), phpNames.Replace(b)) }
 	got, want := bracketParts(key), bracketParts(parameter)
-	return same(key, parameter) || len(want) > 0 && len(got) >= len(want) && slices.EqualFunc(got[:len(want)], want, same)
+	if same(key, parameter) {
+		return true
+	}
+	return len(want) > 0 && len(got) >= len(want) && slices.EqualFunc(got[:len(want)], want, same)
 }
 
 // bracketParts splits filter[doc] into filter and doc.

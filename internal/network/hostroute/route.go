@@ -142,7 +142,8 @@ func parsePathRule(pattern string) (rule, error) {
 
 	for _, s := range segments {
 		isSpecial := func(c rune) bool { return !isVisible(c) || strings.ContainsRune("?#%*{}", c) }
-		if s != roomSegment && s != anySegment && (s == "" || s == "." || s == ".." || strings.ContainsFunc(s, isSpecial)) {
+		isDotOrEmpty := s == "" || s == "." || s == ".."
+		if !isPlaceholder(s) && (isDotOrEmpty || strings.ContainsFunc(s, isSpecial)) {
 			return nil, fmt.Errorf("the segment %q is not {room}, * or plain ASCII text", s)
 		}
 	}

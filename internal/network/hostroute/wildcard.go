@@ -70,7 +70,10 @@ func Takes(host, name string) bool {
 // IsLabel reports whether a name is one lower-case DNS label.
 func IsLabel(name string) bool {
 	isOther := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' }
-	return name != "" && len(name) <= maxLabel && name[0] != '-' && name[len(name)-1] != '-' && !strings.ContainsFunc(name, isOther)
+	if name == "" || len(name) > maxLabel {
+		return false
+	}
+	return name[0] != '-' && name[len(name)-1] != '-' && !strings.ContainsFunc(name, isOther)
 }
 
 // LabelsOf returns the first labels of the hosts at which a browser finds a room, with the more readable one first.

@@ -45,7 +45,8 @@ func NewTransport() *http.Transport {
 	}
 	transport = transport.Clone()
 
-	noProxy, chooseProxy := httpproxy.FromEnvironment().NoProxy, transport.Proxy
+	noProxy := httpproxy.FromEnvironment().NoProxy
+	chooseProxy := transport.Proxy
 	if chooseProxy == nil || !strings.ContainsAny(noProxy, otherSeparators) {
 		return transport
 	}

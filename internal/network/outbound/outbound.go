@@ -115,7 +115,8 @@ func (d *Dialer) throughProxy(ctx context.Context, addr, variable, value string)
 	}
 	// An @ after the host is part of an unescaped password, whose beginning would pass for the host and the port.
 	proxy, err := url.Parse(value)
-	if err != nil || defaultPorts[proxy.Scheme] == "" || proxy.Hostname() == "" || strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") {
+	isProxyURL := err == nil && defaultPorts[proxy.Scheme] != "" && proxy.Hostname() != ""
+	if !isProxyURL || strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") {
 		return nil, fmt.Errorf("invalid %s: use http://HOST:PORT or https://HOST:PORT, with a percent-encoded USER:PASSWORD@ if needed", variable)
 	}
 

@@ -169,7 +169,8 @@ func (r *roomAtCrash) mayBeChance(end End) bool {
 		return !r.hasBlocked(end)
 	}
 
-	ranFor, earlier := end.At.Sub(r.began), time.Duration(r.RunTime)*runTimeUnit
+	ranFor := end.At.Sub(r.began)
+	earlier := time.Duration(r.RunTime) * runTimeUnit
 	return ranFor >= promptly && (ranFor-earlier).Abs() >= ranFor/sameRunTime
 }
 

@@ -150,7 +150,8 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 		} else { // the owner node's copy may be older than a deploy
 			record.Lifted = record.Lifted || old.Lifted
 		}
-		if l.OnCause != nil && isNewCrash && i == 0 && (isFatal || record.Crashes > old.Crashes) {
+		isCause := isNewCrash && i == 0 && (isFatal || record.Crashes > old.Crashes)
+		if l.OnCause != nil && isCause {
 			l.OnCause(report.App, record, isFatal)
 		}
 

@@ -114,7 +114,8 @@ func (r *Record) RefusedUntil() time.Time {
 // IsRefusing reports whether a fatal call currently makes the nodes refuse a join, a request or the whole room.
 func (r *Record) IsRefusing(now time.Time) bool {
 	isJoinOrRequest := func(c Call) bool { return c.hasSource() && !c.IsMessage() }
-	return !r.Lifted && now.Before(r.RefusedUntil()) && (r.Quarantined || slices.ContainsFunc(r.Fatal[:], isJoinOrRequest))
+	isInEffect := !r.Lifted && now.Before(r.RefusedUntil())
+	return isInEffect && (r.Quarantined || slices.ContainsFunc(r.Fatal[:], isJoinOrRequest))
 }
 
 // Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. A backend is exempt only if it is

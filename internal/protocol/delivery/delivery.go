@@ -139,7 +139,8 @@ func (b *ToBackend) Retry() Decision {
 
 // Rewind goes back to message first, and always decides on a Resend. The end of the range is open.
 func (b *ToBackend) Rewind(first uint64) Decision {
-	b.sent, b.state = first-1, rewound
+	b.sent = first - 1
+	b.state = rewound
 	return Decision{Action: Resend, From: first}
 }
 
@@ -273,14 +274,18 @@ func (c *ToClient) Acked(seq uint64) Action {
 // Sequence compares the backend's count with the client's. next is the number of the channel's next message, and the backend can resend
 // from first. The first result tells the client of a loss: None, Gap or Close. The second is None, or a Resend of what the client lacks.
 func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
-	want, mayResend, state := c.Delivered()+1, !c.is(Uncounted), Numbered
+	want := c.Delivered() + 1
+	mayResend := !c.is(Uncounted)
+	state := Numbered
 	sameSession := max(next, want)-min(next, want) < wire.SequenceStride
 
 	c.suspected.Store(false)
 	c.duplicates.Store(0)
 	c.losses &^= InTransit
 	if !sameSession && mayResend { // a new session may already have messages, such as the room's state
-		loss, sameSession, want = c.skipTo(first, false), true, first
+		loss = c.skipTo(first, false)
+		sameSession = true
+		want = first
 	}
 
 	switch {
@@ -290,7 +295,8 @@ func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
 	case sameSession && first <= want && mayResend:
 		then, state = Decision{Resend, want, next}, Repairing
 	default: // the backend cannot resend the missing messages
-		loss, want = c.skipTo(next, sameSession), next
+		loss = c.skipTo(next, sameSession)
+		want = next
 	}
 
 	c.enter(state)
@@ -343,7 +349,8 @@ func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 		}
 		c.suspected.Store(false)
 		c.duplicates.Store(0)
-		c.accepted, mayHaveLost = false, c.client == SDK
+		c.accepted = false
+		mayHaveLost = c.client == SDK
 	}
 
 	if mayHaveLost {

@@ -136,7 +136,8 @@ func (s *Subscription) Outdated(d *Directory) bool {
 
 // Update returns the frame with the current list. It returns nil if the SDK has that list, or has not subscribed.
 func (s *Subscription) Update(d *Directory) *wire.Frame {
-	r, now := s.request.Load(), d.load()
+	r := s.request.Load()
+	now := d.load()
 	if r == nil || r.sent.Swap(now.version) == now.version {
 		return nil
 	}

@@ -92,7 +92,8 @@ func (e *exchange) advance(seq uint64) (sent uint64, wanted bool) {
 
 func (e *exchange) pushAll() error {
 	log := e.topic.log
-	origin, head := log.Origin(), log.Seen(log.Origin())
+	origin := log.Origin()
+	head := log.Seen(log.Origin())
 
 	for sent, wanted := e.advance(0); wanted && sent < head; {
 		page, err := log.Read(Vector{origin: sent}, false)

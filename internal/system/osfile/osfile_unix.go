@@ -49,7 +49,9 @@ func isSharedByRoot(info fs.FileInfo) bool {
 }
 
 func onlyGroupReads(mode fs.FileMode, owner, group, processUser, processGroup int) bool {
-	return owner == 0 && processUser != 0 && (group == processGroup || group == 0) && mode.Perm()&0o237 == 0
+	belongsToRoot := owner == 0 && processUser != 0
+	isTrustedGroup := group == processGroup || group == 0
+	return belongsToRoot && isTrustedGroup && mode.Perm()&0o237 == 0
 }
 
 // Owner returns the IDs of a file's user and group.

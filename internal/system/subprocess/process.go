@@ -43,7 +43,8 @@ func (p *Process) start(cmd *exec.Cmd) (err error) {
 	p.done = make(chan struct{})
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, sysProcAttr())
 	if cmd.Stdin == nil {
-		if p.Stdin, err = cmd.StdinPipe(); err != nil {
+		p.Stdin, err = cmd.StdinPipe()
+		if err != nil {
 			return err
 		}
 	}
