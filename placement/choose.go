@@ -77,7 +77,8 @@ type Inputs struct {
 // RefusedBy. Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool {
-		return !c.Draining && (in.Version == "" || c.Version == in.Version) && in.Needs.AllowsStore(c.Store)
+		hasVersion := in.Version == "" || c.Version == in.Version
+		return !c.Draining && hasVersion && in.Needs.AllowsStore(c.Store)
 	})
 	if len(left) == 0 {
 		return 0, ErrNoBackend

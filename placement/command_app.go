@@ -37,8 +37,10 @@ func (s *SetApp) apply(c *tableState, index uint64) Result {
 
 	c.clearIdle(e)
 	c.listed.remove(e)
-	e.listed, e.version = true, index
-	e.secrets, e.settings = s.Secrets, s.Settings
+	e.listed = true
+	e.version = index
+	e.secrets = s.Secrets
+	e.settings = s.Settings
 	c.listed.add(e)
 	c.recordChange(Change{Kind: AppChanged, App: s.App})
 	return Result{Outcome: Done}
@@ -67,8 +69,16 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	c.clearIdle(e)
 	c.listed.remove(e)
 	e.indexed.Store(false)
-	e.deleting, e.listed, e.secrets, e.settings = true, false, nil, AppSettings{}
-	e.reminders, e.retries, e.resting, e.memos, e.homes = nil, nil, 0, nil, nil
+	e.deleting = true
+	e.listed = false
+	e.secrets = nil
+	e.settings = AppSettings{}
+
+	e.reminders = nil
+	e.retries = nil
+	e.resting = 0
+	e.memos = nil
+	e.homes = nil
 
 	if c.bans.appCounts[d.App] > 0 {
 		c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })

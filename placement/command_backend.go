@@ -95,7 +95,10 @@ func (g *Register) reattach(c *tableState, slot uint32, version string, attempt 
 
 	backend.Gen = max(backend.Gen+1, attempt)
 	backend.Version = cmp.Or(backend.Version, version)
-	backend.Node, backend.Region, backend.Capacity, backend.Login = g.Node, g.Region, g.Capacity, g.Login
+	backend.Node = g.Node
+	backend.Region = g.Region
+	backend.Capacity = g.Capacity
+	backend.Login = g.Login
 	c.backends.set(slot, &backend)
 
 	if g.Node != held.Node {

@@ -10,7 +10,8 @@ func (c *tableState) checkNodeKey(id string, key [32]byte) (NodeInfo, Outcome) {
 	case !known && len(c.nodes) >= maxNodes:
 		return rec, Full
 	case !known:
-		rec.Node, rec.Number = id, uint32(len(c.nodes))+1
+		rec.Node = id
+		rec.Number = uint32(len(c.nodes)) + 1
 	case rec.Revoked, rec.Key != [32]byte{} && rec.Key != key:
 		return rec, Denied
 	}
@@ -39,7 +40,8 @@ func (b *BindNode) apply(c *tableState, _ uint64) Result {
 	}
 	rec, outcome := c.checkNodeKey(b.NodeID, b.Key)
 	if outcome == Denied && !rec.Revoked && !slices.ContainsFunc(c.leases, func(s Lease) bool { return s.Node == b.NodeID }) {
-		rec.Key, outcome = b.Key, Done
+		rec.Key = b.Key
+		outcome = Done
 	}
 	if outcome == Done && rec != c.nodes[b.NodeID] {
 		c.nodes[b.NodeID] = rec
@@ -113,7 +115,8 @@ func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	if !known {
 		return Result{Outcome: Stale}
 	}
-	rec.Key, rec.Revoked = [32]byte{}, false
+	rec.Key = [32]byte{}
+	rec.Revoked = false
 	c.nodes[u.NodeID] = rec
 	c.endNodeLeases(u.NodeID, u.At)
 	return Result{Outcome: Done}

@@ -36,7 +36,8 @@ func (f *Form) apply(c *tableState, _ uint64) Result {
 
 // setIdentity stores the cluster's identity, and derives the seed of the row hash from macKey.
 func (c *tableState) setIdentity(cluster ClusterInfo, macKey [32]byte) {
-	c.cluster, c.macKey = cluster, macKey
+	c.cluster = cluster
+	c.macKey = macKey
 	c.seed = hashSeed{
 		a: binary.LittleEndian.Uint64(macKey[:8]) ^ binary.LittleEndian.Uint64(macKey[16:24]),
 		b: binary.LittleEndian.Uint64(macKey[8:16]) ^ binary.LittleEndian.Uint64(macKey[24:]),
@@ -118,7 +119,8 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 		}
 		ended[s.ID] = true
 		rec := c.nodes[s.Node]
-		rec.Node, rec.Ended = s.Node, max(at, 1)
+		rec.Node = s.Node
+		rec.Ended = max(at, 1)
 		c.nodes[s.Node] = rec
 	}
 
@@ -130,8 +132,9 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 	retired := false
 	for kid, k := range c.keys {
 		if ended[k.Lease] {
-			k.Retired, retired = max(at, 1), true
+			k.Retired = max(at, 1)
 			c.keys[kid] = k
+			retired = true
 		}
 	}
 

@@ -32,7 +32,8 @@ func (p *PutRecord) layout(c *codec) {
 func (p *PutRecord) apply(c *tableState, index uint64) Result {
 	next := Record{Name: p.Name, Version: index, Data: p.Data}
 	old, known := c.records[p.Name]
-	bytes, count := c.recordBytes+next.size(), len(c.records)
+	bytes := c.recordBytes + next.size()
+	count := len(c.records)
 	if known {
 		bytes -= old.size()
 	} else {
@@ -48,7 +49,8 @@ func (p *PutRecord) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: Full}
 	}
 
-	c.records[p.Name], c.recordBytes = next, bytes
+	c.records[p.Name] = next
+	c.recordBytes = bytes
 	return Result{Outcome: Done}
 }
 

@@ -64,14 +64,16 @@ func (q *Request) apply(c *tableState, index uint64) Result {
 		at, found := known.find(q.Counter)
 		switch {
 		case found:
-			c.group.epoch, c.group.remaining = known.list[at].epoch, known.list[at].results
+			c.group.epoch = known.list[at].epoch
+			c.group.remaining = known.list[at].results
 			return Result{Outcome: Done, Known: true}
 		case q.Counter <= known.maxEvicted, at == 0 && len(known.list) >= MaxRequests:
 			return Result{Outcome: Stale}
 		}
 	}
 
-	c.group.mode, c.group.epoch = recording, wire.MakeEpoch(c.cluster.Generation, index)
+	c.group.mode = recording
+	c.group.epoch = wire.MakeEpoch(c.cluster.Generation, index)
 	c.results = c.results[:0]
 	return Result{Outcome: Done}
 }

@@ -87,7 +87,8 @@ func (m *Move) apply(c *tableState, index uint64) Result {
 func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
 	var replaced uint32
 	if left := c.backends.get(row.backend).BackendName; left != c.backends.get(slot).BackendName {
-		replaced, row.taint = row.taint, c.retainTaint(left)
+		replaced = row.taint
+		row.taint = c.retainTaint(left)
 	}
 	epoch := c.assignRow(app, row, slot, index)
 	c.releaseTaint(replaced)
@@ -104,7 +105,8 @@ func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index
 	c.followMemo(c.apps.get(row.app), row.room, c.backends.get(slot)) // the row has its own flags, so it inherits none from the memo
 	c.keepHomeOnMove(c.apps.get(row.app), row, c.backends.get(slot))
 
-	row.backend, row.epoch = slot, wire.MakeEpoch(c.cluster.Generation, index)
+	row.backend = slot
+	row.epoch = wire.MakeEpoch(c.cluster.Generation, index)
 	c.rowCounts[slot]++
 	c.putRow(row)
 	c.reportRow(Assigned, row)

@@ -43,7 +43,8 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: NoBackend}
 	}
 	from, to := c.backends.get(row.backend), c.backends.get(slot)
-	if to.App != t.App || row.flags&flagVersionRequired != 0 && to.Version != from.Version {
+	lacksVersion := row.flags&flagVersionRequired != 0 && to.Version != from.Version
+	if to.App != t.App || lacksVersion {
 		return Result{Outcome: NoBackend}
 	}
 

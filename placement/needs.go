@@ -40,7 +40,8 @@ func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 		return Needs{}
 	}
 
-	last, hasReminder := e.memos[room], e.reminders[room] != 0
+	last := e.memos[room]
+	hasReminder := e.reminders[room] != 0
 	if hasRow {
 		last = c.memoOf(e, row)
 	}
@@ -108,7 +109,8 @@ func (v *ReserveVersion) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: Stale}
 	}
 	m := e.memos[v.Room]
-	m.reservedUntil, m.index = v.Until, c.index
+	m.reservedUntil = v.Until
+	m.index = c.index
 	e.putMemo(v.Room, m)
 	return Result{Outcome: Done}
 }

@@ -242,7 +242,8 @@ func (s *restorer) readReminders(in *codec) error {
 	}
 
 	for len(in.b) > 0 {
-		room, value := wire.RoomID(0), int64(0)
+		var room wire.RoomID
+		var value int64
 		in.room(&room).i64(&value)
 		if _, twice := e.reminders[room]; twice || in.failed || value == 0 || value < -int64(s.c.index) {
 			return snapshotError("malformed reminder for room %s", room)

@@ -148,7 +148,9 @@ func (s *restorer) readSection(tag byte, in *codec) error {
 	}
 
 	list := tag >= sectionApps && tag <= sectionRequests
-	if tag < s.lastTag || tag == s.lastTag && !list || tag > sectionEnd || s.lastTag == 0 && tag != sectionHead {
+	isOutOfOrder := tag < s.lastTag || tag == s.lastTag && !list
+	lacksHead := s.lastTag == 0 && tag != sectionHead
+	if isOutOfOrder || lacksHead || tag > sectionEnd {
 		return snapshotError("unexpected section %d after section %d", tag, s.lastTag)
 	}
 
@@ -215,7 +217,8 @@ func (s *restorer) readNodes(in *codec) error {
 		var o Lease
 		o.layout(in)
 		n := len(s.c.leases)
-		if in.failed || n >= maxLeases || uint64(o.ID) > s.c.index || n > 0 && s.c.leases[n-1].ID >= o.ID {
+		isOutOfOrder := n > 0 && s.c.leases[n-1].ID >= o.ID
+		if in.failed || n >= maxLeases || uint64(o.ID) > s.c.index || isOutOfOrder {
 			return snapshotError("malformed node lease %d", o.ID)
 		}
 		s.c.leases = append(s.c.leases, o)
@@ -260,7 +263,8 @@ func (s *restorer) readApp(in *codec) error {
 }
 
 func (s *restorer) readBackend(in *codec) error {
-	i, app := &Backend{}, uint32(0)
+	i := &Backend{}
+	var app uint32
 	i.layout(in, &app, s.c.level)
 	if in.failed || int(app) >= len(s.apps) || uint64(i.ID) > s.c.index {
 		return snapshotError("malformed backend %d", i.ID)
@@ -307,7 +311,8 @@ func (s *restorer) readRow(in *codec) error {
 	}
 
 	e := s.apps[r.app]
-	r.app, r.backend = e.slot, s.backends[r.backend]
+	r.app = e.slot
+	r.backend = s.backends[r.backend]
 	hash := s.c.hashOf(r)
 	shard := &s.c.shards[shardOf(hash)]
 	if _, twice := shard.get(hash, r.app, r.room); twice {
@@ -358,14 +363,16 @@ func (s *restorer) readRecords(in *codec) error {
 		r.layout(in)
 		_, twice := s.c.records[r.Name]
 		s.c.recordBytes += r.size()
-		if twice || in.failed || r.Name == "" || r.Version > s.c.index || len(s.c.records) >= MaxRecords || s.c.recordBytes > MaxRecordBytes {
+		isOverLimit := len(s.c.records) >= MaxRecords || s.c.recordBytes > MaxRecordBytes
+		if twice || in.failed || r.Name == "" || r.Version > s.c.index || isOverLimit {
 			return snapshotError("malformed record %q", r.Name)
 		}
 		s.c.records[r.Name] = r
 	}
 
 	for range in.count(0) {
-		name, lease := "", wire.LeaseID(0)
+		var name string
+		var lease wire.LeaseID
 		in.text(&name, MaxRecordName).lease(&lease)
 		_, twice := s.c.locks[name]
 		if twice || in.failed || name == "" || s.c.leaseIndex(lease) < 0 || len(s.c.locks) >= MaxLocks {
@@ -381,7 +388,9 @@ func (s *restorer) readRecords(in *codec) error {
 }
 
 func (s *restorer) readRequests(in *codec) error {
-	lease, q, n := wire.LeaseID(0), &requestLog{}, uint16(0)
+	var lease wire.LeaseID
+	var n uint16
+	q := &requestLog{}
 	in.lease(&lease).u64(&q.maxEvicted).u16(&n)
 	if _, twice := s.c.requests[lease]; twice || in.failed || n > MaxRequests || s.c.leaseIndex(lease) < 0 {
 		return snapshotError("malformed request log for node lease %d", lease)

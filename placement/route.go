@@ -165,7 +165,8 @@ func (s *restorer) readRoutes(in *codec) error {
 	for range in.count(0) {
 		var r Route
 		r.layout(in)
-		if in.u64(&r.Version); in.failed || r.Host <= previous || r.Version > s.c.index || s.c.putRoute(r) != Done {
+		in.u64(&r.Version)
+		if in.failed || r.Host <= previous || r.Version > s.c.index || s.c.putRoute(r) != Done {
 			return snapshotError("malformed route %q", r.Host)
 		}
 		previous = r.Host

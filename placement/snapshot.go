@@ -93,15 +93,19 @@ func (t *Table) Snapshot() *Snapshot {
 		var f snapshotApp
 		if e != nil {
 			f = snapshotApp{appData: e.appData, id: e.id, ok: true}
-			f.reminders, f.memos, f.homes = maps.Clone(e.reminders), maps.Clone(e.memos), maps.Clone(e.homes)
+			f.reminders = maps.Clone(e.reminders)
+			f.memos = maps.Clone(e.memos)
+			f.homes = maps.Clone(e.homes)
 			f.retries = maps.Clone(e.retries)
 		}
 		s.apps = append(s.apps, f)
 	}
 
 	s.requests = c.copyRequests()
-	s.records, s.locks = maps.Clone(c.records), maps.Clone(c.locks)
-	s.bans, s.routes = maps.Clone(c.bans.byUser), c.routes.Load()
+	s.records = maps.Clone(c.records)
+	s.locks = maps.Clone(c.locks)
+	s.bans = maps.Clone(c.bans.byUser)
+	s.routes = c.routes.Load()
 
 	for i := range c.shards {
 		s.blocks[i] = c.shards[i].block.Load()

@@ -360,7 +360,8 @@ func decodeEntry(entry []byte, version byte, newCommand func(Kind) Command) ([]C
 		if len(b) < 4 {
 			return nil, fmt.Errorf("%w: truncated after %d commands", ErrEntry, len(commands))
 		}
-		kind, n := Kind(b[0]), int(b[1])<<16|int(b[2])<<8|int(b[3])
+		kind := Kind(b[0])
+		n := int(b[1])<<16 | int(b[2])<<8 | int(b[3])
 		c := newCommand(kind)
 		if c == nil {
 			return nil, fmt.Errorf("%w: unknown command kind %d", ErrEntry, kind)

@@ -270,7 +270,8 @@ func (t *Table) Stats() Stats {
 	}
 	for _, e := range c.apps.values() {
 		if e != nil {
-			s.Reminders, s.Resting = s.Reminders+len(e.reminders), s.Resting+e.resting
+			s.Reminders += len(e.reminders)
+			s.Resting += e.resting
 		}
 	}
 	return s
