@@ -45,7 +45,8 @@ func (s *dialSchedule) next() (addr string, wait time.Duration) {
 func (s *dialSchedule) recordDial(err error) {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
 	_, answered := errors.AsType[websocket.StatusError](err)
-	s.reached = s.reached || err == nil || answered || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
+	failedAfterDial := isNetwork && failed.Op != "dial"
+	s.reached = s.reached || err == nil || answered || errors.Is(err, io.EOF) || failedAfterDial && !failed.Timeout()
 }
 
 // adaptTimeout sets the dial timeout to twice the duration of a successful dial, clamped between initialDialTimeout and

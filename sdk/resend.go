@@ -110,7 +110,11 @@ func (s *Session) closeOnResume(code wire.Code, reason string) {
 // confirmClose drops the session's pending close, unless code shows that the client lost its connection first. The caller
 // holds s.room.mu.
 func (s *Session) confirmClose(code wire.Code) {
-	if pending := s.room.sessions.pendingCloses[s.client]; pending != nil && pending.session == s && (code != wire.CodeAbnormal || code == pending.code) {
+	pending := s.room.sessions.pendingCloses[s.client]
+	if pending == nil || pending.session != s {
+		return
+	}
+	if code != wire.CodeAbnormal || code == pending.code {
 		delete(s.room.sessions.pendingCloses, s.client)
 	}
 }

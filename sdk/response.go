@@ -184,7 +184,8 @@ func (w *responseWriter) complete() {
 	if w.headSent {
 		return
 	}
-	if w.length < 0 && len(w.extras.trailers) == 0 && w.allowsBody() && (w.written > 0 || !w.isHead) {
+	lacksFraming := w.length < 0 && len(w.extras.trailers) == 0
+	if lacksFraming && w.allowsBody() && (w.written > 0 || !w.isHead) {
 		w.lines.add("Content-Length", strconv.FormatInt(w.written, 10))
 	}
 	w.completeHead()

@@ -44,7 +44,9 @@ func (r *Room) loadFor(o *tunnel.Session) {
 // nor kept.
 func (r *Room) checkLoader() {
 	h := r.handlers()
-	if r.life.loader == byRequest && h.Request == nil || r.life.loader == byPost && (h.Post == nil || r.stored == nil) {
+	cannotTakeRequest := r.life.loader == byRequest && h.Request == nil
+	cannotTakePost := r.life.loader == byPost && (h.Post == nil || r.stored == nil)
+	if cannotTakeRequest || cannotTakePost {
 		r.expiry.unwanted.Store(true)
 		r.expiry.stays.Store(false)
 		r.worker.post(event{kind: evUnused}) // the request may have ended by now
@@ -220,11 +222,16 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 		return nil
 	})
 
-	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended && (loading || mayPass(err)) {
+	_, intended := errors.AsType[*CloseError](err)
+	isFailure := err != nil && !intended
+	if isFailure && (loading || mayPass(err)) {
 		r.trace.reportFailure(handler)
 	}
-	if err != nil || loading && r.commits.Saved() != nil && !r.deletion.isAsked() {
+	if err != nil {
 		return err
+	}
+	if loading && r.commits.Saved() != nil && !r.deletion.isAsked() {
+		return nil
 	}
 
 	current = r.worker.awaitLease()

@@ -15,7 +15,8 @@ import (
 
 // isCurrent reports whether an event from att still concerns the session. The caller holds s.room.mu.
 func (s *Session) isCurrent(att *attachment) bool {
-	return s.room.life.phase == phaseActive && s.room.att == att && !s.left && !s.kicked && s.delayed.close == nil
+	isAttached := s.room.life.phase == phaseActive && s.room.att == att
+	return isAttached && !s.left && !s.kicked && s.delayed.close == nil
 }
 
 // awaitTurn is like worker.awaitLease, and reports whether a handler may start for an event from att.
@@ -38,7 +39,9 @@ func (s *Session) handleOpen(e *event) {
 		// Report a gap if the client stayed connected between its two sessions, because the client missed the broadcasts in
 		// between. Assume a gap if the previous session may have been dropped from the ended ones. A node with
 		// wire.FeatureResume detects the new session by its numbers.
-		if current && !e.att.tun.Resumes() && (ok && before.conn == s.conn || !ok && r.sessions.ended.truncated && s.resumed) {
+		stayedConnected := ok && before.conn == s.conn
+		mayBeForgotten := !ok && r.sessions.ended.truncated && s.resumed
+		if current && !e.att.tun.Resumes() && (stayedConnected || mayBeForgotten) {
 			r.up.Gap(e.channel, s.sent.Last()+1)
 		}
 	}

@@ -246,7 +246,8 @@ func (a *App) backend() *backend { return a.backends[len(a.backends)-1] }
 
 func (a *App) startBackend() {
 	a.t.Helper()
-	cfg, handlers := a.cfg.Backend, a.cfg.Handlers(a.Access)
+	cfg := a.cfg.Backend
+	handlers := a.cfg.Handlers(a.Access)
 	cfg.Secret = a.Access.Secret
 	if cfg.Store == nil && savesRooms(handlers) {
 		cfg.Store = &a.memory

@@ -280,7 +280,8 @@ func (p *Player) finishIfClosed(err error) {
 func (p *Player) finish(end *sdk.CloseError) {
 	p.journal.update(func() {
 		if p.end == nil {
-			p.status, p.end = closed, end
+			p.status = closed
+			p.end = end
 			p.journal.noteLocked(p.section, end.Error())
 		}
 	})

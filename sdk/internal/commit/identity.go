@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	storeFolder, idFile = "store", "id"
+	storeFolder = "store"
+	idFile      = "id"
 	// maxSampleRooms limits the number of rooms that a backend reads to recognize its store.
 	maxSampleRooms = 32
 	// closedPrefix begins the text that 'trunkline store copy' puts in place of the ID. The rest says what to do.
