@@ -201,7 +201,9 @@ func (s *Session) skip(att *attachment, channel uint32) bool {
 	r := s.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.worker.inbox.overloaded() || s.joined || s.left || s.kicked || s == r.sessions.joining || r.att != att || s.att != att || s.channel != channel {
+	awaitsJoin := !s.joined && !s.left && !s.kicked && s != r.sessions.joining
+	isStale := r.att != att || s.att != att || s.channel != channel
+	if !r.worker.inbox.overloaded() || !awaitsJoin || isStale {
 		return false
 	}
 	s.left = true // makes handleOpen skip the session's queued evOpen event

@@ -37,9 +37,11 @@ func cutCallers(list []Request) []Request {
 		return list
 	}
 	_, body := list[0].Parts()
-	table, requests := unpack.Reader{Rest: body}, list[1:]
+	table := unpack.Reader{Rest: body}
+	requests := list[1:]
 	for i := range min(len(requests), len(body)/callerRowSize) {
-		requests[i].Caller, requests[i].Time = [8]byte(table.Fixed(8)), table.U32()
+		requests[i].Caller = [8]byte(table.Fixed(8))
+		requests[i].Time = table.U32()
 	}
 	return requests
 }

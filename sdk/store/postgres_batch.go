@@ -187,5 +187,6 @@ func (p Postgres) send(ctx context.Context, take func() []member) {
 // 08 and 57P do not count, because they mean that the connection has ended, and the statement may have taken effect.
 func mayBeOneCallsFault(err error) bool {
 	code := sqlState(err)
-	return code != "" && !strings.HasPrefix(code, "08") && !strings.HasPrefix(code, "57P") && !errors.Is(err, errReadOnly)
+	connectionEnded := strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57P")
+	return code != "" && !connectionEnded && !errors.Is(err, errReadOnly)
 }

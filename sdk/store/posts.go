@@ -65,7 +65,8 @@ func isTime(ms int64) bool { return ms >= 0 && ms <= MaxAlarmTime }
 func (o *Outbox) valid() bool {
 	var previous wire.PostNumber
 	for _, p := range o.Posts {
-		if !p.Number.After(previous) || p.Number.Counter <= previous.Counter || !isTime(p.Time) || !isRoomName(p.Target) {
+		inOrder := p.Number.After(previous) && p.Number.Counter > previous.Counter
+		if !inOrder || !isTime(p.Time) || !isRoomName(p.Target) {
 			return false
 		}
 		previous = p.Number

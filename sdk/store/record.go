@@ -96,7 +96,8 @@ func (s State) check() error {
 }
 
 func (r record) encode() []byte {
-	sections, version := r.state.sectionsSize(), magic
+	sections := r.state.sectionsSize()
+	version := magic
 	if sections > 0 {
 		version = magicSections
 	}

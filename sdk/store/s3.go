@@ -51,7 +51,9 @@ func (s S3) Create(ctx context.Context, folder, name string, data []byte) error 
 	_, err := put.run(ctx)
 	if errors.Is(err, fs.ErrExist) && put.mayHaveSucceeded { // the file may come from an attempt whose response was lost
 		found, readErr := s.Read(ctx, folder, name)
-		if readErr == nil && bytes.Equal(found, data) || readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
+		isOwnFile := readErr == nil && bytes.Equal(found, data)
+		readFailed := readErr != nil && !errors.Is(readErr, fs.ErrNotExist)
+		if isOwnFile || readFailed {
 			return readErr
 		}
 	}

@@ -40,7 +40,8 @@ var errNoResponse = errors.New("timeout awaiting the response")
 // defaultClient copies the process's settings for proxies and TLS. It keeps more connections, because rooms commit concurrently.
 var defaultClient = sync.OnceValue(func() *http.Client {
 	transport := outbound.NewTransport()
-	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, maxIdleConnsPerAddress
+	transport.MaxIdleConns = 0
+	transport.MaxIdleConnsPerHost = maxIdleConnsPerAddress
 	transport.TLSHandshakeTimeout = responseTimeout
 	return &http.Client{Transport: transport}
 })
@@ -81,7 +82,8 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		data, err := r.send(ctx, address, credentials, time.Duration(attempt)*responseTimeout+time.Duration(len(r.body))*uploadPerByte)
+		timeout := time.Duration(attempt)*responseTimeout + time.Duration(len(r.body))*uploadPerByte
+		data, err := r.send(ctx, address, credentials, timeout)
 		if err == nil {
 			return data, nil
 		}
@@ -166,7 +168,8 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 func isTemporary(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	dns, _ := errors.AsType[*net.DNSError](err)
-	return !untrusted && (dns == nil || !dns.IsNotFound) && !errors.Is(err, http.ErrSchemeMismatch) &&
+	unknownHost := dns != nil && dns.IsNotFound
+	return !untrusted && !unknownHost && !errors.Is(err, http.ErrSchemeMismatch) &&
 		!errors.Is(err, errGoogle) && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist)
 }
 

@@ -146,7 +146,8 @@ func (s *State) readSections(in *unpack.Reader) error {
 	}
 
 	for range count {
-		tag, section := in.U8(), unpack.Reader{Rest: in.Take(uint64(in.U32()))}
+		tag := in.U8()
+		section := unpack.Reader{Rest: in.Take(uint64(in.U32()))}
 		if !section.More() || tag <= previous {
 			return errDamaged
 		}

@@ -240,7 +240,9 @@ func (w *Writer) createPending(ctx context.Context) error {
 	}
 
 	if err == nil {
-		w.previous, w.current, w.next, w.pending = w.current, w.next, w.next+1, nil
+		w.previous, w.current = w.current, w.next
+		w.next++
+		w.pending = nil
 	}
 	return err
 }

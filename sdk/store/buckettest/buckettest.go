@@ -93,7 +93,8 @@ func neverOverwrites(f folder) error {
 
 func hasOneWinner(f folder) error {
 	for round := range 20 {
-		name, winners := fmt.Sprint(round), make(chan byte, writers)
+		name := fmt.Sprint(round)
+		winners := make(chan byte, writers)
 		err := concurrently(func(writer int) error {
 			bucket := []store.Bucket{f.first, f.second}[writer%2]
 			err := bucket.Create(f.ctx, f.name, name, []byte{byte(writer)})
@@ -119,7 +120,8 @@ func hasOneWinner(f folder) error {
 }
 
 func appearsWhole(f folder) error {
-	data, created := randomBytes(largeFile), make(chan error, 1)
+	data := randomBytes(largeFile)
+	created := make(chan error, 1)
 	go func() { created <- f.create("a", data) }()
 	for len(created) == 0 {
 		if err := f.expectData("a", data); !errors.Is(err, fs.ErrNotExist) {
