@@ -74,7 +74,8 @@ func (n *node) status() admin.Status {
 		out.ClockAheadMillis = clock.Offset.Milliseconds()
 	}
 	if p := n.joined.Load(); p != nil {
-		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), p.router.Sessions()
+		out.LeaseID = uint64(n.cluster.LeaseID())
+		out.Sessions = p.router.Sessions()
 	}
 
 	for _, c := range n.certs.Certificates() {
@@ -127,7 +128,9 @@ func (n *node) playgroundURL(r *http.Request) string {
 	}
 
 	listener, _ := netip.ParseAddrPort(n.sockets.addr("client")) // a bound address is always valid
-	scheme, host, port := "http://", (&url.URL{Host: r.Host}).Hostname(), portOf(n.sockets.addr("client"))
+	scheme := "http://"
+	host := (&url.URL{Host: r.Host}).Hostname()
+	port := portOf(n.sockets.addr("client"))
 	if host == "::1" {
 		host = "localhost" // a content security policy cannot name an IPv6 address
 	}

@@ -139,7 +139,8 @@ func (s *Config) LoadFiles() (err error) {
 			return err
 		}
 	}
-	if s.declaredApp, err = s.loadDeclaredApp(); err != nil {
+	s.declaredApp, err = s.loadDeclaredApp()
+	if err != nil {
 		return err
 	}
 	if _, err := s.readOTLPHeader(); err != nil {
@@ -152,7 +153,8 @@ func (s *Config) LoadFiles() (err error) {
 		}
 	}
 	if len(s.GeoDB) > 0 {
-		if s.locations, err = dns.OpenLocations(s.GeoDB); err != nil {
+		s.locations, err = dns.OpenLocations(s.GeoDB)
+		if err != nil {
 			return fmt.Errorf("load --geo-db: %w", err)
 		}
 	}

@@ -196,7 +196,8 @@ func (n *node) onAttached(id wire.BackendID) {
 
 // initClients creates the public HTTP API and the server for client connections. Both admit clients by the same tokens and policy.
 func (n *node) initClients(p *dataPlane) (err error) {
-	s, isListed := n.cfg, n.cluster.Table().IsListed
+	s := n.cfg
+	isListed := n.cluster.Table().IsListed
 	apiConfig := api.Config{Listed: s.Apps == "listed", PublicURL: s.PublicURL, LoginsPerSecond: float64(s.LimitLoginsPerIP)}
 	verifier := entrance.TokenVerifier{Tokens: n.hooks.WrapTokens(p.tokens), CheckKeys: n.checkClusterReady}
 	admitter := &entrance.Admitter{Auth: verifier, Policy: p.apps.Limits}
@@ -267,7 +268,8 @@ func (s *Config) clientConfig() client.Config {
 
 	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
 	cfg.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check
-	cfg.ProxyHTTP, cfg.ProxyTCP = s.ProxyProtocol == "all", s.ProxyProtocol != "none"
+	cfg.ProxyHTTP = s.ProxyProtocol == "all"
+	cfg.ProxyTCP = s.ProxyProtocol != "none"
 
 	cfg.ConnsPerIP = s.LimitConnsPerIP
 	cfg.ConnsPerApp = s.LimitConnsPerApp.resolve(descriptorLimit())
@@ -276,7 +278,8 @@ func (s *Config) clientConfig() client.Config {
 	}
 	cfg.RequestsPerRoom = s.LimitRequestsPerRoom
 	cfg.RequestTimeout = cmp.Or(s.RequestTimeout.Duration(), cfg.RequestTimeout)
-	cfg.MessagesPerSecond, cfg.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
+	cfg.MessagesPerSecond = s.LimitMessages
+	cfg.BytesPerSecond = int(s.LimitBytes)
 	return cfg
 }
 
@@ -305,7 +308,8 @@ func (n *node) initDNS(p *dataPlane) (err error) {
 		Zone: s.DNSZone, Node: s.NodeID, Nodes: p.regions.Nodes, Learned: p.regions.RTTs, Locations: s.locations,
 		Secret: n.cluster.MACKey(), Log: n.log, Now: time.Now, Wildcards: n.hosts.WildcardDomains,
 	}
-	if cfg.Overrides, cfg.NameServers, err = s.parseDNSFlags(); err != nil {
+	cfg.Overrides, cfg.NameServers, err = s.parseDNSFlags()
+	if err != nil {
 		return err
 	}
 	cfg.Challenges = func(name string) []string { return certs.Challenges(n.cluster, name) }

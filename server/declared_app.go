@@ -14,7 +14,8 @@ const DeclareAppSecretVariable = "TRUNKLINE_DECLARE_APP_SECRET"
 
 // checkDeclaredApp requires a name and exactly one source of the secret, or no declaration at all.
 func (s *Config) checkDeclaredApp() error {
-	hasFile, hasVariable := s.DeclareAppSecretFile != "", s.DeclareAppSecret != ""
+	hasFile := s.DeclareAppSecretFile != ""
+	hasVariable := s.DeclareAppSecret != ""
 	switch {
 	case s.DeclareApp == "" && (hasFile || hasVariable || s.DeclareAppID != ""):
 		return errors.New("the declared app has no name; set --declare-app NAME")

@@ -71,7 +71,8 @@ func (c *DevConfig) nodeConfigs() []Config {
 		s.AdminAddr = host + ":" + portOf(s.AdminAddr)
 
 		if len(c.RTT) > 0 {
-			s.Region, s.Profile = c.RTT[i%len(c.RTT)], "multi-region"
+			s.Region = c.RTT[i%len(c.RTT)]
+			s.Profile = "multi-region"
 		}
 		if s.DataDir != "" {
 			s.DataDir = filepath.Join(s.DataDir, s.NodeID)
@@ -113,8 +114,10 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	g, nodesCtx := errgroup.WithContext(ctx)
 	var signals []chan os.Signal
 	for i := range configs {
-		r, stop := base, make(chan os.Signal, 2)
-		r.cfg, r.proc.Stop = &configs[i], stop
+		stop := make(chan os.Signal, 2)
+		r := base
+		r.cfg = &configs[i]
+		r.proc.Stop = stop
 		if i > 0 {
 			r.proc.Stdout = io.Discard // only the first node prints the banner
 		}

@@ -80,7 +80,8 @@ func (n *node) startUsage(p *dataPlane) (err error) {
 		cfg.Path = filepath.Join(s.DataDir, "usage.db")
 	}
 
-	if p.usage, err = usage.Open(cfg); err == nil {
+	p.usage, err = usage.Open(cfg)
+	if err == nil {
 		n.components.start(context.Background(), "usage", p.usage.Run)
 	}
 	return err

@@ -145,7 +145,8 @@ func (n *node) start(ctx context.Context) error {
 
 // startDataPlane starts the components of the data plane. It calls freeClientPort just before it needs the client port.
 func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort func()) {
-	run, tcp, udp := n.components, n.sockets.tcp, n.sockets.udp
+	run := n.components
+	tcp, udp := n.sockets.tcp, n.sockets.udp
 	run.start(ctx, "announcements", func(ctx context.Context) error { return mesh.Announce(ctx, n.cluster, &p.directory) })
 	run.start(ctx, "router", p.router.Run)
 	run.start(ctx, "evacuation", p.moves.Evacuate)

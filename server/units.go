@@ -80,7 +80,9 @@ func (s *Size) UnmarshalText(text []byte) error {
 	if parts == nil {
 		return fmt.Errorf("invalid size %q: use a number with the unit KiB, MiB or GiB, as in 512MiB or 1.5GiB", text)
 	}
-	number, prefix, isBinary := parts[1], strings.ToUpper(parts[2]), parts[3] != ""
+	number := parts[1]
+	prefix := strings.ToUpper(parts[2])
+	isBinary := parts[3] != ""
 
 	size, _ := strconv.ParseFloat(number, 64) // infinite if it is too large
 	if prefix != "" {
@@ -108,7 +110,8 @@ func (p Percent) String() string { return strconv.FormatFloat(float64(p), 'f', -
 func (p *Percent) UnmarshalText(text []byte) error {
 	digits, hasSign := strings.CutSuffix(string(text), "%")
 	n, err := strconv.ParseFloat(digits, 64)
-	if err != nil || math.IsNaN(n) || !hasSign && n != 0 {
+	lacksSign := !hasSign && n != 0
+	if err != nil || math.IsNaN(n) || lacksSign {
 		return fmt.Errorf("invalid percentage %q: use a number with a percent sign, such as 2%% or 0.5%%", text)
 	}
 	*p = Percent(n)

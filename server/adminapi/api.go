@@ -129,7 +129,8 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 	a.hosts = hostHandler{cluster: c, own: node.OwnNames, certificate: node.Certificate, dev: node.Dev, devApp: node.DevApp, log: a.log}
 	a.Live = live.NewHub(a.overview.observe)
 
-	if cfg.ConsoleFiles, err = readConsoleFiles(); err != nil {
+	cfg.ConsoleFiles, err = readConsoleFiles()
+	if err != nil {
 		return nil, err
 	}
 	cfg.Endpoints, cfg.AppRoutes = a.endpoints()
@@ -147,7 +148,10 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 
 // Join completes the handlers, starts to serve their RPCs and the given calls, and then opens the remaining routes.
 func (a *API) Join(s Services, calls ...rpc.Handler) {
-	id, c, policy, log := a.id, a.node.Cluster, a.node.Apps, a.log
+	id := a.id
+	c := a.node.Cluster
+	policy := a.node.Apps
+	log := a.log
 	describe := describer{node: id, cluster: c, router: s.Router, history: a.node.History}
 	a.cluster.dns = s.DNS
 

@@ -157,7 +157,8 @@ func (h *appHandler) createApp(ctx context.Context, req admin.CreateAppRequest) 
 		return nil, apiError(err)
 	}
 
-	secret, settings := placement.SecretOf(text), tableSettings(req.Settings)
+	secret := placement.SecretOf(text)
+	settings := tableSettings(req.Settings)
 	// The ID may belong to an app that a backend created implicitly in open mode. To protect that app's backends, require
 	// the secret from which the ID is derived.
 	if _, ok := h.cluster.Table().App(id); ok && id != secret.Hash {

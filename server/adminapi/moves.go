@@ -30,7 +30,9 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 		return nil, admin.Unavailable.Errorf("move room %q: %v; check 'trunkline status'", f.Room, err)
 	}
 
-	table, id, start := h.cluster.Table(), roomID(f.App, f.Room), time.Now()
+	table := h.cluster.Table()
+	id := roomID(f.App, f.Room)
+	start := time.Now()
 	name := h.router.RoomName(f.App, id)
 	if f.Room != id.String() {
 		name = f.Room

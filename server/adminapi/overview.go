@@ -117,10 +117,12 @@ func fullestRooms(rooms []edge.OccupiedRoom) []edge.OccupiedRoom {
 // observe collects the state of an app or the cluster for the console, as a [live.Observer]. Without a viewer, it queries other nodes
 // only if they run in this process.
 func (h *overview) observe(ctx context.Context, app string, watched bool) (state live.State) {
-	table, req := h.cluster.Table(), liveRequest{TotalsOnly: !watched}
+	table := h.cluster.Table()
+	req := liveRequest{TotalsOnly: !watched}
 	var backends []placement.Backend
 	if app == "" {
-		backends, state.TotalRooms = table.AllBackends(), table.Stats().Rows
+		backends = table.AllBackends()
+		state.TotalRooms = table.Stats().Rows
 	} else {
 		id, _ := wire.ParseAppID(app) // validated by nextLive
 		entry, _ := table.App(id)
@@ -146,12 +148,14 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 	members := h.cluster.Members()
 	var reports map[string]liveReport
 	if watched || len(members) <= h.localNodes {
-		reports, state.Counters = map[string]liveReport{}, map[string]live.Counters{}
+		reports = map[string]liveReport{}
+		state.Counters = map[string]live.Counters{}
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		responses, _ := peers.CallAll(ctx, h.cluster.Nodes(), methodLive, req)
 		for _, report := range responses {
-			reports[report.Node], state.Counters[report.Node] = report, report.Counters
+			reports[report.Node] = report
+			state.Counters[report.Node] = report.Counters
 		}
 	}
 
@@ -263,7 +267,8 @@ func (h *overview) liveRooms(firstRooms []edge.OccupiedRoom, reports map[string]
 		id  wire.RoomID
 	}
 
-	table, merged := h.cluster.Table(), make(map[roomKey]edge.OccupiedRoom)
+	table := h.cluster.Table()
+	merged := make(map[roomKey]edge.OccupiedRoom)
 	for _, room := range firstRooms {
 		merged[roomKey{room.App, room.ID}] = room
 	}

@@ -106,7 +106,8 @@ func selectedApps(r *http.Request, table *placement.Table) (ids []wire.AppID, er
 //
 // Room names are case-sensitive. A long ID in upper case selects the room with that ID, unless a room has it as its name.
 func (h *roomHandler) requestedRoom(r *http.Request) string {
-	text, parameter := r.PathValue("room"), r.URL.Query().Get("room")
+	text := r.PathValue("room")
+	parameter := r.URL.Query().Get("room")
 	if text == "" || text == "-" {
 		text = cmp.Or(parameter, text)
 	}
@@ -131,9 +132,11 @@ func (h *roomHandler) requestedRoom(r *http.Request) string {
 
 func (h *roomHandler) parseSessionFilter(r *http.Request) (f sessionFilter, err error) {
 	query := r.URL.Query()
-	f.Room, f.User = h.requestedRoom(r), query.Get("user")
+	f.Room = h.requestedRoom(r)
+	f.User = query.Get("user")
 	if text := query.Get("app"); text != "" {
-		if f.App, err = parseHexID("app ID", text); err != nil {
+		f.App, err = parseHexID("app ID", text)
+		if err != nil {
 			return f, err
 		}
 		if f.App.IsZero() { // the zero ID would match every app

@@ -51,7 +51,8 @@ func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.R
 
 // explainPlace says why a room is in its region. It returns nil if there is nothing to say, as in a cluster with one region.
 func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, reports map[string]roomReport) *admin.RoomPlace {
-	home, isRunning := e.Room.Home, e.Room.NodeID != ""
+	home := e.Room.Home
+	isRunning := e.Room.NodeID != ""
 	if home.Region == "" && (!isRunning || !h.cluster.Table().SpansRegions()) {
 		return nil
 	}
@@ -85,7 +86,8 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 
 // explainNextPlace predicts where a room without a backend would wake, by making the same choice as the leader.
 func (h *roomHandler) explainNextPlace(r placement.Room, place *admin.RoomPlace) {
-	table, loads := h.cluster.Table(), h.cluster.Loads
+	table := h.cluster.Table()
+	loads := h.cluster.Loads
 	wanted, home := table.Destination(r.App, r.Room, placement.Ask{})
 	if wanted == "" {
 		place.Text = append(place.Text, "It has ended, so a new room of that name starts near whoever asks for it.")

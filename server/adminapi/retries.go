@@ -46,7 +46,9 @@ func (h *roomHandler) explainRetries(r *http.Request, app wire.AppID, id wire.Ro
 	}
 	row, hasRow := h.cluster.Table().Lookup(app, id)
 	reminder, hasReminder := h.cluster.Table().Reminder(app, id)
-	if runs := hasRow && !row.Free && !row.Pending; !hasReminder || !runs && reminder.Retry == 0 {
+	runs := hasRow && !row.Free && !row.Pending
+	mayHaveRetries := hasReminder && (runs || reminder.Retry != 0)
+	if !mayHaveRetries {
 		return nil
 	}
 

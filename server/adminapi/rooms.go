@@ -68,7 +68,8 @@ type roomPage struct {
 }
 
 func parseRoomPage(query url.Values) (p roomPage, err error) {
-	if p.limit, err = parseLimit(query); err != nil {
+	p.limit, err = parseLimit(query)
+	if err != nil {
 		return p, err
 	}
 	p.resume = query.Get("after") != ""
@@ -77,7 +78,8 @@ func parseRoomPage(query url.Values) (p roomPage, err error) {
 	}
 
 	app, room, _ := strings.Cut(query.Get("after"), "/")
-	if p.app, err = wire.ParseAppID(app); err == nil {
+	p.app, err = wire.ParseAppID(app)
+	if err == nil {
 		p.room, err = wire.ParseRoomID(room)
 	}
 	if err != nil {

@@ -34,9 +34,11 @@ type route struct {
 // routes lists the admin API. The client side is [admin.Client].
 func (a *API) routes() []route {
 	withRoom := a.rooms.withRoom
-	faults, stopBackend, cutLink := anytime, noBots, noBots
+	faults := anytime
+	stopBackend, cutLink := noBots, noBots
 	if dev := a.node.Dev; dev.hasBots() {
-		faults, stopBackend, cutLink = afterJoin, dev.StopBackend, dev.CutLink
+		faults = afterJoin
+		stopBackend, cutLink = dev.StopBackend, dev.CutLink
 	}
 	return append(a.clusterRoutes(), []route{
 		{"GET /v1/status", operator, anytime, withOldFields(a.status)},

@@ -77,7 +77,8 @@ func (h *roomHandler) listLocalDisconnects(_ context.Context, f sessionFilter) p
 
 		session := events.DescribeSession(h.node, d.SessionInfo)
 		if d.Rejected {
-			session.SessionID, session.JoinedAt = "", time.Time{}
+			session.SessionID = ""
+			session.JoinedAt = time.Time{}
 		}
 		list = append(list, admin.Disconnect{
 			Time: d.Time.UTC(), Session: session, Rejected: d.Rejected,

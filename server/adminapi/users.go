@@ -198,7 +198,8 @@ func (h *userHandler) forget(_ context.Context, req forgetRequest) (response for
 const maxBan = 100 * 365 * 24 * time.Hour
 
 func (h *userHandler) listBans(_ *http.Request, app wire.AppID) (any, error) {
-	table, now := h.cluster.Table(), time.Now().Unix()
+	table := h.cluster.Table()
+	now := time.Now().Unix()
 	list := []admin.Ban{}
 	for _, ban := range table.Bans(func(b placement.Ban) bool { return b.App == app && b.ActiveAt(now) }) {
 		list = append(list, describeBan(ban))

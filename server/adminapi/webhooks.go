@@ -66,7 +66,8 @@ func (h *appHandler) setWebhook(r *http.Request, id wire.AppID, req admin.Webhoo
 		return nil, apiError(err)
 	}
 
-	app, generated := id.String(), ""
+	app := id.String()
+	generated := ""
 	previous, missing := readWebhook(h.cluster, app)
 	if req.Secret == "" && missing != nil {
 		generated = webhook.NewSecret()

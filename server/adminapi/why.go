@@ -177,7 +177,8 @@ func pathOf(s admin.Session, room admin.Room, reports map[string]roomReport) adm
 	}
 
 	own := reports[s.NodeID]
-	path.Relay, path.LinkRTTMillis = own.Relay, millis(own.OwnerRTT)
+	path.Relay = own.Relay
+	path.LinkRTTMillis = millis(own.OwnerRTT)
 	if own.Relay != "" {
 		path.LinkRTTMillis = sumIfMeasured(millis(own.RelayRTT), millis(reports[own.Relay].OwnerRTT))
 	}

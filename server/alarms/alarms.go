@@ -78,7 +78,8 @@ func (w *Waker) lead(ctx context.Context, tick <-chan time.Time) {
 	index := table.Index()
 	w.rescan(ctx)
 	for ctx.Err() == nil && w.cfg.IsLeader() {
-		next, latest := table.Changed(), table.Index()
+		next := table.Changed()
+		latest := table.Index()
 		changes, complete := table.Changes(index, nil)
 		index = latest
 		if !complete {

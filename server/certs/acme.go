@@ -145,13 +145,15 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 		DisableStorageCheck: true,                                        // the check would write 10 KiB to the table for each order
 		OCSP:                certmagic.OCSPConfig{DisableStapling: true}, // stored OCSP responses would fill the table
 	}
-	r.config, r.zoneConfig = certmagic.New(r.cache, settings), certmagic.New(r.cache, settings)
+	r.config = certmagic.New(r.cache, settings)
+	r.zoneConfig = certmagic.New(r.cache, settings)
 
 	template := certmagic.ACMEIssuer{CA: a.cfg.Server, Email: a.cfg.Email, Agreed: true, Logger: logger, DisableHTTPChallenge: a.cfg.HTTPAddr == ""}
 	// Give certmagic the addresses that the node has already bound. When certmagic finds them in use, it leaves the
 	// challenges to the node's listeners.
 	var err error
-	if template.ListenHost, template.AltTLSALPNPort, err = splitAddr(a.cfg.TLSAddr); err == nil && a.cfg.HTTPAddr != "" {
+	template.ListenHost, template.AltTLSALPNPort, err = splitAddr(a.cfg.TLSAddr)
+	if err == nil && a.cfg.HTTPAddr != "" {
 		_, template.AltHTTPPort, err = splitAddr(a.cfg.HTTPAddr)
 	}
 	if err != nil {

@@ -114,7 +114,10 @@ func (d *DevCA) load(keyFile string) bool {
 	}
 	_ = f.Close()
 	pair, err := tls.LoadX509KeyPair(d.File, keyFile)
-	if err != nil || !pair.Leaf.IsCA || time.Now().Before(pair.Leaf.NotBefore) || time.Until(pair.Leaf.NotAfter) < minCAValidity {
+	if err != nil || !pair.Leaf.IsCA {
+		return false
+	}
+	if time.Now().Before(pair.Leaf.NotBefore) || time.Until(pair.Leaf.NotAfter) < minCAValidity {
 		return false
 	}
 	d.ca = &pair
@@ -124,7 +127,9 @@ func (d *DevCA) load(keyFile string) bool {
 // create generates a CA and overwrites the previous files.
 func (d *DevCA) create(keyFile string) error {
 	ca := newCertTemplate("Trunkline dev", time.Now())
-	ca.IsCA, ca.BasicConstraintsValid, ca.MaxPathLenZero = true, true, true
+	ca.IsCA = true
+	ca.BasicConstraintsValid = true
+	ca.MaxPathLenZero = true
 	ca.KeyUsage = x509.KeyUsageCertSign
 	pair, err := newCertificate(ca, nil)
 	if err != nil {

@@ -79,7 +79,8 @@ func (h *hostOrders) forget(ctx context.Context, host string) bool {
 	h.acme.failures.forget(host)
 	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
 
-	table, root := h.acme.cfg.Table, certmagic.StorageKeys.CertsSitePrefix(h.state.issuer.IssuerKey(), host)
+	table := h.acme.cfg.Table
+	root := certmagic.StorageKeys.CertsSitePrefix(h.state.issuer.IssuerKey(), host)
 	isInFile := h.acme.hasRoute(host) && !h.acme.ordersHost(host) // other nodes may lack the certificate file that covers the host here
 	if isInFile || len(table.Records(root)) == 0 {
 		return true

@@ -50,7 +50,9 @@ func (s *Set) Certificates() []Info {
 
 // Covers reports whether the set has a certificate for host, other than the temporary one.
 func (s *Set) Covers(host string) bool {
-	return s.Files.covers(host) || s.ACME != nil && s.ACME.leaf(host) != nil || s.devCA != nil && slices.Contains(s.devCA.hosts, host)
+	return s.Files.covers(host) ||
+		s.ACME != nil && s.ACME.leaf(host) != nil ||
+		s.devCA != nil && slices.Contains(s.devCA.hosts, host)
 }
 
 // PlainHandler serves HTTP-01 challenges, and redirects other requests for the set's host names to HTTPS.

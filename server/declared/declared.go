@@ -47,7 +47,8 @@ func New(name, id string, secret wire.Secret) (*App, error) {
 	a := &App{name: name, secret: secret, id: wire.AppIDOf(string(secret)), namesID: id != ""}
 	if a.namesID {
 		var err error
-		if a.id, err = wire.ParseAppID(id); err != nil {
+		a.id, err = wire.ParseAppID(id)
+		if err != nil {
 			return nil, errors.New("--declare-app-id must be 64 hexadecimal digits, or 'dev'")
 		}
 	}

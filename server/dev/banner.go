@@ -28,7 +28,8 @@ type Banner struct {
 // 'trunkline status' lists the other addresses.
 func (b Banner) text(members []Member, hasBots bool) string {
 	addrs := b.Addrs
-	nodes, storage := "one node", "everything in memory"
+	nodes := "one node"
+	storage := "everything in memory"
 	if len(members) > 1 {
 		nodes = fmt.Sprintf("%d nodes", len(members))
 	}

@@ -74,7 +74,8 @@ func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	}
 	parts.Dev.Network = &n.Network
 	if n.bots != nil {
-		parts.Dev.StopBackend, parts.Dev.CutLink = n.stopBackend, n.cutLink
+		parts.Dev.StopBackend = n.stopBackend
+		parts.Dev.CutLink = n.cutLink
 	}
 }
 
@@ -110,7 +111,8 @@ func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
 		return
 	}
 
-	inTable, prefix := deps.Route, cfg.PathPrefix
+	inTable := deps.Route
+	prefix := cfg.PathPrefix
 	deps.Route = func(host, path, query string) *hostroute.Route {
 		if route := inTable(host, path, query); route != nil || prefix != "" && strings.HasPrefix(path, prefix+"/") {
 			return route

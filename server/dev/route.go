@@ -68,7 +68,9 @@ func (r *Route) isForNode(path, query string) bool {
 
 	// These requests also go to the node and not to the app: the redirect to the console, and the ping and the join of Hathora's clients.
 	params, _ := url.ParseQuery(query) // malformed parameters are skipped
-	return nodePaths.MatchString(path) || query == "" && (path == "/" || path == "/ws") || params.Has("token") && strings.Count(path, "/") == 1
+	isRedirectOrPing := query == "" && (path == "/" || path == "/ws")
+	isHathoraJoin := params.Has("token") && strings.Count(path, "/") == 1
+	return nodePaths.MatchString(path) || isRedirectOrPing || isHathoraJoin
 }
 
 // NeedsToken reports whether clients must send a Trunkline token.

@@ -44,5 +44,6 @@ func (l *Disconnects) Forget(app wire.AppID, user string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	isUser := func(d *client.Disconnect) bool { return d.App == app && d.User == user }
-	l.ended, l.rejected = slices.DeleteFunc(l.ended, isUser), slices.DeleteFunc(l.rejected, isUser)
+	l.ended = slices.DeleteFunc(l.ended, isUser)
+	l.rejected = slices.DeleteFunc(l.rejected, isUser)
 }

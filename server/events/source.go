@@ -56,7 +56,8 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	}
 
 	// Every node applies the change, so only the leader logs it.
-	if (ofRoom || change.Kind == placement.BackendEnded) && a.Cause != admin.CauseAppDeleted && s.IsLeader() {
+	belongsInLog := (ofRoom || change.Kind == placement.BackendEnded) && a.Cause != admin.CauseAppDeleted
+	if belongsInLog && s.IsLeader() {
 		e.Scope = Logged
 	}
 	s.Publish(e)
@@ -107,7 +108,8 @@ func (s *Source) Held(h edge.Hold) {
 
 	for _, session := range h.Sessions {
 		e := s.sessionEvent(admin.EventHeld, h.Since, session)
-		e.Epoch, e.Backend = uint64(h.Epoch), before.BackendName
+		e.Epoch = uint64(h.Epoch)
+		e.Backend = before.BackendName
 		if !h.Until.IsZero() {
 			e.Kind = admin.EventContinued
 			e.Time = h.Until

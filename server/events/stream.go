@@ -98,7 +98,8 @@ func (s *Stream) Subscribe(upTo Scope, receive func(Event)) {
 // Counted. The log gets one [admin.EventLimited] in place of all such events.
 func (s *Stream) Publish(e Event) {
 	s.mu.Lock()
-	subscribers, excess := s.subscribers, 0
+	subscribers := s.subscribers
+	excess := 0
 	if e.Scope == Logged {
 		excess = s.count(&e)
 	}
@@ -133,11 +134,13 @@ func deliver(subscribers []subscriber, e Event) {
 // first event beyond it, and 2 for all later ones.
 func (s *Stream) count(e *Event) (excess int) {
 	if minute := s.now().Truncate(time.Minute); !minute.Equal(s.minute) {
-		s.minute, s.logged = minute, map[uint64]uint8{}
+		s.minute = minute
+		s.logged = map[uint64]uint8{}
 	}
 
 	kind, name := e.Subject()
-	hash, limit := maphash.Comparable(s.seed, subject{e.AppID, kind, name}), MaxPerMinute
+	hash := maphash.Comparable(s.seed, subject{e.AppID, kind, name})
+	limit := MaxPerMinute
 	if kind == OfAnonymous {
 		limit = MaxAnonymousPerMinute
 	}

@@ -14,8 +14,10 @@ import (
 
 // Describe returns an English description of an event, for Event.Text.
 func Describe(e *admin.Event) string {
-	room, backend := roomnames.Label(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
-	reason, cause := capitalize(e.Reason), e.Cause.SentenceFor(e.Reason)
+	room := roomnames.Label(e.RoomName, e.Room)
+	backend := cmp.Or(e.Backend, "(unknown)")
+	reason := capitalize(e.Reason)
+	cause := e.Cause.SentenceFor(e.Reason)
 	switch e.Kind {
 	case admin.EventJoined:
 		return fmt.Sprintf("Joined room %s at node %s over %s.", room, e.NodeID, e.Transport)

@@ -51,7 +51,8 @@ func blameHandler(ended, known *admin.Assignment) {
 	case "":
 	case wire.HandlerCreate.String(), wire.HandlerLoad.String(): // such a failure ends in a refusal, so a later attempt has started the room
 	default:
-		ended.Cause, ended.FailedHandler = admin.CauseHandlerFailed, known.FailedHandler
+		ended.Cause = admin.CauseHandlerFailed
+		ended.FailedHandler = known.FailedHandler
 	}
 }
 

@@ -153,7 +153,9 @@ func assignmentOf(epoch wire.Epoch, b *placement.Backend, node string) admin.Ass
 func (b *endedBackend) end(a *admin.Assignment) {
 	a.Cause = admin.CauseUnknown
 	if b != nil {
-		a.End, a.Cause, a.NodeID = b.at, b.cause, b.node
+		a.End = b.at
+		a.Cause = b.cause
+		a.NodeID = b.node
 	}
 }
 
@@ -174,9 +176,11 @@ func (h *History) recordFailure(e *placement.Event, at time.Time) {
 
 // record adds or completes an assignment, and then enforces the limits.
 func (h *History) record(e *placement.Event, a admin.Assignment) {
-	p, l := h.apps[e.App], h.limits
+	p := h.apps[e.App]
+	l := h.limits
 	if !h.table.IsListed(e.App) {
-		l.node, l.shared = l.node-l.listedOnly, l.shared-l.listedOnly
+		l.node -= l.listedOnly
+		l.shared -= l.listedOnly
 	}
 
 	if p == nil && h.size >= l.node {
@@ -208,7 +212,8 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 	if len(r.assignments) > before {
 		p.size++
 		h.size++
-		if p.size > l.app || h.size > l.node || h.size > l.shared && p.size > l.reserve {
+		exceedsShare := h.size > l.shared && p.size > l.reserve
+		if p.size > l.app || h.size > l.node || exceedsShare {
 			h.size -= p.dropRoom()
 		}
 	}
@@ -279,7 +284,8 @@ func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory)
 	if p := h.apps[appID]; p != nil {
 		droppedAt = p.droppedAt
 		if r := p.rooms.Find(id); r != nil {
-			out.Assignments, droppedAt = slices.Clone(r.assignments), r.droppedAt
+			out.Assignments = slices.Clone(r.assignments)
+			droppedAt = r.droppedAt
 			if r.created && r.assignments[0].Start.After(skippedAt) {
 				skippedAt = time.Time{}
 			}

@@ -41,9 +41,11 @@ func mergeAssignment(sorted []admin.Assignment, a admin.Assignment) []admin.Assi
 
 	known := &sorted[i]
 	if known.Cause == "" || known.Cause == admin.CauseUnknown {
-		known.Cause, known.NodeID = cmp.Or(a.Cause, known.Cause), cmp.Or(a.NodeID, known.NodeID)
+		known.Cause = cmp.Or(a.Cause, known.Cause)
+		known.NodeID = cmp.Or(a.NodeID, known.NodeID)
 	}
-	known.Start, known.End = earliest(known.Start, a.Start), earliest(known.End, a.End)
+	known.Start = earliest(known.Start, a.Start)
+	known.End = earliest(known.End, a.End)
 	if known.FailedAt.IsZero() && a.FailedHandler != "" {
 		known.FailedHandler, known.FailedAt = a.FailedHandler, a.FailedAt
 	}

@@ -166,8 +166,10 @@ func (d *Directory) parse(source *placement.Routes) *index {
 			continue
 		}
 
-		route.Host, route.SharedDomain = r.Host, sharedDomain(r, source.All)
-		i.routes[r.Host], i.versions[r.Host] = route, r.Version
+		route.Host = r.Host
+		route.SharedDomain = sharedDomain(r, source.All)
+		i.routes[r.Host] = route
+		i.versions[r.Host] = r.Version
 		if domain, isWildcard := hostroute.CutWildcard(r.Host); isWildcard {
 			i.wildcards[domain] = route
 		}

@@ -181,7 +181,9 @@ func (h *Hub) addFeed(app string) *feed {
 		h.deleteFeed(slices.MinFunc(appFeeds, func(a, b *feed) int { return a.readAt.Compare(b.readAt) }))
 	}
 
-	f, all, ofApp := &feed{app: app}, h.feeds[allApps], func(e admin.LiveEvent) bool { return e.App == app }
+	f := &feed{app: app}
+	all := h.feeds[allApps]
+	ofApp := func(e admin.LiveEvent) bool { return e.App == app }
 	f.events = filter(all.events, ofApp)
 	f.failures = filter(all.failures, func(failure admin.LiveFailure) bool { return failure.App == app })
 	for _, event := range filter(all.backlog.events, ofApp) {

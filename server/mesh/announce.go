@@ -19,9 +19,12 @@ func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Director
 	for tick := time.Tick(announceInterval); ; {
 		var nodes []nodelist.Node
 		for _, m := range c.Members() {
+			self := m.Lease == c.LeaseID()
+			isMember := !m.Revoked && m.Status != "left"
 			// Omit a node without a lease. It may return, but its address may also have a new owner by then.
-			if self := m.Lease == c.LeaseID(); m.Lease != 0 && (self || !m.Revoked && m.Status != "left") {
-				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: m.Status == "live" && !m.Draining && !m.WrongClock, RTT: m.RTT})
+			if m.Lease != 0 && (self || isMember) {
+				ready := m.Status == "live" && !m.Draining && !m.WrongClock
+				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: ready, RTT: m.RTT})
 			}
 		}
 
@@ -45,8 +48,10 @@ func dialableListeners(m cluster.Member) [][]netip.AddrPort {
 			own = advertised.Addr()
 		}
 		for k, ip := range []netip.Addr{own, m.IPv4, m.IPv6} {
+			isDialable := ip.IsValid() && !ip.IsUnspecified() && ip.Zone() == ""
 			// Without --public-addr, the public address is the advertised one, at which this listener may not be bound.
-			if bound.IsValid() && ip.IsValid() && !ip.IsUnspecified() && ip.Zone() == "" && (k == 0 || ip != advertised.Addr()) {
+			isDefaultPublic := k > 0 && ip == advertised.Addr()
+			if bound.IsValid() && isDialable && !isDefaultPublic {
 				all[i] = append(all[i], netip.AddrPortFrom(ip, bound.Port()))
 			}
 		}

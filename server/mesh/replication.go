@@ -122,7 +122,8 @@ func watchLeases(ctx context.Context, table *placement.Table, changed func()) {
 	const pause = 100 * time.Millisecond // bounds the wake-ups in a busy cluster
 	var changes []placement.Change
 	for index, first := uint64(0), true; ctx.Err() == nil; first = false {
-		next, latest := table.Changed(), table.Index()
+		next := table.Changed()
+		latest := table.Index()
 		complete := false
 		if !first {
 			changes, complete = table.Changes(index, changes[:0])

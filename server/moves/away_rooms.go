@@ -72,7 +72,8 @@ func (a *awayRooms) addIfAway(key room.Key, row placement.Row, node wire.LeaseID
 
 // distantHome returns the named home of a room that a backend of the node has accepted in another region, and otherwise "".
 func (a *awayRooms) distantHome(key room.Key, row placement.Row, node wire.LeaseID) string {
-	if row.Backend == 0 || row.Node != node || row.Free || row.Pending || row.Tentative {
+	isAccepted := row.Backend != 0 && !row.Free && !row.Pending && !row.Tentative
+	if !isAccepted || row.Node != node {
 		return ""
 	}
 	home := a.table.Home(key.App, key.ID)

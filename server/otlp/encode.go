@@ -77,7 +77,8 @@ func encodeMetrics(families []*dto.MetricFamily, start, now time.Time) (metrics 
 			}
 		}
 
-		kind, data := "gauge", object{"dataPoints": points}
+		kind := "gauge"
+		data := object{"dataPoints": points}
 		switch family.GetType() {
 		case dto.MetricType_COUNTER:
 			kind = "sum"
@@ -97,7 +98,8 @@ func encodeMetrics(families []*dto.MetricFamily, start, now time.Time) (metrics 
 // encodeValue converts a metric's value to a data point. It returns nil for a summary, and for a value that JSON cannot represent.
 func encodeValue(m *dto.Metric) object {
 	if h := m.GetHistogram(); h != nil {
-		bounds, counts, below := []float64{}, []string{}, uint64(0)
+		bounds, counts := []float64{}, []string{}
+		below := uint64(0)
 		for _, bucket := range h.GetBucket() { // Prometheus's buckets are cumulative, and OTLP's are not
 			bounds = append(bounds, bucket.GetUpperBound())
 			counts = append(counts, integer(bucket.GetCumulativeCount()-below))
@@ -108,7 +110,8 @@ func encodeValue(m *dto.Metric) object {
 	}
 
 	value := m.GetGauge().GetValue() + m.GetCounter().GetValue() // the getters of the absent type return 0
-	if m.GetGauge() == nil && m.GetCounter() == nil || math.IsNaN(value) || math.IsInf(value, 0) {
+	hasValue := m.GetGauge() != nil || m.GetCounter() != nil
+	if !hasValue || math.IsNaN(value) || math.IsInf(value, 0) {
 		return nil
 	}
 	return object{"asDouble": value}

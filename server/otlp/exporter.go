@@ -147,7 +147,8 @@ func (x *Exporter) Enqueue(e admin.Event) {
 
 func (x *Exporter) enqueueLocked(e admin.Event) {
 	listedOnly := len(x.events) >= maxQueued/2 && x.cfg.IsListed != nil
-	if listedOnly && !x.cfg.IsListed(e.App) || len(x.events) >= maxQueued || x.perApp[e.App] >= maxQueuedPerApp {
+	isFull := len(x.events) >= maxQueued || x.perApp[e.App] >= maxQueuedPerApp
+	if listedOnly && !x.cfg.IsListed(e.App) || isFull {
 		x.stats.Dropped.Add(1)
 		return
 	}

@@ -62,7 +62,8 @@ func (p *process) describe() admin.RoomProcess {
 	}
 	switch {
 	case p.End != 0:
-		out.State, out.End = admin.ProcessEnded, p.describeEnd()
+		out.State = admin.ProcessEnded
+		out.End = p.describeEnd()
 	case p.WasReady:
 		out.State = admin.ProcessRunning
 	}

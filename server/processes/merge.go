@@ -96,7 +96,8 @@ func explainAssignments(e *admin.RoomExplanation) {
 	}
 
 	for i, a := range e.Assignments {
-		if a.Cause == admin.CauseReleased || a.Cause == admin.CauseNotAccepted || a.Cause == admin.CauseMoved && hasFailedIn(e.Processes, a.Epoch) {
+		movedAfterFailure := a.Cause == admin.CauseMoved && hasFailedIn(e.Processes, a.Epoch)
+		if a.Cause == admin.CauseReleased || a.Cause == admin.CauseNotAccepted || movedAfterFailure {
 			e.Assignments[i].Detail = details[a.Epoch]
 		}
 	}

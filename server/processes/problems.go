@@ -132,7 +132,8 @@ func (r *Registry) measure(isListed bool) map[wire.AppID]*metrics.RoomProcesses 
 
 func (a *app) measure(now time.Time) *metrics.RoomProcesses {
 	set := a.totals
-	set.RecentFailedStarts, set.RecentCrashes = map[string]int{}, map[string]int{}
+	set.RecentFailedStarts = map[string]int{}
+	set.RecentCrashes = map[string]int{}
 	for _, p := range a.problems.recent(now) {
 		switch p.Kind {
 		case admin.ProblemFailedStart:

@@ -46,7 +46,8 @@ func newSignal(cfg config) *Signal {
 func (s *Signal) Read(ctx context.Context, app wire.AppID) admin.Scaling {
 	demand, partial := s.clusterDemand(ctx)
 	out := compute(s.cfg.Backends(app), demand[app.String()])
-	out.App, out.Partial = app.String(), partial
+	out.App = app.String()
+	out.Partial = partial
 	return out
 }
 

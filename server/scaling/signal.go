@@ -16,7 +16,8 @@ func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 	work := 1000 * float64(demand.Rooms+demand.Creates) // in thousandths of a room
 	total := 0
 	for _, b := range backends {
-		capacity, reported := b.RoomCapacity(), 0.0
+		capacity := b.RoomCapacity()
+		reported := 0.0
 		if b.ReportedLoad < wire.LoadDegraded {
 			reported = float64(b.ReportedLoad) * float64(capacity)
 			if !b.Draining {
@@ -31,12 +32,14 @@ func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 
 	count := len(backends)
 	if count == 0 {
-		count, total = 1, new(placement.Candidate).RoomCapacity()
+		count = 1
+		total = new(placement.Candidate).RoomCapacity()
 	}
 
 	// Rounding up keeps the load of a single room above zero.
 	permille := math.Ceil(work * float64(count) / float64(total))
-	s.Load, s.WantedBackends = permille/1000, int(math.Ceil(permille/1000))
+	s.Load = permille / 1000
+	s.WantedBackends = int(math.Ceil(permille / 1000))
 	if demand.Rejected {
 		s.WantedBackends = max(s.WantedBackends, 1)
 	}

@@ -65,7 +65,11 @@ type chunk struct {
 }
 
 func (c *chunk) accepts(t time.Time) bool {
-	return c != nil && c.events < maxChunkEvents && t.Sub(c.oldest).Abs() < maxChunkSpan/2 && t.Truncate(day).Equal(c.oldest.Truncate(day))
+	if c == nil || c.events >= maxChunkEvents {
+		return false
+	}
+	isSameDay := t.Truncate(day).Equal(c.oldest.Truncate(day))
+	return isSameDay && t.Sub(c.oldest).Abs() < maxChunkSpan/2
 }
 
 // isFull reports whether a resource that all apps share is exhausted for the given app. Unlisted apps may use only half of it.

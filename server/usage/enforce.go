@@ -88,7 +88,9 @@ func (t tx) filter(r record) []byte {
 		return s.encode(from)
 	}
 
-	if halvings := t.halvings(r.App, budgetOf(r.At)); r.Kind == kindEvents && (hasDeletions || halvings > 0 || appDeletedAt > 0) {
+	halvings := t.halvings(r.App, budgetOf(r.At))
+	mayDropEvents := hasDeletions || halvings > 0 || appDeletedAt > 0
+	if r.Kind == kindEvents && mayDropEvents {
 		var kept encoder
 		for e := range decodeEvents(r.Data) {
 			at := nanosOf(e.Time)
@@ -152,13 +154,17 @@ func (s *store) applyRules() error {
 
 		app, k := parseGroup(group)
 		at := ats[0]
-		kinds, from, to, affects := dataKinds, uint64(0), uint64(math.MaxUint64), func(record) bool { return true }
+		kinds := dataKinds
+		from, to := uint64(0), uint64(math.MaxUint64)
+		affects := func(record) bool { return true }
 		switch k {
 		case kindHalvings:
-			kinds, from, to = []kind{kindEvents}, at, dayOf(at)+uint64(day)-1
+			kinds = []kind{kindEvents}
+			from, to = at, dayOf(at)+uint64(day)-1
 			affects = func(r record) bool { return budgetOf(r.At) == at }
 		case kindDeletedUser:
-			kinds, affects = []kind{kindEvents, kindUsers}, hasAnyUser(ats)
+			kinds = []kind{kindEvents, kindUsers}
+			affects = hasAnyUser(ats)
 		}
 
 		for _, k := range kinds {

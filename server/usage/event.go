@@ -44,7 +44,8 @@ func (e *loggedEvent) encode(to *encoder) {
 
 func (e *loggedEvent) decode(from *decoder) {
 	*e = loggedEvent{hash: from.U64()}
-	e.Time, e.Region = timeOf(from.U64()), from.text()
+	e.Time = timeOf(from.U64())
+	e.Region = from.text()
 	from.text() // skip the lowercase name
 	texts, integers, decimals := e.fields()
 	for _, s := range texts {
@@ -61,7 +62,8 @@ func (e *loggedEvent) decode(from *decoder) {
 // decodeEvents iterates over the well-formed events of a chunk. It reuses the event.
 func decodeEvents(data []byte) iter.Seq[*loggedEvent] {
 	return func(yield func(*loggedEvent) bool) {
-		d, e := newDecoder(data), &loggedEvent{}
+		d := newDecoder(data)
+		e := &loggedEvent{}
 		for d.More() {
 			if e.decode(d); d.Failed || !yield(e) {
 				return

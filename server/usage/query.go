@@ -60,7 +60,8 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 	if len(in.Metrics) == 0 {
 		in.Metrics = []string{"players", "joins"}
 	}
-	if q.metrics, err = findMetrics(in.Metrics, in.By); err != nil {
+	q.metrics, err = findMetrics(in.Metrics, in.By)
+	if err != nil {
 		return q, err
 	}
 
@@ -71,7 +72,8 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 		}
 	}
 
-	to, length := cmp.Or(in.To, now), time.Hour
+	to := cmp.Or(in.To, now)
+	length := time.Hour
 	if in.Step == admin.StepDay {
 		length = 30 * day
 	}
@@ -113,7 +115,8 @@ func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuer
 	}
 
 	err = r.read(ctx, app, flushTotals, func(t tx, failed []Peer) error {
-		apps, covered := t.apps(app), r.coverage(t, failed, q.from, q.to)
+		apps := t.apps(app)
+		covered := r.coverage(t, failed, q.from, q.to)
 		found, err := t.readTotals(apps, &q)
 		if err != nil {
 			return err
@@ -139,7 +142,8 @@ func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuer
 
 // keptFrom returns the time from which the file has all records of a metric.
 func (t tx) keptFrom(apps []wire.AppID, q *query, m admin.Metric, now time.Time) time.Time {
-	k, until := q.step.kind, nanosOf(now.Add(-q.step.retention-time.Hour))
+	k := q.step.kind
+	until := nanosOf(now.Add(-q.step.retention - time.Hour))
 	if m.Daily {
 		k = kindUsers
 	}
@@ -163,7 +167,8 @@ func (l lines) of(q *query, metric, label string) line {
 }
 
 func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
-	found, by := lines{}, q.by
+	found := lines{}
+	by := q.by
 	for _, m := range q.metrics {
 		found[m.Name] = map[string]line{}
 		if by == "" {

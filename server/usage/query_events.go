@@ -56,7 +56,8 @@ func parseEventQuery(q admin.EventQuery, now time.Time) (eventFilter, error) {
 		}
 	}
 	q.From = cmp.Or(q.From, cmp.Or(q.To, now).Add(-day))
-	q.To, q.Limit = cmp.Or(q.To, timeOf(math.MaxInt64)), cmp.Or(q.Limit, admin.DefaultPage)
+	q.To = cmp.Or(q.To, timeOf(math.MaxInt64))
+	q.Limit = cmp.Or(q.Limit, admin.DefaultPage)
 	if !q.From.Before(q.To) {
 		return eventFilter{}, admin.BadRequest.Errorf("the range is empty; set 'from' before 'to'")
 	}
@@ -74,7 +75,8 @@ func (f *eventFilter) room(app wire.AppID) string {
 
 // chunks returns the chunks that may have matching events, oldest first, and the cursor for the end of the range.
 func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []record, end cursor) {
-	end, name := maps.Clone(after), strings.ToLower(f.User)
+	end = maps.Clone(after)
+	name := strings.ToLower(f.User)
 	for _, app := range apps {
 		room := f.room(app)
 		for r := range t.records(app, kindEvents, nanosOf(f.From), nanosOf(f.To)+uint64(2*maxChunkSpan)) {
@@ -94,7 +96,8 @@ func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []re
 }
 
 func (f *eventFilter) matching(chunk record) (found []admin.Event) {
-	app, room := chunk.App.String(), f.room(chunk.App)
+	app := chunk.App.String()
+	room := f.room(chunk.App)
 	for e := range decodeEvents(chunk.Data) {
 		if !e.Time.Before(f.From) && e.Time.Before(f.To) &&
 			(f.User == "" || f.User == e.User || strings.EqualFold(f.User, e.Name)) &&
@@ -162,15 +165,19 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 		chunks, end := f.chunks(t, apps, after)
 		if q.After == "" {
 			out.Events, out.More = f.newest(chunks)
-		} else if out.Events, out.More = f.next(chunks, after); out.More {
-			end = after
+		} else {
+			out.Events, out.More = f.next(chunks, after)
+			if out.More {
+				end = after
+			}
 		}
 		out.Events = append([]admin.Event{}, out.Events...)
 		out.Cursor = end.String()
 		sortEvents(out.Events)
 
 		covered := r.coverage(t, failed, f.From, f.To)
-		out.Silent, out.Missing = covered.silent, []admin.MissingDay{}
+		out.Silent = covered.silent
+		out.Missing = []admin.MissingDay{}
 		expiry := covered.now.Add(-eventRetention)
 		if f.From.Before(expiry) && slices.ContainsFunc(covered.runs, func(u run) bool { return u.start.Before(expiry) }) {
 			out.KeptSince = expiry.UTC()

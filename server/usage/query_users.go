@@ -56,7 +56,8 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 	}
 
 	// seen has every user of the earlier days whose hash is below limit.
-	seen, limit := map[uint32]bool{}, uint64(noLimit)
+	seen := map[uint32]bool{}
+	limit := uint64(noLimit)
 	inRange, newInRange := samples{}, map[string]float64{}
 	for _, at := range slices.Compact(days) {
 		all, parts := t.readDay(app, at, q.by)

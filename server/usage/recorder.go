@@ -86,7 +86,8 @@ func Open(cfg Config) (*Recorder, error) {
 		if err != nil {
 			return nil, fmt.Errorf("create usage file: %w; check TMPDIR, or set --data-dir", err)
 		}
-		path, _ = f.Name(), f.Close()
+		path = f.Name()
+		_ = f.Close()
 		defer func() { _ = os.Remove(path) }() // Windows keeps an open file, so close removes it again
 	}
 
@@ -215,7 +216,8 @@ func (r *Recorder) flush(scope flushScope) error {
 
 // latestOf returns the records that no later one replaces. It drops the oldest records beyond maxUnwritten.
 func latestOf(records []record) (latest []record) {
-	seen, size := map[string]bool{}, 0
+	seen := map[string]bool{}
+	size := 0
 	for _, r := range slices.Backward(records) {
 		if key := string(keyOf(groupOf(r.App, r.Kind), r.At)); !seen[key] && size < maxUnwritten {
 			seen[key] = true
@@ -293,7 +295,8 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 // DeleteUser deletes a user's past events and removes the user from the daily samples. Each other node does the same when it
 // copies this node's records.
 func (r *Recorder) DeleteUser(app wire.AppID, user string) error {
-	hash, until := r.userHash(app, user), nanosOf(r.cfg.Now())
+	hash := r.userHash(app, user)
+	until := nanosOf(r.cfg.Now())
 	_ = r.store.view(func(t tx) { // delete reports a damaged file
 		for chunk := range t.records(app, kindEvents, until, math.MaxUint64) { // also from a peer whose clock is ahead
 			if hasUser(chunk, hash) {

@@ -100,7 +100,8 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 
 // since returns the records after seen that fit into one response, starting with this node's own.
 func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
-	response, budget := pullResponse{Origin: s.origin}, maxPullBytes
+	response := pullResponse{Origin: s.origin}
+	budget := maxPullBytes
 	err := s.view(func(t tx) {
 		response.Records = t.since(s.origin, seen[s.origin], &budget)
 		if !all {
@@ -223,7 +224,8 @@ func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f
 // sync writes and copies the latest records, and returns the nodes that have failed. Concurrent queries share one sync, and syncs are
 // spaced so that their writes take only a small share of the time.
 func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
-	s, asked := &r.eventSyncs, time.Now()
+	asked := time.Now()
+	s := &r.eventSyncs
 	if scope != flushEvents {
 		s = &r.totalSyncs
 	}
@@ -256,7 +258,8 @@ func (r *Recorder) pullCurrent(ctx context.Context, scope flushScope, failedBefo
 		return r.pullAll(ctx, peers, suppliers, scope)
 	}
 
-	peers, suppliers := r.cfg.Peers(), 1
+	peers := r.cfg.Peers()
+	suppliers := 1
 	if r.copiedAll.Load() {
 		suppliers = 0
 	}

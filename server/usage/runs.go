@@ -68,7 +68,9 @@ type coverage struct {
 
 // coverage returns the runs and silences that overlap a range. The file lacks the latest records of the nodes in failed.
 func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
-	now, runs, gaps := r.cfg.Now(), t.runs(kindRun), []run(nil)
+	now := r.cfg.Now()
+	runs := t.runs(kindRun)
+	var gaps []run
 	live := map[string]bool{r.cfg.Node: true}
 	for _, peer := range r.cfg.Peers() {
 		live[peer.Node] = true
@@ -126,7 +128,8 @@ func (r run) without(runs []run) (parts []run) {
 // silencesOf joins the overlapping gaps of each node, and drops the empty ones.
 func silencesOf(gaps []run) []admin.Silence {
 	slices.SortFunc(gaps, func(a, b run) int { return cmp.Or(a.start.Compare(b.start), cmp.Compare(a.node, b.node)) })
-	silent, latest := []admin.Silence{}, map[string]int{}
+	silent := []admin.Silence{}
+	latest := map[string]int{}
 	for _, gap := range gaps {
 		switch i, found := latest[gap.node]; {
 		case !gap.start.Before(gap.end):

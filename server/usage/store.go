@@ -142,7 +142,8 @@ func (s *store) open() (err error) {
 	if err != nil {
 		return err
 	}
-	s.db.AllocSize, s.db.MaxSize = int(s.batchBytes()), int(s.maxBytes)
+	s.db.AllocSize = int(s.batchBytes())
+	s.db.MaxSize = int(s.maxBytes)
 	if info.Size() > s.maxBytes { // the file cannot shrink, so a lower limit lowers only its content
 		s.db.MaxSize = int(info.Size() + 2*s.batchBytes())
 	}
@@ -263,14 +264,16 @@ func (t tx) group(app wire.AppID, k kind) *bbolt.Bucket {
 
 // put replaces a record, or deletes it if Data is empty.
 func (t tx) put(r record) error {
-	name, key := groupOf(r.App, r.Kind), keyOf(nil, r.At, r.Origin)
+	name := groupOf(r.App, r.Kind)
+	key := keyOf(nil, r.At, r.Origin)
 	group, err := t.Bucket(bucketGroups).CreateBucketIfNotExists(name)
 	if err != nil {
 		return err
 	}
 	group.FillPercent = 0.9 // most records are appended
 
-	bySeq, grown := t.Bucket(bucketBySeq), 0
+	bySeq := t.Bucket(bucketBySeq)
+	grown := 0
 	if old := group.Get(key); old != nil {
 		grown -= len(old) - 8 + recordOverhead
 		err = errors.Join(bySeq.Delete(keyOf(nil, r.Origin, numberOf(old))), group.Delete(key))
@@ -281,7 +284,8 @@ func (t tx) put(r record) error {
 	}
 
 	if r.Kind == kindEvents {
-		budgets, key := t.Bucket(bucketBudgets), keyOf(r.App[:], budgetOf(r.At))
+		budgets := t.Bucket(bucketBudgets)
+		key := keyOf(r.App[:], budgetOf(r.At))
 		if size := numberOf(budgets.Get(key)) + uint64(grown); size > 0 {
 			err = errors.Join(err, budgets.Put(key, keyOf(nil, size)))
 		} else {
@@ -327,7 +331,8 @@ func (t tx) apps(only wire.AppID) (apps []wire.AppID) {
 
 // since returns the records of an origin after seq, in their order. It stops when *budget is spent.
 func (t tx) since(origin, seq uint64, budget *int) (records []record) {
-	prefix, c := keyOf(nil, origin), t.Bucket(bucketBySeq).Cursor()
+	prefix := keyOf(nil, origin)
+	c := t.Bucket(bucketBySeq).Cursor()
 	for key, value := c.Seek(keyOf(prefix, seq+1)); bytes.HasPrefix(key, prefix) && *budget > 0; key, value = c.Next() {
 		r := record{Origin: origin, Seq: numberOf(key[8:]), At: numberOf(value[groupSize:])}
 		r.App, r.Kind = parseGroup(value)

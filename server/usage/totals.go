@@ -126,7 +126,8 @@ func (c cells) longestAtLeast() float64 {
 		top--
 	}
 
-	rest, start := float64(c[0])/1000, 0.0
+	rest := float64(c[0]) / 1000
+	start := 0.0
 	for i := 1; i < top; i++ {
 		rest -= float64(c[i]) * bucketEnd(float64(i))
 	}

@@ -32,7 +32,8 @@ func (s *userSample) add(hash uint32) bool {
 
 func (s *userSample) shrink() {
 	if len(s.hashes) > sampleSize {
-		s.limit, s.hashes = uint64(s.hashes[sampleSize]), s.hashes[:sampleSize]
+		s.limit = uint64(s.hashes[sampleSize])
+		s.hashes = s.hashes[:sampleSize]
 	}
 }
 
@@ -62,7 +63,8 @@ func (s *userSample) count() float64 {
 }
 
 func (s *userSample) encode(from source) []byte {
-	e, last := from.encoder(), uint32(0)
+	e := from.encoder()
+	last := uint32(0)
 	e.number(s.limit)
 	for _, hash := range s.hashes {
 		e.number(uint64(hash - last))
@@ -72,8 +74,10 @@ func (s *userSample) encode(from source) []byte {
 }
 
 func decodeSample(data []byte) (source, *userSample, error) {
-	d, last := newDecoder(data), uint32(0)
-	from, s := d.source(), &userSample{limit: d.Uvarint()}
+	d := newDecoder(data)
+	from := d.source()
+	s := &userSample{limit: d.Uvarint()}
+	last := uint32(0)
 	for d.More() {
 		last += uint32(d.Uvarint())
 		s.hashes = append(s.hashes, last)

@@ -48,7 +48,9 @@ func NewSecret() string {
 
 // Check validates the settings. Its errors quote neither the URL nor the secret.
 func (h Hook) Check() error {
-	if u, err := url.Parse(h.URL); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || len(h.URL) > maxURLBytes {
+	u, err := url.Parse(h.URL)
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Hostname() == "" || len(h.URL) > maxURLBytes {
 		return fmt.Errorf("invalid webhook URL: use http(s)://HOST/PATH, with at most %d bytes", maxURLBytes)
 	}
 	if size := len(h.key()); size < 24 || size > 64 {

@@ -104,7 +104,8 @@ func (s *Sender) take(q *queue) (data admin.WebhookData, more bool) {
 
 // deliver retries a message until the receiver accepts it or retryFor has passed. It reports whether the worker should continue.
 func (s *Sender) deliver(ctx context.Context, q *queue, data admin.WebhookData) bool {
-	m, started := newMessage("events", data), time.Now()
+	m := newMessage("events", data)
+	started := time.Now()
 	for pause, last := minBackoff, false; ; pause = backoff.Next(pause, minBackoff, maxBackoff) {
 		err := s.attempt(ctx, q, m, data.Dropped)
 		switch {
