@@ -80,7 +80,9 @@ func (h Hello) Negotiate(theirs Hello) (Hello, error) {
 // Check validates the peer's answer to the hello h. It returns ErrVersion unless answer selects a single version within h's range and a
 // subset of h's features.
 func (h Hello) Check(answer Hello) error {
-	if answer.Min != answer.Max || answer.Min < h.Min || answer.Min > h.Max || answer.Features&^h.Features != 0 {
+	selectsVersion := answer.Min == answer.Max && h.Min <= answer.Min && answer.Min <= h.Max
+	addsFeatures := answer.Features&^h.Features != 0
+	if !selectsVersion || addsFeatures {
 		return ErrVersion
 	}
 	return nil

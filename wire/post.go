@@ -86,7 +86,8 @@ func (q *PostRequest) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*q = PostRequest{Target: string(r.Field8())}
 	if q.Target == "" && len(r.Rest) > 1 {
-		retries, kind := r.U8(), r.Field8()
+		retries := r.U8()
+		kind := r.Field8()
 		if retries > 1 || len(kind) > maxKind || len(kind) > 0 && !IsHTTPToken(kind) {
 			return ErrField
 		}
