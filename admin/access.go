@@ -76,7 +76,8 @@ func (s *Server) routeOf(r *http.Request) string {
 }
 
 func (s *Server) authenticate(r *http.Request) (Caller, error) {
-	token, bearer := *s.token.Load(), bearerToken(r)
+	token := *s.token.Load()
+	bearer := bearerToken(r)
 
 	// A script may send the bytes of the token file, with their byte order mark.
 	if token != "" && (secretsEqual(bearer, token) || secretsEqual(wire.Secret(usertext.Trim(string(bearer))), token)) {
@@ -118,10 +119,13 @@ func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
 // Config.AppRoutes lists it.
 func (s *Server) checkRoute(caller Caller, route string) error {
 	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
+	isAppRoute := slices.Contains(s.cfg.AppRoutes, route)
+	isOpenToShares := route == routeLive || isRead && isAppRoute
+
 	switch {
-	case caller.ReadOnly && route != routeLive && !(isRead && slices.Contains(s.cfg.AppRoutes, route)):
+	case caller.ReadOnly && !isOpenToShares:
 		return forbidden.Errorf("authorize request: a share link can only read its app; use the app's secret or the admin token")
-	case route == routeLive, slices.Contains(s.cfg.AppRoutes, route), route == routeCodes && !caller.LoggedIn:
+	case route == routeLive, isAppRoute, route == routeCodes && !caller.LoggedIn:
 		return nil
 	case caller.App != "":
 		return forbidden.Errorf("authorize request: an app's secret does not grant access to this endpoint; use the admin token")

@@ -226,7 +226,9 @@ func (c *ClusterStatus) Summarize() {
 // replaces a relayed one.
 func (c *ClusterStatus) addUnreachablePair(p NodePair) {
 	i := slices.IndexFunc(c.Unreachable, func(o NodePair) bool {
-		return o.From == p.To && o.To == p.From || o.From == p.From && o.To == p.To
+		isSame := o.From == p.From && o.To == p.To
+		isReversed := o.From == p.To && o.To == p.From
+		return isSame || isReversed
 	})
 	switch {
 	case i < 0:

@@ -65,7 +65,8 @@ func (s *Server) fileHandler(extension string, content []byte) http.HandlerFunc 
 
 // serveLive streams server-sent events. It authorizes the request again for each event, so a stream ends with its login.
 func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
-	owner, app := CallerOf(r).App, strings.ToLower(r.URL.Query().Get("app"))
+	owner := CallerOf(r).App
+	app := strings.ToLower(r.URL.Query().Get("app"))
 	if err := s.streams.acquire(owner); err != nil {
 		s.writeError(w, r, err)
 		return
@@ -117,7 +118,10 @@ func (c *streamCounts) acquire(app string) error {
 	full := c.byApp[""] >= maxOperatorStreams
 	if app != "" {
 		ofApps := c.total - c.byApp[""]
-		full = c.byApp[app] >= maxStreamsPerApp || ofApps >= maxAppStreams || ofApps >= maxAppStreams/2 && c.isListed != nil && !c.isListed(app)
+		full = c.byApp[app] >= maxStreamsPerApp || ofApps >= maxAppStreams
+		if !full && ofApps >= maxAppStreams/2 { // only listed apps may use the second half
+			full = c.isListed != nil && !c.isListed(app)
+		}
 	}
 	if full {
 		return TooMany.Errorf("open live stream: too many consoles are open on this node; close a window or use another node")

@@ -38,7 +38,8 @@ func (s *Server) protectConn(r *http.Request) (release func()) {
 		return func() {}
 	}
 
-	isApp, limit := caller.App != "", 0
+	isApp := caller.App != ""
+	limit := 0
 	if isApp {
 		limit = maxAppRequests
 	}

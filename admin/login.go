@@ -40,8 +40,9 @@ func (c *loginCodes) issue(app, cookie string) (LoginCode, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	now, unused := time.Now(), 0
+	now := time.Now()
 	maps.DeleteFunc(c.byHash, func(_ [sha256.Size]byte, login pendingLogin) bool { return now.After(login.expires) })
+	unused := 0
 	for _, login := range c.byHash {
 		if login.app == app {
 			unused++
@@ -154,7 +155,8 @@ func (s *Server) verifyCookie(value string) (caller Caller, expires time.Time, o
 
 	ok = true
 	if id, isShare := strings.CutPrefix(fields[2], sharePrefix); isShare {
-		caller, ok = Caller{App: fields[1], ReadOnly: true, fingerprint: fields[2]}, s.cfg.HasShare(fields[1], id)
+		caller = Caller{App: fields[1], ReadOnly: true, fingerprint: fields[2]}
+		ok = s.cfg.HasShare(fields[1], id)
 	} else if fingerprint, err := wire.ParseAppID(fields[2]); err == nil {
 		caller, ok = s.callerByFingerprint(fingerprint)
 	}

@@ -114,7 +114,8 @@ type sampleFilter struct {
 // admit builds a metric that has the given number of series. It returns nil if it rejects the metric.
 func (s *sampleFilter) admit(name string, pairs []string, series int, build func(*prometheus.Desc, []string) (prometheus.Metric, error)) prometheus.Metric {
 	names, values, ok := splitLabels(name, pairs)
-	key, reason := name+"\xff"+strings.Join(pairs, "\xff"), "labels"
+	key := name + "\xff" + strings.Join(pairs, "\xff")
+	reason := "labels"
 
 	switch {
 	case !ok:
@@ -139,7 +140,8 @@ func (s *sampleFilter) admit(name string, pairs []string, series int, build func
 func splitLabels(metric string, pairs []string) (names, values []string, ok bool) {
 	for pair := range slices.Chunk(pairs, 2) {
 		isException := metric == roomMetric && pair[0] == "room"
-		if len(pair) != 2 || slices.Contains(forbiddenLabels, pair[0]) && !isException || slices.Contains(names, pair[0]) {
+		isForbidden := slices.Contains(forbiddenLabels, pair[0]) && !isException
+		if len(pair) != 2 || isForbidden || slices.Contains(names, pair[0]) {
 			return nil, nil, false
 		}
 		names = append(names, pair[0])

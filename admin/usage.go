@@ -53,8 +53,15 @@ type Metric struct {
 
 // Metrics returns the metrics of GET /v1/usage.
 func Metrics() []Metric {
-	peak, sum, ratio, distinct := []string{"peak"}, []string{"sum"}, []string{"ratio"}, []string{"distinct"}
-	percentiles, backend, both := []string{"p50", "p99"}, []string{"backend"}, []string{"transport", "backend"}
+	peak := []string{"peak"}
+	sum := []string{"sum"}
+	ratio := []string{"ratio"}
+	distinct := []string{"distinct"}
+	percentiles := []string{"p50", "p99"}
+
+	backend := []string{"backend"}
+	both := []string{"transport", "backend"}
+
 	return []Metric{
 		{"players", "count", peak, both, false, "Open sessions."},
 		{"rooms", "count", peak, backend, false, "Rooms that have a backend."},
