@@ -227,7 +227,8 @@ func (w *hangWatch) needsProbe() bool {
 	defer w.mu.Unlock()
 	isLate := !w.waitingSince.IsZero() && time.Since(w.waitingSince) >= probeAfter
 	isBusy := w.age(&w.downloadAt) < probeAfter // a probe would only queue behind the download, which ends eventually
-	return isLate && !isBusy || len(w.open) > 0 && w.age(&w.heardAt) >= probeAfter+pongWait
+	isSilent := len(w.open) > 0 && w.age(&w.heardAt) >= probeAfter+pongWait
+	return isLate && !isBusy || isSilent
 }
 
 // probeUntilAnswer probes the server until it reacts, and reports its health after each probe. After the first failure, the server keeps

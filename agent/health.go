@@ -80,7 +80,8 @@ func meansDown(err error) bool {
 // isDropped reports whether the server has closed a connection without a response.
 func isDropped(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return errors.Is(err, io.EOF) || ok && op.Op == "read" && !op.Timeout()
+	isReadFailure := ok && op.Op == "read" && !op.Timeout()
+	return errors.Is(err, io.EOF) || isReadFailure
 }
 
 func isTimeout(err error) bool {
@@ -196,7 +197,8 @@ func (h *serverHealth) check(ctx context.Context) (down bool) {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.health == sdk.Healthy || portOpened || !h.portClosed && time.Since(h.failedAt) >= failureTTL {
+	hasFailureExpired := !h.portClosed && time.Since(h.failedAt) >= failureTTL
+	if h.health == sdk.Healthy || portOpened || hasFailureExpired {
 		h.set(sdk.Healthy)
 		return false
 	}
@@ -221,7 +223,9 @@ func (h *serverHealth) isInUse() bool {
 		return h.open > 0
 	}
 	down := time.Since(h.downAt)
-	return h.open > 0 && down < shortGrace || h.requests.Load() > 0 && down < h.stopTime
+	mayBeRestarting := h.open > 0 && down < shortGrace
+	isFinishingRequests := h.requests.Load() > 0 && down < h.stopTime
+	return mayBeRestarting || isFinishingRequests
 }
 
 func (h *serverHealth) set(health sdk.Health) { h.update(&h.health, health) }

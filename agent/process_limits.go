@@ -83,7 +83,8 @@ type roomLimits struct {
 }
 
 func newRoomLimits(cfg ProcessConfig) *roomLimits {
-	isAddrRoomsSet, isStartsSet := cfg.MaxRoomsPerAddress != 0, cfg.StartsPerMinute != 0
+	isAddrRoomsSet := cfg.MaxRoomsPerAddress != 0
+	isStartsSet := cfg.StartsPerMinute != 0
 	cfg.MaxRoomsPerAddress = cmp.Or(cfg.MaxRoomsPerAddress, max(cfg.MaxRooms*3/4, cfg.MaxRoomsPerUser))
 	cfg.StartsPerMinute = cmp.Or(cfg.StartsPerMinute, defaultStartsPerMinute)
 

@@ -20,7 +20,11 @@ const minEmbeddedSecret = 8
 var serviceVariables = []string{"CREDENTIALS_DIRECTORY", "NOTIFY_SOCKET", "LISTEN_FDS", "LISTEN_FDNAMES", "LISTEN_PID"}
 
 func revealsSecret(text, secret string) bool {
-	return secret != "" && (strings.TrimSpace(text) == secret || len(secret) >= minEmbeddedSecret && strings.Contains(text, secret))
+	if secret == "" {
+		return false
+	}
+	isEmbedded := len(secret) >= minEmbeddedSecret && strings.Contains(text, secret)
+	return isEmbedded || strings.TrimSpace(text) == secret
 }
 
 // inheritedEnvironment returns environ without the agent's settings and secrets, and without what each process gets anew.

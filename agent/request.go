@@ -359,7 +359,10 @@ func withoutResponse(err error) error {
 // roomTTLAfter returns how long the room stays after a response with this status. An anonymous request that has changed nothing keeps it
 // only briefly, because many servers show anyone a page, or redirect to their login.
 func (x *exchange) roomTTLAfter(req *http.Request, status int) time.Duration {
-	hasChanged := !isReadOnly(req) && req.Method != http.MethodOptions && (status < http.StatusMultipleChoices || status == http.StatusSeeOther)
+	isUnsafeMethod := !isReadOnly(req) && req.Method != http.MethodOptions
+	hasSucceeded := status < http.StatusMultipleChoices || status == http.StatusSeeOther
+	hasChanged := isUnsafeMethod && hasSucceeded
+
 	switch {
 	case status >= http.StatusBadRequest:
 		return rejectedRoomTTL

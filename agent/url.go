@@ -47,7 +47,8 @@ func webSocketScheme(scheme string) string {
 
 // roomURL returns the server's URL for a room, with the scheme ws or wss.
 func roomURL(serverURL, room string) (*url.URL, error) {
-	u, err := url.Parse(strings.ReplaceAll(serverURL, roomPlaceholder, strings.ReplaceAll(url.QueryEscape(room), "+", "%20")))
+	escapedRoom := strings.ReplaceAll(url.QueryEscape(room), "+", "%20")
+	u, err := url.Parse(strings.ReplaceAll(serverURL, roomPlaceholder, escapedRoom))
 	if err == nil {
 		u.RawPath = rawurl.EscapedPath(u)
 		u.Scheme = webSocketScheme(u.Scheme)
