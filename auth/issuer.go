@@ -155,7 +155,8 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 		}
 
 		// If a rate limit forbids a fetch, answer from the cached keys.
-		if !is.attemptedAt.IsZero() && now.Sub(is.attemptedAt) < minFetchInterval || !s.allowApp(src.app) || !s.limit.AllowN(now, 1) {
+		isTooSoon := !is.attemptedAt.IsZero() && now.Sub(is.attemptedAt) < minFetchInterval
+		if isTooSoon || !s.allowApp(src.app) || !s.limit.AllowN(now, 1) {
 			usable := !is.fetchedAt.IsZero() && now.Sub(is.fetchedAt) < maxKeyAge
 			is.mu.Unlock()
 			switch {

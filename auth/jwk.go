@@ -102,8 +102,11 @@ func (k *jwk) rsaKey() crypto.PublicKey {
 	if err1 != nil || err2 != nil || len(e) == 0 || len(e) > 4 {
 		return nil
 	}
+
 	public := &rsa.PublicKey{N: new(big.Int).SetBytes(n), E: int(new(big.Int).SetBytes(e).Int64())}
-	if bits := public.N.BitLen(); bits < 2048 || bits > 8192 || public.E < 3 || public.E&1 == 0 || public.E > 1<<31-1 {
+	bits := public.N.BitLen()
+	isBadExponent := public.E < 3 || public.E&1 == 0 || public.E > 1<<31-1
+	if bits < 2048 || bits > 8192 || isBadExponent {
 		return nil
 	}
 	return public

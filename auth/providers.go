@@ -71,7 +71,8 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 
 	cfg.GoogleKeys = cmp.Or(cfg.GoogleKeys, googleKeys)
 	p := &Providers{cfg: cfg}
-	p.issuers, p.unlistedIssuers = newIssuerCache(cfg, &p.stats), newIssuerCache(cfg, &p.stats)
+	p.issuers = newIssuerCache(cfg, &p.stats)
+	p.unlistedIssuers = newIssuerCache(cfg, &p.stats)
 	return p, nil
 }
 

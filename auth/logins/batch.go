@@ -87,7 +87,8 @@ func (s *Store) Import(data, next []byte) (changed int, err error) {
 
 // skips returns a function that reports whether a peer's record has expired, or is dated more than a day in the future.
 func (s *Store) skips() func(record) bool {
-	expired, latest := s.expiry(), s.cfg.Clock().Add(maxClockSkew).UnixMilli()
+	expired := s.expiry()
+	latest := s.cfg.Clock().Add(maxClockSkew).UnixMilli()
 	return func(r record) bool { return expired(&r) || r.lastSeen > latest }
 }
 

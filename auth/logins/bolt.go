@@ -232,9 +232,11 @@ func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 // records.
 func (b *boltFile) write(batches ...batch) (changed int, err error) {
 	err = b.update(func(tx *bbolt.Tx) error {
-		x, changes := boltIndex{tx}, tx.Bucket(bucketChanges)
+		x := boltIndex{tx}
+		changes := tx.Bucket(bucketChanges)
 		for _, next := range batches {
-			seen, from := x.seen(next.origin), changes.Sequence()
+			seen := x.seen(next.origin)
+			from := changes.Sequence()
 			if next.seq != 0 && next.seq <= seen {
 				continue
 			}

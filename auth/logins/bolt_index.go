@@ -38,7 +38,8 @@ func (x boltIndex) seen(origin uint64) uint64 {
 }
 
 func (x boltIndex) vector() spread.Vector {
-	v, c := spread.Vector{}, x.Bucket(bucketOrigins).Cursor()
+	v := spread.Vector{}
+	c := x.Bucket(bucketOrigins).Cursor()
 	for origin, seq := c.First(); origin != nil; origin, seq = c.Next() {
 		v[numberAt(origin, 0)] = numberAt(seq, 0)
 	}
@@ -52,7 +53,8 @@ func (x boltIndex) next(origin, seq uint64) (segment, bool) {
 }
 
 func (x boltIndex) records(s segment) (records []record) {
-	logins, c := x.Bucket(bucketLogins), x.Bucket(bucketChanges).Cursor()
+	logins := x.Bucket(bucketLogins)
+	c := x.Bucket(bucketChanges).Cursor()
 	for k, name := c.Seek(numbers(s.from + 1)); k != nil && numberAt(k, 0) <= s.to; k, name = c.Next() {
 		if p, ok := decodeValue(name, logins.Get(name)); ok {
 			records = append(records, p.record)
@@ -96,14 +98,18 @@ func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 func (b *boltFile) removeEmptySegments(ctx context.Context) (err error) {
 	for from := []byte{}; from != nil && err == nil && ctx.Err() == nil; {
 		err = b.update(func(tx *bbolt.Tx) error {
-			x, segments, changes := boltIndex{tx}, tx.Bucket(bucketSegments), tx.Bucket(bucketChanges).Cursor()
+			x := boltIndex{tx}
+			segments := tx.Bucket(bucketSegments)
+			changes := tx.Bucket(bucketChanges).Cursor()
 
 			var empty []segment
 			c := segments.Cursor()
 			k, v := c.Seek(from)
 			for n := 0; k != nil && n < sweepBatch; n++ {
 				s := decodeSegment(k, v)
-				if first, _ := changes.Seek(numbers(s.from + 1)); (first == nil || numberAt(first, 0) > s.to) && s.seq < x.seen(s.origin) {
+				first, _ := changes.Seek(numbers(s.from + 1))
+				isEmpty := first == nil || numberAt(first, 0) > s.to
+				if isEmpty && s.seq < x.seen(s.origin) {
 					empty = append(empty, s)
 				}
 				k, v = c.Next()

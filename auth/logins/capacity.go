@@ -25,8 +25,10 @@ func (s *Store) warnIfFull() {
 	}
 
 	s.mu.Lock()
-	now, last := s.cfg.Clock(), s.warnedOf
-	due := now.Sub(s.warnedAt) >= time.Hour || last.evicted == 0 && f.evicted > 0
+	now := s.cfg.Clock()
+	last := s.warnedOf
+	isFirstEviction := last.evicted == 0 && f.evicted > 0
+	due := now.Sub(s.warnedAt) >= time.Hour || isFirstEviction
 	if due {
 		s.warnedAt, s.warnedOf = now, f
 	}
@@ -69,7 +71,8 @@ func (b *boltFile) fill() fill {
 // findOldest returns up to count identities in the order of their changes, and the last key of bucketChanges that it has read.
 // It starts at the key from, and leaves out the apps for which skip returns true.
 func findOldest(tx *bbolt.Tx, from []byte, count int, skip func(app [32]byte) bool) (old []sequencedRecord, last []byte) {
-	logins, c := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges).Cursor()
+	logins := tx.Bucket(bucketLogins)
+	c := tx.Bucket(bucketChanges).Cursor()
 	last = from
 	for k, name := c.Seek(from); k != nil && len(old) < count; k, name = c.Next() {
 		if last = k; len(name) < 32 || skip([32]byte(name)) {

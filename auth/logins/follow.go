@@ -109,7 +109,8 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 		next, err := s.pollOnce(ctx, p, cursor)
 		switch {
 		case err == nil:
-			cursor, failing = next, false
+			cursor = next
+			failing = false
 			continue
 		case ctx.Err() != nil:
 			return

@@ -58,7 +58,8 @@ func (r replica) Vector() (v spread.Vector, err error) {
 // earlier segment holds it. This order ensures that a peer misses no such record if it continues to read from another store.
 func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
 	err = r.file.view(func(x boltIndex) {
-		origins, heads := spread.Vector{r.origin: 0}, map[uint64]segment{}
+		origins := spread.Vector{r.origin: 0}
+		heads := map[uint64]segment{}
 		if all {
 			origins = x.vector()
 		}
@@ -118,7 +119,10 @@ func (r replica) Write(_ string, data []byte) error {
 		return fmt.Errorf("import logins: %w: the page is truncated", errBatch)
 	}
 
-	difference, skips := r.cfg.Clock().Sub(time.UnixMilli(int64(numberAt(data, 0)))).Abs(), r.skips()
+	peerTime := time.UnixMilli(int64(numberAt(data, 0)))
+	difference := r.cfg.Clock().Sub(peerTime).Abs()
+	skips := r.skips()
+
 	var batches []batch
 	for data = data[pageHead:]; len(data) > 0; {
 		if len(data) < entryHead || uint64(len(data)-entryHead) < uint64(binary.BigEndian.Uint32(data[16:])) {
@@ -138,7 +142,8 @@ func (r replica) Write(_ string, data []byte) error {
 			return fmt.Errorf("import logins: the clocks of the two nodes differ by %v; set the wrong one", difference.Round(time.Minute))
 		}
 
-		batches, data = append(batches, b), data[end:]
+		batches = append(batches, b)
+		data = data[end:]
 	}
 
 	_, err := r.merge(batches...)

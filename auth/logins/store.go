@@ -39,7 +39,9 @@ const (
 	sweepInterval    = time.Hour
 	lastSeenInterval = 24 * time.Hour // minimum interval between writes that change only the login time
 
-	maxID, maxType, maxName = 255, 64, 1024
+	maxID   = 255
+	maxType = 64
+	maxName = 1024
 )
 
 // Config configures a Store.
