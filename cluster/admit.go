@@ -83,8 +83,9 @@ type admitter struct {
 // handleJoin serves the join RPC. Any node can respond, but only the leader admits the caller. A rejection goes in
 // resp.Error, so that the caller still receives the rest of resp.
 func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
-	if req.NodeAddr == "" || max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion ||
-		req.Server != "" && nodeOf(req.Server) != from.NodeID {
+	isTooLong := max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion
+	namesOtherNode := req.Server != "" && nodeOf(req.Server) != from.NodeID
+	if req.NodeAddr == "" || isTooLong || namesOtherNode {
 		return resp, rpc.ErrBadRequest
 	}
 
@@ -95,7 +96,8 @@ func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinR
 	if b := a.bootstrap.Load(); b != nil {
 		resp.Founder = b.founder
 	}
-	if resp.Position, err = a.roster.logPosition(); err != nil || resp.Self {
+	resp.Position, err = a.roster.logPosition()
+	if err != nil || resp.Self {
 		return resp, err
 	}
 
@@ -133,7 +135,8 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 	}
 
 	if from.Secret != "" && !a.gate.hasSecret(from) {
-		if resp.KeyFile, err = a.invites.redeem(ctx, from); err != nil {
+		resp.KeyFile, err = a.invites.redeem(ctx, from)
+		if err != nil {
 			return err
 		}
 	}
@@ -193,7 +196,8 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 
 // checkJoin returns an error if the leader must reject the request.
 func (a *admitter) checkJoin(from nodeport.Peer, req joinRequest) error {
-	node, local := from.NodeID, req.RunID == a.runID
+	node := from.NodeID
+	local := req.RunID == a.runID
 	info, _ := a.table.NodeInfo(node)
 	if info.Revoked {
 		return nodeError(node, ErrRevoked)
@@ -246,7 +250,8 @@ func duplicateError(node, addr string) error {
 
 // commitJoin pins the caller's key, adds its replica and opens its lease. It skips the steps that a returning node does not need.
 func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (granted joinGrant, err error) {
-	node, term := from.NodeID, a.roster.replica().Term()
+	node := from.NodeID
+	term := a.roster.replica().Term()
 	commit := func(cmd placement.Command) (wire.LeaseID, error) {
 		results, err := a.leader.commitInTerm(ctx, term, cmd)
 		if err != nil {
@@ -269,7 +274,8 @@ func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinR
 
 	granted = joinGrant{Server: req.Server, runID: req.RunID}
 	if granted.Server == "" {
-		if granted.Server, err = a.addReplica(ctx, node); err != nil {
+		granted.Server, err = a.addReplica(ctx, node)
+		if err != nil {
 			return granted, err
 		}
 	}

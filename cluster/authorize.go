@@ -110,7 +110,8 @@ func (g *gate) sameIncarnation(p nodeport.Peer) bool {
 	if p.Inbound {
 		dialer, acceptor = acceptor, dialer
 	}
-	return dialer != id128{} && (dialer == acceptor || acceptor == id128{} && p.Kind == nodeport.Raft)
+	isRaftToJoiner := acceptor == id128{} && p.Kind == nodeport.Raft
+	return dialer != id128{} && (dialer == acceptor || isRaftToJoiner)
 }
 
 // hasSecret reports whether p has proved that it knows one of the cluster's current secrets. An invite does not count.

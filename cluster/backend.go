@@ -99,7 +99,9 @@ func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest,
 	generation := p.table.Generation()
 	for _, h := range r.Holds {
 		row, known := p.table.Lookup(r.App, h.Room)
-		if known && row.Free && row.Epoch == h.Epoch || !known && h.Epoch.Generation() < generation {
+		isStillFree := known && row.Free && row.Epoch == h.Epoch
+		isLostInRecovery := !known && h.Epoch.Generation() < generation
+		if isStillFree || isLostInRecovery {
 			claims = append(claims, &placement.Claim{App: r.App, Room: h.Room, Held: h.Epoch, Backend: id})
 		}
 	}

@@ -97,7 +97,8 @@ var ErrFirstVoters = errors.New("the first nodes cannot vote yet; this takes a f
 // CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three nodes are voters or firstVotersWait
 // has passed since the node joined.
 func (n *Node) CheckFirstVoters() error {
-	lease, joinedAt := n.Lease(), n.joinedAt.Load()
+	lease := n.Lease()
+	joinedAt := n.joinedAt.Load()
 	isFirst := lease.Boot == 1 && int(lease.Number) <= n.cfg.BootstrapExpect
 	if !isFirst || joinedAt == nil || time.Since(*joinedAt) > firstVotersWait {
 		return nil

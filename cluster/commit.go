@@ -40,7 +40,8 @@ func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, body []b
 
 // validateForwarded decodes and checks a proposal from another node. Committing an invalid proposal would stop every node.
 func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) {
-	if p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...)); err != nil {
+	p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...))
+	if err != nil {
 		return err
 	}
 

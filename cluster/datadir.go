@@ -79,7 +79,8 @@ func (d *dataDir) open() (err error) {
 		return fmt.Errorf("create data directory: %w", err)
 	}
 
-	if d.lock, err = osfile.OpenPrivate(d.path(raftDir, lockFile), os.O_RDWR|os.O_CREATE); err != nil {
+	d.lock, err = osfile.OpenPrivate(d.path(raftDir, lockFile), os.O_RDWR|os.O_CREATE)
+	if err != nil {
 		return err
 	}
 	switch locked, err := osfile.Lock(d.lock); {
@@ -134,7 +135,8 @@ func (d *dataDir) checkEmpty(missing string) error {
 
 // readState reads the state file. If the directory is new, the result's Node field is empty.
 func (d *dataDir) readState() (*nodeState, error) {
-	s, path := &nodeState{Peers: map[string]peerState{}}, d.path(nodeDir, stateFile)
+	s := &nodeState{Peers: map[string]peerState{}}
+	path := d.path(nodeDir, stateFile)
 	if path == "" {
 		return s, nil
 	}

@@ -54,7 +54,8 @@ func parseDistances(report []byte) (list []pairDistance) {
 		return nil
 	}
 
-	regions, rest := make([]string, report[0]), report[1:]
+	regions := make([]string, report[0])
+	rest := report[1:]
 	for i := range regions {
 		if len(rest) == 0 || len(rest) <= int(rest[0]) {
 			return nil

@@ -208,13 +208,17 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 	t := s.times()
 	ctx, cancel := context.WithTimeout(ctx, t.survey)
 	defer cancel()
-	d, answered, leaderless := &Dropout{}, []string{}, []string{}
-	asked, rest := s.table.Leases(), []placement.Lease(nil)
+
+	d := &Dropout{}
+	answered, leaderless := []string{}, []string{}
+	asked := s.table.Leases()
+	var rest []placement.Lease
 	if !askAll {
 		asked, rest = s.sample(asked, s.roster.roles())
 	}
 
-	statuses, silent := s.ask(ctx, asked), []string{}
+	statuses := s.ask(ctx, asked)
+	silent := []string{}
 	for _, st := range statuses {
 		if st.Error != "" && !st.isDown {
 			silent = append(silent, st.Node)
@@ -222,7 +226,8 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 	}
 
 	peers := slices.DeleteFunc(statuses, func(st NodeStatus) bool { return st.Error != "" })
-	s.peersLeader, s.isHeardHere = "", false
+	s.peersLeader = ""
+	s.isHeardHere = false
 	for _, st := range peers {
 		d.Reached = append(d.Reached, st.Lease)
 		answered = append(answered, st.Node)

@@ -51,7 +51,8 @@ func (d *dataDir) readFormat1(log *slog.Logger) (*migration, error) {
 		return nil, nil
 	}
 
-	m, source := &migration{dir: d, log: log, copied: d.format == migratingText}, d
+	m := &migration{dir: d, log: log, copied: d.format == migratingText}
+	source := d
 	if m.copied {
 		source = &dataDir{root: d.path(originalDir)}
 	}
@@ -70,8 +71,11 @@ func (d *dataDir) readFormat1(log *slog.Logger) (*migration, error) {
 		m.replica = &consensus.Format1{}
 		return m, nil
 	}
-	if m.replica, err = consensus.ReadFormat1(m.replicaConfig(source)); errors.Is(err, consensus.ErrCorrupt) {
-		m.replica, m.tableErr, err = &consensus.Format1{}, fmt.Errorf("load %s: %w", source.path(raftDir), err), nil
+	m.replica, err = consensus.ReadFormat1(m.replicaConfig(source))
+	if errors.Is(err, consensus.ErrCorrupt) {
+		m.replica = &consensus.Format1{}
+		m.tableErr = fmt.Errorf("load %s: %w", source.path(raftDir), err)
+		return m, nil
 	}
 	return m, err
 }
@@ -147,7 +151,8 @@ func (m *migration) run() error {
 
 // steps returns the changes to the disk, in order. The process may crash during or after any of them.
 func (m *migration) steps() []func() error {
-	d, partial := m.dir, m.dir.path(originalDir+".new")
+	d := m.dir
+	partial := d.path(originalDir + ".new")
 	setFormat := func(text string) func() error {
 		return func() error { return osfile.WritePrivate(d.path(raftDir, formatFile), []byte(text)) }
 	}

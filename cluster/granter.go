@@ -92,7 +92,8 @@ func (g *LeaseGranter) AllowForPause(now time.Time) time.Duration {
 	}
 
 	for id, state := range g.leases {
-		state.renewedAt, state.inherited = now, false
+		state.renewedAt = now
+		state.inherited = false
 		g.leases[id] = state
 	}
 	return pause

@@ -40,7 +40,9 @@ func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint6
 	defer h.mu.Unlock()
 	if sent.After(h.sentAt) && !h.resigned {
 		h.Extend(sent, duration)
-		h.sentAt, h.index, h.failure = sent, index, nil
+		h.sentAt = sent
+		h.index = index
+		h.failure = nil
 		h.extended.Broadcast()
 	}
 }
@@ -79,7 +81,8 @@ func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (inde
 func (h *leaseHolder) resign() (left time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	left, h.resigned = h.Left(), true
+	left = h.Left()
+	h.resigned = true
 	h.End()
 	return left
 }

@@ -69,7 +69,8 @@ func (r joinResult) failed() bool { return r.resp == nil }
 // run sends rounds of join calls with backoff, until ctx is done or the node must stop.
 func (j *joiner) run(ctx context.Context) error {
 	for pause := minJoinBackoff; ; pause = backoff.Next(pause, minJoinBackoff, maxJoinBackoff) {
-		started, changed := j.replicaStarted, j.node.roster.leaderChanged()
+		started := j.replicaStarted
+		changed := j.node.roster.leaderChanged()
 		results := j.sendRound(ctx)
 		if err := cmp.Or(ctx.Err(), j.storeResponses(results), j.fatalError(results)); err != nil {
 			return err
@@ -156,7 +157,8 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 		results []joinResult
 	)
 	call = func(addr string) {
-		if _, duplicate := called.LoadOrStore(addr, true); duplicate || skip[addr] || addr == "" || addr == n.roster.addr {
+		_, duplicate := called.LoadOrStore(addr, true)
+		if duplicate || skip[addr] || addr == "" || addr == n.roster.addr {
 			return
 		}
 		calls.Go(func() {

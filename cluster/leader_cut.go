@@ -73,7 +73,8 @@ func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
 // hears reports whether a node has recently answered Raft or renewed its lease. Packet loss seldom silences all those connections.
 func (w cutWatch) hears(lease placement.Lease, server string) bool {
 	l := w.leader
-	r, now := l.replica(), l.cfg.Now()
+	r := l.replica()
+	now := l.cfg.Now()
 	limit := max(r.Timing().Heartbeat*2/3, l.state.times().Renew)
 	sinceRenewal, isTracked := l.granter.sinceRenewal(lease.ID, now)
 	return !isTracked || sinceRenewal < limit || now.Sub(r.LastAck(server)) < limit

@@ -69,7 +69,9 @@ func (w *renewalWatch) startTerm() {
 // mostVotersAreLate reports whether a majority of the voters are live followers whose lease has only enough time left for a change of
 // leader. A follower counts as live for a whole lease after its last answer, because packet loss also silences heartbeats for seconds.
 func (w *renewalWatch) mostVotersAreLate() bool {
-	r, times, now := w.replica(), w.times(), w.now()
+	r := w.replica()
+	times := w.times()
+	now := w.now()
 	leader, _ := r.Leader()
 
 	w.mu.Lock()

@@ -121,7 +121,8 @@ func (s *steering) dropSecondVote(ctx context.Context) error {
 }
 
 func (s *steering) observeHealth(members []Member) {
-	r, now := s.leader.replica(), s.leader.cfg.Now()
+	r := s.leader.replica()
+	now := s.leader.cfg.Now()
 	answers := map[string]bool{}
 	for _, server := range r.Servers() {
 		answers[nodeOf(server.ID)] = now.Sub(r.LastAck(server.ID)) < contactTimeout
@@ -130,7 +131,9 @@ func (s *steering) observeHealth(members []Member) {
 	var healthy []wire.LeaseID
 	for _, m := range members {
 		caughtUp := m.Lag >= 0 && m.Lag <= maxVoterLag
-		if m.Status == "live" && answers[m.Node] && caughtUp && !m.Draining && !m.WrongClock && !m.Revoked {
+		isReachable := m.Status == "live" && answers[m.Node]
+		isUnfit := m.Draining || m.WrongClock || m.Revoked
+		if isReachable && caughtUp && !isUnfit {
 			healthy = append(healthy, m.Lease)
 		}
 	}

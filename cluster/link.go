@@ -94,7 +94,8 @@ func (l *Links) readHeader(ctx context.Context, conn net.Conn, peer nodeport.Pee
 		return 0, fmt.Errorf("read link header: %w", err)
 	}
 
-	from, to := wire.LeaseID(binary.BigEndian.Uint64(head[:])), wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
+	from := wire.LeaseID(binary.BigEndian.Uint64(head[:]))
+	to := wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
 	if to != l.leaseID() {
 		return 0, fmt.Errorf("invalid link header: link is for lease %d, but this node has lease %d", to, l.leaseID())
 	}

@@ -114,7 +114,8 @@ func (c *Loads) dueForForwarding() (out []gossip.Load) {
 
 // receive stores the loads that a peer has sent. It ignores this node's backends, whose reports return from the leader with a delay.
 func (c *Loads) receive(received []gossip.Load) {
-	now, own := c.now(), c.leaseID()
+	now := c.now()
+	own := c.leaseID()
 	received = slices.DeleteFunc(received, func(l gossip.Load) bool {
 		b, ok := c.table.Backend(l.Backend)
 		return ok && b.Node == own
@@ -144,7 +145,8 @@ func (c *Loads) Candidates(app wire.AppID) Candidates {
 // Choose returns the backend for a room with the preferences in, or 0 if none is available. The room counts toward that backend's
 // load in later choices from c.
 func (c Candidates) Choose(in placement.Inputs) wire.BackendID {
-	in.Candidates, in.Random = c, rand.Uint64()
+	in.Candidates = c
+	in.Random = rand.Uint64()
 	id, err := placement.Choose(in)
 	if err != nil {
 		return 0

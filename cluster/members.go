@@ -83,7 +83,8 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 
 	ago, tracked := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
 	if tracked {
-		m.LeaseLeft, m.Lag = max(0, n.leader.expireAfter()-ago), n.leader.granter.lag(lease.ID, n.table.Index())
+		m.LeaseLeft = max(0, n.leader.expireAfter()-ago)
+		m.Lag = n.leader.granter.lag(lease.ID, n.table.Index())
 	}
 
 	overdue := tracked && ago > 3*n.state.times().Renew // missed renewals reveal a failure sooner than gossip does
@@ -97,7 +98,8 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	}
 
 	if lease.ID == n.LeaseID() {
-		m.Status, m.Draining = "live", n.isStopping()
+		m.Status = "live"
+		m.Draining = n.isStopping()
 	}
 	return m
 }

@@ -11,7 +11,8 @@ func (n *Node) Collect(emit metrics.Emit) {
 	until, _ := n.LeaseUntil()
 	n.keeper.stats.LeaseLeft.Store(max(0, until.Sub(n.cfg.Now())))
 	members := countMembers(n.Members(), n.gossip.Load().Members())
-	members.Joins, members.JoinsRejected = n.admitter.joins.Load(), n.gate.joinsRejected.Load()
+	members.Joins = n.admitter.joins.Load()
+	members.JoinsRejected = n.gate.joinsRejected.Load()
 
 	for _, set := range []any{
 		&metrics.Table{

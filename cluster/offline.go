@@ -167,7 +167,8 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	o.state.Cluster.Profile = info.Cluster.ChosenProfile()
 	edits, records := keys.reencrypt(info.Records)
 	report, err = o.loadSnapshot(f, edits)
-	report.Node, report.RecordsReport = o.state.Node, records
+	report.Node = o.state.Node
+	report.RecordsReport = records
 	return report, err
 }
 
@@ -180,7 +181,8 @@ func (o *offlineNode) createNode(id string, keys restoreKeys) error {
 	if err != nil {
 		return err
 	}
-	o.state.Node, o.state.Cluster.Name = id, keys.current.Name()
+	o.state.Node = id
+	o.state.Cluster.Name = keys.current.Name()
 	return o.resetTable()
 }
 
@@ -284,9 +286,12 @@ func (o *offlineNode) position() (term, index uint64, err error) {
 // nextGeneration advances o.state to a generation above last, and returns the command that starts this generation.
 func (o *offlineNode) nextGeneration(last uint32) placement.Recover {
 	c := o.state.Cluster
-	c.Generation, c.Incarnation = max(last+1, c.Generation+1, generationAt(time.Now())), randomID()
+	c.Generation = max(last+1, c.Generation+1, generationAt(time.Now()))
+	c.Incarnation = randomID()
 	o.state.startGeneration(c)
-	o.state.Recovered, o.state.Copy, o.state.Left = true, false, false
+	o.state.Recovered = true
+	o.state.Copy = false
+	o.state.Left = false
 	return placement.Recover{Generation: c.Generation, Incarnation: c.Incarnation, At: time.Now().Unix()}
 }
 
@@ -344,7 +349,8 @@ func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (re
 		err = o.dir.writeState(o.state)
 	}
 
-	report.Generation, report.Revoked = o.state.Cluster.Generation, revokedNodes(table)
+	report.Generation = o.state.Cluster.Generation
+	report.Revoked = revokedNodes(table)
 	report.Readmitted = slices.DeleteFunc(report.Readmitted, func(node string) bool { return slices.Contains(report.Revoked, node) })
 	cancel()
 	return report, errors.Join(err, <-ended)

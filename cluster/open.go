@@ -37,7 +37,8 @@ func Open(cfg Config) (*Node, error) {
 
 func (n *Node) listen() (err error) {
 	if n.cfg.Listener == nil {
-		if n.cfg.Listener, err = n.cfg.Network.Listen(n.cfg.NodeAddr); err != nil {
+		n.cfg.Listener, err = n.cfg.Network.Listen(n.cfg.NodeAddr)
+		if err != nil {
 			return fmt.Errorf("listen on node port: %w", err)
 		}
 	}
@@ -152,7 +153,8 @@ var errReplicaMissing = errors.New("table files are missing")
 // openReplica loads the node's replica, if it has one. If the files are damaged and other nodes can supply the table,
 // openReplica moves the files aside and returns nil.
 func (n *Node) openReplica() error {
-	s, dir := n.state.get(), n.dir.path(raftDir)
+	s := n.state.get()
+	dir := n.dir.path(raftDir)
 	if s.Server == "" || n.replica.Load() != nil {
 		return nil
 	}

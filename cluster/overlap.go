@@ -31,7 +31,8 @@ func (l *Leader) overlapElection(ctx context.Context, term uint64, servers []con
 	ctx, cancel := context.WithTimeout(ctx, times.Lease)
 	defer cancel()
 
-	contacts, voters := make(chan time.Time, len(servers)), 0
+	contacts := make(chan time.Time, len(servers))
+	voters := 0
 	for _, s := range servers {
 		if s.Voter {
 			voters++

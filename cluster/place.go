@@ -53,7 +53,8 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 // createCommand returns the command that adds a room's row.
 func (l *Leader) createCommand(p *proposal, backend wire.BackendID, home placement.Home) placement.Command {
 	create := placement.Create{App: p.App, Room: p.Room, Backend: backend, Mode: placement.TentativeRow}
-	isCreate, level := p.Kind == proposeCreate, l.table.Level()
+	isCreate := p.Kind == proposeCreate
+	level := l.table.Level()
 	switch {
 	case isCreate && level >= placement.FinalCreateLevel:
 		create.Mode = placement.FirmRow

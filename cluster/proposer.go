@@ -339,5 +339,9 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 
 // matches reports whether r is a valid response to p.
 func (r response) matches(p *proposal) bool {
-	return r.Status == statusRejected || r.Status >= statusDone && r.Status < statusRejected && len(r.Results) == len(p.decoded)
+	if r.Status == statusRejected {
+		return true
+	}
+	hasResults := r.Status >= statusDone && r.Status < statusRejected
+	return hasResults && len(r.Results) == len(p.decoded)
 }

@@ -85,7 +85,8 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 	next := time.NewTimer(max(l.directHeadStart(to), l.paths.pauseLeft(to.ID)))
 	defer next.Stop()
 
-	relays, directFailed := chooseRelays(l.members(), l.self, to.Node), false
+	relays := chooseRelays(l.members(), l.self, to.Node)
+	directFailed := false
 	var errs []error
 	for started := 1; len(errs) < started; {
 		select {
@@ -144,7 +145,8 @@ func (l *Links) dialPathOf(ctx context.Context, to placement.Lease, other net.Co
 
 // dialPath dials through a relay, or directly if relay is the zero Member.
 func (l *Links) dialPath(ctx context.Context, to placement.Lease, relay Member) dialResult {
-	r, began := dialResult{via: relay}, time.Now()
+	r := dialResult{via: relay}
+	began := time.Now()
 	if relay.Node == "" {
 		r.conn, r.err = l.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link)
 	} else {
@@ -175,7 +177,8 @@ func chooseRelays(members []Member, from, to string) []Member {
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.Lease == 0 || m.Node == from || m.Node == to })
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(cmp.Or(a.RTT, time.Hour), cmp.Or(b.RTT, time.Hour)) })
 
-	rank, inRegion := map[wire.LeaseID]int{}, map[string]int{}
+	rank := map[wire.LeaseID]int{}
+	inRegion := map[string]int{}
 	for _, m := range members {
 		if m.Status != "live" || m.Draining {
 			rank[m.Lease] = len(members)

@@ -49,7 +49,8 @@ type restoreKeys struct {
 func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 	dir := dataDir{root: cfg.DataDir}
 	if cfg.OldKeyFile != "" {
-		if k.old, err = trust.LoadKeys(cfg.OldKeyFile); err != nil {
+		k.old, err = trust.LoadKeys(cfg.OldKeyFile)
+		if err != nil {
 			return k, fmt.Errorf("load --old-key-file: %w", err)
 		}
 	}

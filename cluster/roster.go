@@ -75,7 +75,8 @@ func (r *roster) addrOf(node string) string {
 	known := r.state.get().Peers[node]
 	// Gossip keeps a moved node's old address for a few seconds, so ignore gossip if the state file is newer.
 	m, ok := r.gossip().Member(node)
-	if ok && m.State == gossip.Live && m.Meta.NodeAddr != "" && (m.Meta.Lease == 0 || uint64(m.Meta.Lease) > known.Index) {
+	hasLiveAddr := ok && m.State == gossip.Live && m.Meta.NodeAddr != ""
+	if hasLiveAddr && (m.Meta.Lease == 0 || uint64(m.Meta.Lease) > known.Index) {
 		return m.Meta.NodeAddr
 	}
 	return known.Addr
@@ -112,14 +113,16 @@ func (r *roster) stoppedOnRequest(lease placement.Lease) bool {
 // possibleLeaders returns the addresses of the voters and of sampledNonVoters random other peers, in random order. If it returned all
 // peers, every node would connect to every other node during an election.
 func (r *roster) possibleLeaders() []string {
-	roles, isVoter := r.roles(), map[string]bool{}
+	roles := r.roles()
+	isVoter := map[string]bool{}
 	for node, p := range r.state.get().Peers {
 		if roles[node] == "voter" {
 			isVoter[p.Addr], isVoter[r.addrOf(node)] = true, true
 		}
 	}
 
-	addrs, others := r.peerAddrs(), 0
+	addrs := r.peerAddrs()
+	others := 0
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	return slices.DeleteFunc(addrs, func(addr string) bool {
 		if !isVoter[addr] {

@@ -74,7 +74,8 @@ func (r *Rotation) broadcast(ctx context.Context, req keysRequest) (map[string][
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
 	leases := r.table.Leases()
-	lists, errs := make([][]trust.KeyInfo, len(leases)), make([]error, len(leases))
+	lists := make([][]trust.KeyInfo, len(leases))
+	errs := make([]error, len(leases))
 	var calls sync.WaitGroup
 	for i, lease := range leases {
 		calls.Go(func() { lists[i], errs[i] = peers.Call(ctx, r.nodes, lease.ID, methodKeys, req) })
@@ -108,7 +109,8 @@ func (r *Rotation) Status(ctx context.Context) (states []KeyState, _ error) {
 			case list == nil:
 				st.Silent = append(st.Silent, node)
 			case slices.Contains(list, trust.KeyInfo{ID: id, Primary: true}):
-				st.Primary, st.Has = append(st.Primary, node), append(st.Has, node)
+				st.Primary = append(st.Primary, node)
+				st.Has = append(st.Has, node)
 			case slices.Contains(list, trust.KeyInfo{ID: id}):
 				st.Has = append(st.Has, node)
 			default:

@@ -89,7 +89,8 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	}
 
 	err := n.state.update(func(s *nodeState) {
-		s.Joined, s.Recovered = true, false
+		s.Joined = true
+		s.Recovered = false
 		s.Stopped = min(s.Stopped, id-1) // a recovery may have lowered the IDs of leases
 		n.syncStateFromTable(s)
 	})
@@ -120,7 +121,8 @@ func (n *Node) watchMembership(ctx context.Context) error {
 	)
 
 	for ctx.Err() == nil {
-		changed, index := n.table.Changed(), n.table.Index()
+		changed := n.table.Changed()
+		index := n.table.Index()
 		changes, complete := n.table.Changes(seen, nil)
 		var err error
 		if due || !complete || slices.ContainsFunc(changes, func(c placement.Change) bool { return c.Kind == placement.NodesChanged }) {
@@ -145,7 +147,8 @@ func (n *Node) watchMembership(ctx context.Context) error {
 			published = meta
 		}
 
-		seen, due = index, false
+		seen = index
+		due = false
 		select {
 		case <-changed:
 			chans.Sleep(ctx, 20*time.Millisecond) // handle a burst of entries in one pass
@@ -160,7 +163,8 @@ func (n *Node) watchMembership(ctx context.Context) error {
 // syncStateFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
 func (n *Node) syncStateFromTable(s *nodeState) {
 	admitting := n.admitter.admitting.Load() // read before the leases, so that a node admitted in between is not missed
-	current, members := n.LeaseID() != 0, map[string]bool{}
+	current := n.LeaseID() != 0
+	members := map[string]bool{}
 	for _, lease := range n.table.Leases() {
 		s.setPeerAddr(lease.Node, lease.NodeAddr, uint64(lease.ID))
 		members[lease.Node] = true
@@ -186,7 +190,8 @@ func (n *Node) syncStateFromTable(s *nodeState) {
 		}
 	}
 
-	s.Cluster.Incarnation, s.Cluster.Generation = n.table.Incarnation(), n.table.Generation()
+	s.Cluster.Incarnation = n.table.Incarnation()
+	s.Cluster.Generation = n.table.Generation()
 	if n.table.Level() >= placement.ProfileLevel {
 		s.Cluster.Profile = n.table.Cluster().ChosenProfile()
 	}

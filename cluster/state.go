@@ -54,7 +54,9 @@ type peerState struct {
 
 // setPeerAddr records the address of another node as of a log index, unless the stored address is at least as recent.
 func (s *nodeState) setPeerAddr(node, addr string, index uint64) {
-	if old := s.Peers[node]; node != s.Node && addr != "" && addr != old.Addr && index > old.Index {
+	old := s.Peers[node]
+	isNewAddr := addr != "" && addr != old.Addr
+	if node != s.Node && isNewAddr && index > old.Index {
 		s.Peers[node] = peerState{addr, index, old.Key}
 	}
 }
@@ -65,7 +67,8 @@ func (s *nodeState) dropReplica() { s.Server, s.PinnedAt, s.Joined, s.Forming = 
 // startGeneration switches s to the new generation c after a recovery. It clears the log indexes and pinned keys, which were
 // valid only in the old generation.
 func (s *nodeState) startGeneration(c clusterInfo) {
-	s.Cluster, s.PinnedAt = c, 0
+	s.Cluster = c
+	s.PinnedAt = 0
 	for node, p := range s.Peers {
 		s.Peers[node] = peerState{Addr: p.Addr}
 	}

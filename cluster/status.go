@@ -68,7 +68,9 @@ func (n *Node) OwnStatus() NodeStatus {
 
 	st.Leader, _ = n.Leader()
 	if r := n.replica.Load(); r != nil {
-		st.Term, st.LastIndex, st.CommitIndex = r.Term(), r.LastIndex(), r.CommitIndex()
+		st.Term = r.Term()
+		st.LastIndex = r.LastIndex()
+		st.CommitIndex = r.CommitIndex()
 		if at := r.LastContact(); !at.IsZero() {
 			st.LastContact = now.Sub(at).Milliseconds()
 		}

@@ -42,7 +42,8 @@ const (
 // fatalError returns an error if any of results requires the node to stop. It returns nil if the joiner can continue or
 // retry.
 func (j *joiner) fatalError(results []joinResult) error {
-	n, s := j.node, j.node.state.get()
+	n := j.node
+	s := n.state.get()
 	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
 		delete(j.rejectedSince, codeBadInvite)
 	}
@@ -98,7 +99,8 @@ func (n *Node) checkLease() error {
 	id := n.LeaseID()
 	_, open := n.table.Lease(id)
 	info, _ := n.table.NodeInfo(n.cfg.NodeID)
-	if open && !info.Revoked || id == 0 || n.leaving.Load() {
+	isValid := open && !info.Revoked
+	if isValid || id == 0 || n.leaving.Load() {
 		return nil
 	}
 	n.holder.resign()

@@ -50,7 +50,8 @@ func (s *sweeper) sweep(ctx context.Context) error {
 // sweepRows removes the rows of deleted apps, and rows that have been free or orphaned for Config.FreeRowTTL. A pending or
 // tentative row is orphaned if it predates every open lease.
 func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
-	goneSince, expired := map[wire.BackendID]time.Time{}, map[wire.BackendID]bool{}
+	goneSince := map[wire.BackendID]time.Time{}
+	expired := map[wire.BackendID]bool{}
 	for _, b := range s.table.GoneBackends() {
 		goneSince[b.ID] = cmp.Or(s.goneSince[b.ID], now)
 		if now.Sub(goneSince[b.ID]) >= s.cfg.FreeRowTTL {
@@ -69,8 +70,11 @@ func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	}
 
 	err := s.proposer.removeRows(ctx, func(row *placement.Room) bool {
-		return row.Free && (expired[row.Backend] || deleting[row.App]) ||
-			orphans && (row.Pending || row.Tentative) && row.Epoch.Index() < uint64(s.oldestLease)
+		if row.Free && (expired[row.Backend] || deleting[row.App]) {
+			return true
+		}
+		isUnconfirmed := row.Pending || row.Tentative
+		return orphans && isUnconfirmed && row.Epoch.Index() < uint64(s.oldestLease)
 	})
 	s.orphansSwept = s.orphansSwept || orphans && err == nil
 	return err
@@ -82,7 +86,8 @@ func (s *sweeper) orphansDue(now time.Time) bool {
 		return false
 	}
 	if open[0].ID != s.oldestLease {
-		s.oldestLease, s.oldestSince, s.orphansSwept = open[0].ID, now, false
+		s.oldestLease, s.oldestSince = open[0].ID, now
+		s.orphansSwept = false
 	}
 	return !s.orphansSwept && now.Sub(s.oldestSince) >= s.cfg.FreeRowTTL
 }

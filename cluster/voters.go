@@ -82,7 +82,9 @@ func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) err
 // observePeers returns the health of all replicas and updates l.stableSince. leaving is the ID of a departing node, or
 // empty.
 func (l *Leader) observePeers(leaving string) []consensus.Peer {
-	r, now, timeout := l.replica(), l.cfg.Now(), l.state.times().ExpireAfter
+	r := l.replica()
+	now := l.cfg.Now()
+	timeout := l.state.times().ExpireAfter
 	if leaving != "" { // the remaining voters must be reachable right now
 		timeout = contactTimeout
 	}
@@ -95,7 +97,8 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	stableSince := map[string]time.Time{}
 	var peers []consensus.Peer
 	for _, s := range r.Servers() {
-		node, silence := nodeOf(s.ID), now.Sub(r.LastAck(s.ID))
+		node := nodeOf(s.ID)
+		silence := now.Sub(r.LastAck(s.ID))
 		info, _ := l.table.NodeInfo(node) // unlike a lease, NodeInfo keeps the region while the node restarts
 		p := consensus.Peer{
 			ID: s.ID, Voter: s.Voter, Region: info.Region, Leaving: node == leaving,
@@ -105,7 +108,8 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 			stableSince[s.ID] = cmp.Or(l.stableSince[s.ID], now)
 			lease, open := leases[node]
 			lag := l.granter.lag(lease, r.LastIndex())
-			p.CaughtUp = open && now.Sub(stableSince[s.ID]) >= minStableTime && lag >= 0 && lag <= maxVoterLag
+			isSteady := now.Sub(stableSince[s.ID]) >= minStableTime
+			p.CaughtUp = open && isSteady && lag >= 0 && lag <= maxVoterLag
 		}
 		peers = append(peers, p)
 	}
@@ -119,7 +123,8 @@ func (l *Leader) otherVoters() []consensus.Server {
 
 // probeVoters waits until each voter has responded or has been silent for contactTimeout. This detects a voter that has just failed.
 func (l *Leader) probeVoters(ctx context.Context) error {
-	r, start := l.replica(), l.cfg.Now()
+	r := l.replica()
+	start := l.cfg.Now()
 	undecided := func(s consensus.Server) bool {
 		return !r.AckedSince(s.ID, start) && l.cfg.Now().Sub(r.LastAck(s.ID)) < contactTimeout
 	}
@@ -143,7 +148,8 @@ func (l *Leader) transferLeadership(ctx context.Context) error {
 		return err
 	}
 
-	voters, to := l.otherVoters(), ""
+	voters := l.otherVoters()
+	to := ""
 	if slices.ContainsFunc(voters, func(s consensus.Server) bool { return l.roster.isPeerDraining(nodeOf(s.ID)) }) {
 		for _, s := range voters {
 			if !l.roster.isPeerDraining(nodeOf(s.ID)) && l.replica().AckedSince(s.ID, start) {

@@ -61,7 +61,9 @@ func (d *Disk) Hang() {
 func (d *Disk) Heal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.syncDelay, d.syncErr, d.full = 0, nil, false
+	d.syncDelay = 0
+	d.syncErr = nil
+	d.full = false
 	if d.stuck != nil {
 		close(d.stuck)
 		d.stuck = nil
@@ -115,7 +117,9 @@ type faultyFile struct {
 
 func (f faultyFile) Sync() error {
 	f.disk.mu.Lock()
-	err, slow, stuck := f.disk.syncErr, f.disk.syncDelay, f.disk.stuck
+	err := f.disk.syncErr
+	slow := f.disk.syncDelay
+	stuck := f.disk.stuck
 	f.disk.syncs++
 	f.disk.mu.Unlock()
 	if stuck != nil {

@@ -126,9 +126,18 @@ func modTime(path string) time.Time {
 // Open opens the node without running it. The caller must close the result.
 func (n *Node) Open() (*cluster.Node, error) {
 	cfg := cluster.Default()
-	cfg.DataDir, cfg.NodeID, cfg.Region, cfg.Keys, cfg.Join = n.Dir, n.Name, n.Region, n.Keys(), n.Join
-	cfg.Network, cfg.NodeAddr, cfg.GossipAddr = n.Host, n.Host.Addr(NodePort), n.Host.Addr(GossipPort)
-	cfg.OpenFile, cfg.Version = n.Disk.Open, "test"
+	cfg.DataDir = n.Dir
+	cfg.NodeID = n.Name
+	cfg.Region = n.Region
+	cfg.Keys = n.Keys()
+	cfg.Join = n.Join
+
+	cfg.Network = n.Host
+	cfg.NodeAddr = n.Host.Addr(NodePort)
+	cfg.GossipAddr = n.Host.Addr(GossipPort)
+
+	cfg.OpenFile = n.Disk.Open
+	cfg.Version = "test"
 	cfg.Log = slog.New(slog.NewTextHandler(n.c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n.Name)
 	if n.c.Configure != nil {
 		n.c.Configure(n.Name, &cfg)
@@ -143,7 +152,8 @@ func (n *Node) run(ctx context.Context, l *nodeProcess) {
 		if !errors.Is(l.err, cluster.ErrLeaseOver) || ctx.Err() != nil {
 			return
 		}
-		if node, l.err = n.Open(); l.err != nil {
+		node, l.err = n.Open()
+		if l.err != nil {
 			return
 		}
 	}

@@ -129,7 +129,8 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 		return invalid("verify file", errors.Join(ErrCorrupt, err))
 	}
 
-	info.Cluster, info.Stats = table.Cluster(), table.Stats()
+	info.Cluster = table.Cluster()
+	info.Stats = table.Stats()
 	for _, name := range table.Records("") {
 		record, _ := table.Record(name)
 		info.Records = append(info.Records, record)

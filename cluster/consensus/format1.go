@@ -30,7 +30,8 @@ func ReadFormat1(cfg Config) (*Format1, error) {
 		return nil, err
 	}
 	defer r.Close()
-	if old.currentTerm, err = r.stable.GetUint64([]byte("CurrentTerm")); err != nil && !errors.Is(err, errNotFound) {
+	old.currentTerm, err = r.stable.GetUint64([]byte("CurrentTerm"))
+	if err != nil && !errors.Is(err, errNotFound) {
 		return nil, err
 	}
 	if err := old.readSnapshot(r); err != nil {
@@ -67,7 +68,8 @@ func (f *Format1) replayLog(r *Replica) error {
 		if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, placement.ErrEntry) {
 			err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		f.Term, f.Index = l.Term, f.Index+1
+		f.Term = l.Term
+		f.Index++
 	}
 	if err != nil {
 		return fmt.Errorf("read log entry %d: %w", f.Index, err)

@@ -23,7 +23,8 @@ func (c *LeaderContacts) Record(term uint64, now time.Time) {
 
 	switch {
 	case term > c.term:
-		c.term, c.inTerm, c.earlier = term, now, later(c.earlier, c.inTerm)
+		c.earlier = later(c.earlier, c.inTerm)
+		c.term, c.inTerm = term, now
 	case term == c.term:
 		c.inTerm = later(c.inTerm, now)
 	default:

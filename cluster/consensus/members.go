@@ -151,7 +151,8 @@ type contactTracker struct {
 func (c *contactTracker) reset(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.leaderSince, c.acked = now, map[raft.ServerID]time.Time{}
+	c.leaderSince = now
+	c.acked = map[raft.ServerID]time.Time{}
 }
 
 func (c *contactTracker) record(id raft.ServerID, sent time.Time) {

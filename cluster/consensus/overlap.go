@@ -75,7 +75,8 @@ func skipThrough(req *raft.AppendEntriesRequest, term, index uint64) {
 		return
 	}
 
-	skipped, leaderTerm := index-req.PrevLogEntry, req.PrevLogTerm
+	skipped := index - req.PrevLogEntry
+	leaderTerm := req.PrevLogTerm
 	if skipped > 0 {
 		leaderTerm = req.Entries[skipped-1].Term
 	}

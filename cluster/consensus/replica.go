@@ -186,14 +186,16 @@ const (
 func (r *Replica) openStores() (err error) {
 	if r.cfg.Dir == "" {
 		mem := raft.NewInmemStore()
-		r.logs, r.stable, r.snaps = mem, mem, raft.NewInmemSnapshotStore()
+		r.logs, r.stable = mem, mem
+		r.snaps = raft.NewInmemSnapshotStore()
 		return nil
 	}
 
 	if err := finishWipe(r.cfg.Dir); err != nil {
 		return err
 	}
-	if r.log, err = openLog(r.cfg.Dir, r.cfg.Open, &r.disk); err != nil {
+	r.log, err = openLog(r.cfg.Dir, r.cfg.Open, &r.disk)
+	if err != nil {
 		return err
 	}
 	stable, err := openStable(r.cfg.Dir, r.cfg.Open, &r.disk, r.abort)
@@ -229,7 +231,8 @@ func (r *Replica) openSnapshots() error {
 		}
 	}
 
-	if r.snaps, err = raft.NewFileSnapshotStoreWithLogger(r.cfg.Dir, 2, newRaftLogger(r.cfg.Log)); err != nil {
+	r.snaps, err = raft.NewFileSnapshotStoreWithLogger(r.cfg.Dir, 2, newRaftLogger(r.cfg.Log))
+	if err != nil {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
 	list, err := r.snaps.List()

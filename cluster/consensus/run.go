@@ -182,7 +182,8 @@ func (r *Replica) snapshotLoop(ctx context.Context) {
 
 // takeSnapshot writes a snapshot, after which raft truncates the log.
 func (r *Replica) takeSnapshot() {
-	began, rf := r.cfg.Now(), r.raft.Load()
+	began := r.cfg.Now()
+	rf := r.raft.Load()
 	if r.log != nil {
 		trailing := r.log.trailingEntries(r.cfg.SnapshotBytes)
 		if err := r.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {

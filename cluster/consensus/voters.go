@@ -42,7 +42,8 @@ func PlanVoters(peers []Peer, leader, preferred string, maxVoters int) []Change 
 
 	target := roundDownToOdd(min(max(maxVoters, 1), p.count(func(q *Peer) bool { return q.Live && !q.Leaving })))
 	if most := p.maxBalancedVoters(target); most >= 3 {
-		p.spread, target = true, most
+		p.spread = true
+		target = most
 	}
 
 	p.shrink(target)

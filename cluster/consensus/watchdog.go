@@ -143,7 +143,11 @@ func (w *watchdog) giveUpSilentLeader() {
 	timeout := r.cfg.Timing.Heartbeat
 	silence := r.cfg.Now().Sub(r.leaders.Before(math.MaxUint64))
 	leader, known := r.Leader()
-	if !known || leader == r.cfg.ID || min(silence, time.Since(w.awakeSince)) <= timeout || !r.isVoter(raft.ServerID(r.cfg.ID)) {
+	if !known || leader == r.cfg.ID {
+		return
+	}
+	isSilent := min(silence, time.Since(w.awakeSince)) > timeout
+	if !isSilent || !r.isVoter(raft.ServerID(r.cfg.ID)) {
 		return
 	}
 
@@ -188,7 +192,8 @@ func (w *watchdog) handOverIfStalled() {
 		return
 	}
 
-	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.LeaderLease)
+	servers := r.Servers()
+	since := r.cfg.Now().Add(-r.cfg.Timing.LeaderLease)
 	canVote := func(id string) bool { return id != r.cfg.ID && r.appends.lastAck(id).After(since) }
 	if !isMajority(servers, canVote) {
 		return
@@ -215,14 +220,16 @@ func (w *watchdog) handOverIfStalled() {
 func (w *watchdog) takeOverIfStalled() {
 	r := w.replica
 	leader, known := r.Leader()
-	if index := r.LastIndex(); index != w.lastIndex || !known || leader == r.cfg.ID || r.disk.stallDuration() > 0 {
+	isFollower := known && leader != r.cfg.ID
+	if index := r.LastIndex(); index != w.lastIndex || !isFollower || r.disk.stallDuration() > 0 {
 		w.lastIndex, w.waitingSince = index, time.Now()
 	}
 
 	if time.Since(w.waitingSince) < takeOverLimit+w.patience() {
 		return
 	}
-	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.Election)
+	servers := r.Servers()
+	since := r.cfg.Now().Add(-r.cfg.Timing.Election)
 	canVote := func(id string) bool { return id == r.cfg.ID || id != leader && r.preVotes.lastAck(id).After(since) }
 	if !slices.Contains(servers, Server{ID: r.cfg.ID, Voter: true}) || !isMajority(servers, canVote) {
 		return

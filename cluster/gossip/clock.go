@@ -69,7 +69,8 @@ func (c *clockCheck) update(now time.Time, peers []Member, log *slog.Logger) {
 		}
 	}
 
-	old, limit := c.result(), maxClockOffset
+	old := c.result()
+	limit := maxClockOffset
 	if old.Differs {
 		limit = goodClockOffset
 	}

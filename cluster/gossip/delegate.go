@@ -124,7 +124,9 @@ const maxLogLine = 256
 func (d delegate) Write(line []byte) (int, error) {
 	level, text, _ := strings.Cut(strings.TrimSpace(string(line[:min(len(line), maxLogLine)])), " ")
 	text, _, _ = strings.Cut(strings.TrimPrefix(text, "memberlist: "), " meta:")
-	routine := level == "[DEBUG]" || level == "[INFO]" || strings.HasPrefix(text, "Refuting an alive message") // memberlist logs this warning after every restart
+	isAfterRestart := strings.HasPrefix(text, "Refuting an alive message") // memberlist logs this warning after every restart
+	routine := level == "[DEBUG]" || level == "[INFO]" || isAfterRestart
+
 	switch {
 	case d.transport.isClosed(): // errors are expected during shutdown
 	case routine, strings.Contains(text, errRejected.Error()):

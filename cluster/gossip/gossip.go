@@ -80,7 +80,8 @@ func New(cfg Config) (_ *Gossip, err error) {
 	if err := errors.Join(cfg.validate(), g.loadKeys()); err != nil {
 		return nil, fmt.Errorf("invalid gossip configuration: %w", err)
 	}
-	if g.transport, err = newTransport(&cfg, g.log); err != nil {
+	g.transport, err = newTransport(&cfg, g.log)
+	if err != nil {
 		return nil, err
 	}
 	return g, nil
@@ -128,8 +129,10 @@ func (g *Gossip) setList(list *memberlist.Memberlist) {
 
 func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label = g.cfg.Name, g.cfg.Cluster
-	c.Transport, c.Keyring = g.transport, &g.ring
+	c.Name = g.cfg.Name
+	c.Label = g.cfg.Cluster
+	c.Transport = g.transport
+	c.Keyring = &g.ring
 	c.BindPort = int(g.Addr().Port())
 	c.ProtocolVersion = memberlist.ProtocolVersionMax
 	c.EnableCompression = false

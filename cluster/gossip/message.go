@@ -55,12 +55,15 @@ func parseMessage(b []byte) (message, error) {
 	if len(b) < 3 || len(b) > maxMessage || b[0] != messageVersion {
 		return message{}, errInvalidMessage
 	}
-	kind, nameLen, b := b[1], int(b[2]), b[3:]
+	kind := b[1]
+	nameLen := int(b[2])
+	b = b[3:]
 	if nameLen == 0 || nameLen > min(len(b), maxName) {
 		return message{}, errInvalidMessage
 	}
 
-	m, b := message{kind: kind, name: string(b[:nameLen])}, b[nameLen:]
+	m := message{kind: kind, name: string(b[:nameLen])}
+	b = b[nameLen:]
 	if kind != kindLoads && (kind != kindLeaving || len(b) > 0) {
 		return message{}, errInvalidMessage
 	}
@@ -70,7 +73,8 @@ func parseMessage(b []byte) (message, error) {
 		if !ok {
 			return message{}, errInvalidMessage
 		}
-		m.loads, b = append(m.loads, load), rest
+		m.loads = append(m.loads, load)
+		b = rest
 	}
 	return m, nil
 }

@@ -81,7 +81,8 @@ func newTransport(cfg *Config, log *loglimit.Logger) (*transport, error) {
 }
 
 func (t *transport) listen(host, port string) (err error) {
-	if t.tcp, err = t.network.Listen(net.JoinHostPort(host, port)); err != nil {
+	t.tcp, err = t.network.Listen(net.JoinHostPort(host, port))
+	if err != nil {
 		return err
 	}
 	addr, err := netip.ParseAddrPort(t.tcp.Addr().String())
@@ -176,7 +177,8 @@ func (t *transport) acceptStream() error {
 	s := t.newStream(conn, t.label)
 	t.mu.Lock()
 	t.inbound = append(t.inbound, s)
-	oldest, full := t.inbound[0], len(t.inbound) > maxStreams
+	oldest := t.inbound[0]
+	full := len(t.inbound) > maxStreams
 	t.mu.Unlock()
 	if full {
 		_ = oldest.Close()

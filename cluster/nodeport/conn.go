@@ -66,7 +66,9 @@ func (g *handshakeGuard) Read(b []byte) (int, error) {
 	}
 
 	for i, want := range [2]byte{0x16, 0x03} { // every TLS handshake record starts with these bytes
-		if at := i - g.read; g.inbound && at >= 0 && at < n && b[at] != want {
+		at := i - g.read
+		isInBuffer := at >= 0 && at < n
+		if g.inbound && isInBuffer && b[at] != want {
 			return 0, errNotTLS
 		}
 	}

@@ -159,7 +159,8 @@ func (p *Port) handshakeInbound(c *Conn) error {
 
 	reply := hello{Claims: p.cfg.Claims()}
 	if proved {
-		c.peer.Secret, reply.Proofs = secret.ID(), []trust.Proof{secret.Prove(s.acceptorChallenge)}
+		c.peer.Secret = secret.ID()
+		reply.Proofs = []trust.Proof{secret.Prove(s.acceptorChallenge)}
 	}
 	if err := p.authorize(c); err != nil {
 		_ = writeHello(conn, hello{Rejected: true, Reason: reasonFor(err, proved)})

@@ -49,7 +49,8 @@ func (s *pendingSet) add(c *Conn, stranger bool) (evicted *Conn) {
 // excess chooses a connection to evict if more than limit connections match. It returns the index of the oldest match from the source
 // with the most matches, or -1 if the limit holds.
 func (s *pendingSet) excess(limit int, matches func(pendingConn) bool) int {
-	counts, busiest, total := map[netip.Prefix]int{}, 0, 0
+	counts := map[netip.Prefix]int{}
+	busiest, total := 0, 0
 	for _, p := range s.conns {
 		if matches(p) {
 			total++

@@ -26,7 +26,8 @@ func (p *Port) Run(ctx context.Context) error {
 
 	_ = p.cfg.Listener.Close()
 	p.mu.Lock()
-	conns, listeners := p.conns, maps.Clone(p.listeners)
+	conns := p.conns
+	listeners := maps.Clone(p.listeners)
 	p.conns = nil
 	p.mu.Unlock()
 

@@ -206,7 +206,8 @@ func readResponse(resp *http.Response, out any) error {
 		return &Error{Code: Code(resp.Header.Get(errorHeader)), Text: truncate(string(body))}
 	}
 	if failure, ok := out.(*failureResponse); ok {
-		failure.code, out = Code(resp.Header.Get(errorHeader)), &failure.text
+		failure.code = Code(resp.Header.Get(errorHeader))
+		out = &failure.text
 	}
 	if err := decode(body, out); err != nil {
 		return wrapUnknown(fmt.Errorf("decode response: %w", err))

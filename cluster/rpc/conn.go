@@ -200,7 +200,8 @@ func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 		DisableCompression:     true,
 	}
 	transport.Protocols, transport.HTTP2 = http2Settings()
-	if c.http, err = transport.NewClientConn(c.ctx, "http", "node:80"); err != nil {
+	c.http, err = transport.NewClientConn(c.ctx, "http", "node:80")
+	if err != nil {
 		return err
 	}
 	c.http.SetStateHook(func(hc *http.ClientConn) {

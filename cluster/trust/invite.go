@@ -51,7 +51,8 @@ func (i *Invite) Reveal() string {
 func ParseInvite(word string) (*Invite, error) {
 	text, ok := strings.CutPrefix(word, invitePrefix)
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if !ok || err != nil || len(b) < inviteHeaderSize+inviteChecksumSize || len(word) > maxInviteSize {
+	isBadSize := len(b) < inviteHeaderSize+inviteChecksumSize || len(word) > maxInviteSize
+	if !ok || err != nil || isBadSize {
 		return nil, errDamagedInvite
 	}
 
