@@ -32,7 +32,8 @@ func CallerOf(r *http.Request) Caller {
 	return caller
 }
 
-// authorize checks that the sender may make the request. It returns a copy of r that is limited to the sender's app.
+// authorize authenticates the sender of a request, and returns an error unless the sender may make it. Otherwise it returns the request
+// with its Caller, and limited to the sender's app if there is one. Plain health checks and public routes need no credentials.
 func (s *Server) authorize(r *http.Request) (*http.Request, error) {
 	route := s.routeOf(r)
 	switch {
@@ -79,7 +80,7 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	token := *s.token.Load()
 	bearer := bearerToken(r)
 
-	// A script may send the bytes of the token file, with their byte order mark.
+	// The admin token is also accepted after trimming, because a script may send the bytes of the token file with their byte order mark.
 	if token != "" && (secretsEqual(bearer, token) || secretsEqual(wire.Secret(usertext.Trim(string(bearer))), token)) {
 		return Caller{}, nil
 	}
@@ -130,14 +131,15 @@ func (s *Server) checkRoute(caller Caller, route string) error {
 	case caller.App != "":
 		return forbidden.Errorf("authorize request: an app's secret does not grant access to this endpoint; use the admin token")
 	case caller.LoggedIn && route != "" && !isRead && !strings.HasPrefix(route, "POST /v1/dev/"):
-		// Browsers send a cookie to every port of a host, so a cookie leaks more easily than the admin token. An operator's cookie
-		// therefore cannot create secrets or invites, or change the cluster.
+		// An operator's login cookie is refused here, so it cannot create secrets or invites, or change the cluster. Browsers send a
+		// cookie to every port of a host, so a cookie leaks more easily than the admin token.
 		return forbidden.Errorf("authorize request: a console login does not grant access to this endpoint; use the admin token")
 	}
 	return nil
 }
 
-// limitToApp rejects a request that names another app, and sets the ?app= parameter of any other request.
+// limitToApp rejects a request that names an app other than the caller's. In any other request, it sets ?app= to the caller's app, and
+// removes ?node=.
 func limitToApp(r *http.Request, route, app string) error {
 	query := r.URL.Query()
 	otherInQuery := slices.ContainsFunc(query["app"], func(id string) bool { return id != "" && strings.ToLower(id) != app })

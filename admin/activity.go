@@ -2,7 +2,7 @@ package admin
 
 import "time"
 
-// RoomActivity is what a backend has measured in one of its rooms.
+// RoomActivity holds a backend's measurements of one room: the ticks of its game loop, and the handler failures that it has survived.
 type RoomActivity struct {
 	Ticks *RoomTicks `json:"ticks,omitempty"` // nil without a game loop
 	// SurvivedErrors counts the handler failures after which the room kept running, since the backend loaded the room. Any other
@@ -12,7 +12,8 @@ type RoomActivity struct {
 	LastErrorAt    time.Time `json:"lastErrorAt,omitzero"`
 }
 
-// RoomTicks describes the last few seconds of a room's game loop, or of its fastest one.
+// RoomTicks holds the requested interval, the actual rate and the mean duration of a room's ticks in the last few seconds. If the room
+// has several game loops, it describes the fastest one.
 type RoomTicks struct {
 	IntervalMillis float64  `json:"intervalMillis"`       // what the room has asked for
 	PerSecond      *float64 `json:"perSecond,omitempty"`  // nil until the first tick is due

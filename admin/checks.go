@@ -30,7 +30,7 @@ type CheckResult struct {
 	Rooms         []string `json:"rooms,omitempty"`         // the IDs of the listed rooms
 }
 
-// These are the values of CheckResult.Outcome.
+// These are the values of CheckResult.Outcome, which says how a backend's test of loading or saving a room has ended.
 const (
 	CheckPending    = "pending"    // the backend has not answered within a few seconds
 	CheckRunning    = "running"    // the room runs on the backend

@@ -130,7 +130,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	return resp, nil
 }
 
-// do sends a request and decodes the response into result, unless result is nil.
+// do sends a request to the admin API, and decodes the JSON response into result. If result is nil, it decodes nothing.
 func (c *Client) do(ctx context.Context, method, path string, query url.Values, body, result any) error {
 	resp, err := c.send(ctx, method, path, query, body, 0)
 	if err != nil {

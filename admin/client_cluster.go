@@ -84,7 +84,8 @@ func (c *Client) SetProfile(ctx context.Context, profile string) (s ClusterStatu
 	return s, c.do(ctx, http.MethodPut, "/v1/cluster/profile", nil, ProfileRequest{profile}, &s)
 }
 
-// DrainNode takes one step of a node's drain, and returns what is left on the node.
+// DrainNode marks a node as draining, and has it redirect or close the clients or the tunnel that req selects. It returns the clients and
+// tunnels that are left on the node.
 func (c *Client) DrainNode(ctx context.Context, node string, req NodeDrainRequest) (d NodeDrain, err error) {
 	return d, c.do(ctx, http.MethodPost, "/v1/members/"+url.PathEscape(node)+"/drain", nil, req, &d)
 }

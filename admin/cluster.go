@@ -50,7 +50,7 @@ type ClusterStatus struct {
 	ProfileMisfit         *ProfileMisfit `json:"profileMisfit,omitempty"`
 }
 
-// NodeStatus is the status that one node reports.
+// NodeStatus is what one node reports about itself: its version, Raft role and log position, lease, sessions, tunnels and links.
 type NodeStatus struct {
 	NodeID        string `json:"nodeId"`
 	Error         string `json:"error,omitempty"` // set if the node did not respond
@@ -79,7 +79,8 @@ type NodeStatus struct {
 	FailedOrders []FailedOrder `json:"failedOrders,omitempty"`
 }
 
-// Link is the state of a node's connection to a peer. A node opens a link only when there is traffic for the peer.
+// Link says whether a node is connected to a peer, directly or through a relay, and counts the breaks and the unacknowledged bytes. A
+// node opens a link only when there is traffic for the peer.
 type Link struct {
 	Peer      string    `json:"peer"`
 	Connected bool      `json:"connected"`
@@ -169,7 +170,7 @@ type ProfileRequest struct {
 }
 
 // NodeDrainRequest is the body of POST /v1/members/{node}/drain. Each request marks the node as draining, transfers its
-// leadership, and takes at most one further step.
+// leadership, and takes at most one further step, which redirects or closes some clients or one tunnel.
 type NodeDrainRequest struct {
 	Cancel  bool   `json:"cancel,omitempty"`  // lets the node accept clients and tunnels again
 	DryRun  bool   `json:"dryRun,omitempty"`  // checks the request and changes nothing
@@ -178,7 +179,7 @@ type NodeDrainRequest struct {
 	Force   bool   `json:"force,omitempty"`   // closes those clients or that tunnel
 }
 
-// NodeDrain lists what is still on a node.
+// NodeDrain is the response to a NodeDrainRequest. It has the clients and tunnels that are still on the node, and whether the node leads.
 type NodeDrain struct {
 	NodeID       string       `json:"nodeId"`
 	Draining     bool         `json:"draining"`
@@ -222,8 +223,8 @@ func (c *ClusterStatus) Summarize() {
 	}
 }
 
-// addUnreachablePair adds p to c.Unreachable, unless the list already has the same two nodes in either order. A link that is down
-// replaces a relayed one.
+// addUnreachablePair adds a pair of nodes to c.Unreachable. If the list already has the same two nodes in either order, that entry stays,
+// except that a pair whose link is down replaces one whose link is relayed.
 func (c *ClusterStatus) addUnreachablePair(p NodePair) {
 	i := slices.IndexFunc(c.Unreachable, func(o NodePair) bool {
 		isSame := o.From == p.From && o.To == p.To

@@ -17,7 +17,8 @@ const (
 	routeLive  = "GET /v1/live"
 	routeCodes = "POST /v1/console/codes"
 
-	// These limits keep the console's live streams to half of maxConnsPerPort. Apps cannot use the operators' share.
+	// These limit the console's open live streams for operators, for all apps together, and for one app. The streams thus take at most half
+	// of maxConnsPerPort, and apps cannot use the operators' share.
 	maxOperatorStreams = 64
 	maxAppStreams      = 64
 	maxStreamsPerApp   = 16
@@ -25,14 +26,16 @@ const (
 	streamWriteTimeout = 10 * time.Second
 )
 
-// contentPolicy lets a page load only the console's own files, and forbids the DOM functions that parse HTML.
+// contentPolicy is the console's Content-Security-Policy. It lets a page load only the console's own files, and forbids the DOM functions
+// that parse HTML.
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; frame-ancestors 'none'; " +
 	"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'"
 
 // originPattern matches a plain origin. It keeps a hostile Host header from injecting syntax into the content policy.
 var originPattern = regexp.MustCompile(`^https?://[\w.-]+(:\d+)?`)
 
-// contentTypes takes priority over the system's table, which maps .js to text/plain on some Windows machines.
+// contentTypes maps the extensions of the console's scripts and styles to their MIME types. It takes priority over the system's table,
+// which maps .js to text/plain on some Windows machines.
 var contentTypes = map[string]string{".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8"}
 
 func (s *Server) addConsoleRoutes() {
@@ -102,7 +105,7 @@ func writeEvent(w http.ResponseWriter, live Live) error {
 	return cmp.Or(err, control.Flush())
 }
 
-// streamCounts counts the open streams by [Caller.App].
+// streamCounts counts the console's open live streams, in total and by [Caller.App].
 type streamCounts struct {
 	isListed func(app string) bool // whether an operator has created the app
 

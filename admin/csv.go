@@ -45,7 +45,8 @@ func (s *Server) writeCSVOrJSON(w http.ResponseWriter, r *http.Request, result c
 // formulaStart matches the start of a formula. Some spreadsheets also begin a cell after a semicolon, even between quotes.
 var formulaStart = regexp.MustCompile(`(^|;)([\pZ"]*[-=+@＝＋－＠])`)
 
-// safeCell keeps untrusted text from running as a formula in a spreadsheet, or as a control sequence in a terminal.
+// safeCell replaces the control characters of untrusted text, and puts an apostrophe before the start of each formula. The text then
+// cannot run as a formula in a spreadsheet, or as a control sequence in a terminal.
 func safeCell(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) {
@@ -58,7 +59,7 @@ func safeCell(text string) string {
 
 func numberCell(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// omitZero returns an empty cell for a number that the JSON omits.
+// omitZero formats a number as a CSV cell. The cell is empty for 0, which the JSON omits too.
 func omitZero[T uint64 | float64](v T) string {
 	if v == 0 {
 		return ""
@@ -66,7 +67,7 @@ func omitZero[T uint64 | float64](v T) string {
 	return numberCell(float64(v))
 }
 
-// Title names a series, as in "rtt p99 quic".
+// Title returns the name of a series, which joins its metric, statistic and label, as in "rtt p99 quic".
 func (s Series) Title() string { return strings.TrimSpace(s.Metric + " " + s.Stat + " " + s.Label) }
 
 // SilentAt returns the sorted names of the nodes whose share is missing from the values at u.Times[i].

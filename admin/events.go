@@ -91,7 +91,8 @@ type EventList struct {
 	Silent    []Silence `json:"silent"`
 }
 
-// MissingDay describes a day on which an app's events have exceeded their budget.
+// MissingDay describes a day on which an app's events have exceeded their budget, so that the log has kept only those of a sample of
+// the users or rooms.
 type MissingDay struct {
 	App          string    `json:"appId"`
 	Day          time.Time `json:"day"`

@@ -10,7 +10,8 @@ import (
 // maxForwardedBytes is the maximum body size of a forwarded response, which must fit in one RPC.
 const maxForwardedBytes = 1<<20 - 4<<10
 
-// serveOrForward serves a read request locally, unless ?node= selects another node.
+// serveOrForward serves a read request locally. If ?node= selects another node, it forwards the request there instead, and relays the
+// response. It refuses to forward a request for CSV.
 func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	node := strings.ToLower(query.Get("node"))

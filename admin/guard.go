@@ -30,8 +30,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mux.ServeHTTP(w, authorized)
 }
 
-// protectConn keeps the connection of a request with credentials from being evicted. Requests of apps cannot take the
-// operators' share of the connections: beyond maxAppRequests they are served without protection.
+// protectConn exempts the connection of an authenticated request from eviction at the port's connection limit, until release is called.
+// Beyond maxAppRequests, the requests of apps are served without that protection, so that they cannot take the operators' share.
 func (s *Server) protectConn(r *http.Request) (release func()) {
 	caller, authenticated := r.Context().Value(callerKey{}).(Caller)
 	if !authenticated {

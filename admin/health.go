@@ -41,8 +41,8 @@ func plainTextHandler(status int, line string) http.HandlerFunc {
 	}
 }
 
-// monitoringHandler serves Config.MetricsListeners. It needs no token, so it has its own routes, and ignores the query: ?verbose
-// would reveal details, and ?node= would reach other nodes.
+// monitoringHandler returns the handler for Config.MetricsListeners, which serves only /metrics, /livez and /readyz. It needs no token, so
+// it drops the query: ?verbose would reveal details, and ?node= would reach other nodes.
 func (s *Server) monitoringHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", s.metricsHandler())

@@ -42,7 +42,7 @@ type Incomplete struct {
 	Reason string    `json:"reason"` // IncompleteRestart or IncompleteLimit
 }
 
-// These are the values of Incomplete.Reason.
+// These are the values of Incomplete.Reason, which says why a room's history may lack older assignments.
 const (
 	IncompleteRestart = "restart" // the node has loaded its table from a snapshot
 	IncompleteLimit   = "limit"   // the node has dropped assignments to save memory

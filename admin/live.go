@@ -68,7 +68,7 @@ const (
 	MaxLiveFailures = 100
 )
 
-// Sample holds the totals of one moment, summed over the nodes that responded.
+// Sample holds the numbers of sessions, rooms and backends and the traffic rates at one moment, summed over the nodes that responded.
 type Sample struct {
 	Time             time.Time      `json:"time"`
 	Sessions         int            `json:"sessions"`

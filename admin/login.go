@@ -24,7 +24,7 @@ const (
 	maxCodesPerApp = 16 // operators count as one app
 )
 
-// loginCodes holds the unused one-time codes that this node has issued.
+// loginCodes holds the unused one-time codes that this node has issued for logging a browser in to the console.
 type loginCodes struct {
 	mu     sync.Mutex
 	byHash map[[sha256.Size]byte]pendingLogin
@@ -123,12 +123,14 @@ func writeCookie(w http.ResponseWriter, r *http.Request, value string, maxAge in
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// newCookie returns EXPIRY.APP.FINGERPRINT.MAC. The app and the fingerprint are empty for an operator.
+// newCookie returns the signed value of a console login's cookie, in the form EXPIRY.APP.FINGERPRINT.MAC. The app and the fingerprint
+// of its secret are empty for an operator.
 func (s *Server) newCookie(caller Caller) string {
 	return s.signCookie(s.cfg.CookieKeys()[0], caller, time.Now().Add(cookieLifetime).Unix())
 }
 
-// signCookie includes the admin token in the MAC, so that replacing the token ends all logins.
+// signCookie returns the value of a login cookie: the expiry, the caller's app and fingerprint, and their HMAC. The HMAC also covers the
+// admin token, so that replacing the token ends all logins.
 func (s *Server) signCookie(key []byte, caller Caller, expiry int64) string {
 	claims := fmt.Sprintf("%d.%s.%s.", expiry, caller.App, caller.fingerprint)
 	mac := hmac.New(sha256.New, key)

@@ -32,7 +32,8 @@ const (
 // forbiddenLabels lists the labels that are rejected because they would create one series per user, room or connection.
 var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", "conn", "token"}
 
-// roomMetric is the only metric that may have the label "room". It has few series for each app, and an alert must name the room.
+// roomMetric names the metric of rooms that crash their backends, the only one that may have the label "room". It has few series for
+// each app, and an alert must name the room.
 const roomMetric = "crashing_room"
 
 // collector adapts Config.Collect to Prometheus.
@@ -136,7 +137,8 @@ func (s *sampleFilter) admit(name string, pairs []string, series int, build func
 	return nil
 }
 
-// splitLabels rejects unpaired, duplicate and forbidden labels.
+// splitLabels splits a metric's alternating label names and values into two lists. It returns false if a label is unpaired, duplicate
+// or forbidden.
 func splitLabels(metric string, pairs []string) (names, values []string, ok bool) {
 	for pair := range slices.Chunk(pairs, 2) {
 		isException := metric == roomMetric && pair[0] == "room"
@@ -157,7 +159,7 @@ type histogram struct {
 	count   uint64
 }
 
-// addBucket records a sample if it is a bucket, and reports whether it did.
+// addBucket adds a sample to the histogram if the sample is a NAME_bucket with a valid "le" label, and reports whether it did.
 func (h *histogram) addBucket(name string, value float64, pairs []string) bool {
 	base, ok := strings.CutSuffix(name, "_bucket")
 	if !ok || len(pairs) < 2 || pairs[len(pairs)-2] != "le" {

@@ -12,7 +12,8 @@ type MoveRequest struct {
 	Cause string `json:"cause,omitempty"` // "move" (the default), "drain" or "rebalance"
 	// DiscardState allows the move even if the room's backend has no save handler or fails to save, or if the target has another store.
 	DiscardState bool `json:"discardState,omitempty"`
-	// Trial allows a draining target. If the target refuses the room, the room returns, and its clients stay connected.
+	// Trial lets the room move to a backend that is draining. If that backend refuses the room, the room returns to its previous
+	// backend, and its clients stay connected.
 	Trial bool `json:"trial,omitempty"`
 }
 

@@ -9,7 +9,7 @@ type RoomHome struct {
 // HomeSource says who has chosen a RoomHome.
 type HomeSource string
 
-// These are the values of RoomHome.Source.
+// These are the values of RoomHome.Source, which says who has chosen a room's home region.
 const (
 	HomeOfPlayers  HomeSource = "players"  // most players are there, or the room was first asked for there
 	HomeNamed      HomeSource = "named"    // the room's create or first join has named the region
@@ -38,7 +38,7 @@ type PlayerCost struct {
 // Obstacle says why a room cannot move to its home.
 type Obstacle string
 
-// These are the values of RoomPlace.Obstacle.
+// These are the values of RoomPlace.Obstacle, which says why a room cannot move to its home region.
 const (
 	ObstacleUnknownRegion Obstacle = "unknown-region" // no node and no backend has the home's name as its region
 	ObstacleNoBackend     Obstacle = "no-backend"     // the app has no backend there

@@ -17,7 +17,7 @@ type RoomProcess struct {
 	End         *ProcessEnd `json:"end,omitempty"` // nil unless State is ProcessEnded
 }
 
-// These are the values of RoomProcess.State.
+// These are the values of RoomProcess.State, which says whether a room's process is starting, runs or has ended.
 const (
 	ProcessStarting = "starting"
 	ProcessRunning  = "running"
@@ -60,7 +60,7 @@ type ProcessProblem struct {
 	BackendName string    `json:"backendName"`
 }
 
-// These are the values of ProcessProblem.Kind.
+// These are the values of ProcessProblem.Kind: a room's process has failed to start or has crashed, or its agent was full.
 const (
 	ProblemFailedStart = "failed-start"
 	ProblemCrash       = "crash"

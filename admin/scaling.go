@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Scaling is the response of GET /v1/apps/{app}/scaling. It covers the whole cluster.
+// Scaling is the response of GET /v1/apps/{app}/scaling. It tells an autoscaler how many backends the app needs in the whole cluster.
 type Scaling struct {
 	App string `json:"appId"`
 	// WantedBackends is Load rounded up. It is at least 1 while RecentlyRejected is set.

@@ -86,7 +86,7 @@ func (c *Client) DisconnectSession(ctx context.Context, app, room, sessionID str
 	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions/"+url.PathEscape(sessionID), appFilter(app), nil, &s)
 }
 
-// DisconnectAll is like [Client.CloseRoom], but the room's process keeps running.
+// DisconnectAll closes all sessions of a room like [Client.CloseRoom], but the room's process keeps running.
 func (c *Client) DisconnectAll(ctx context.Context, app, room string) (s ClosedSessions, err error) {
 	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions", appFilter(app), nil, &s)
 }

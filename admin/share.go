@@ -10,7 +10,7 @@ import (
 // MaxShareDuration is the longest lifetime of a share link.
 const MaxShareDuration = 90 * 24 * time.Hour
 
-// sharePrefix distinguishes a link's ID from the fingerprint of a secret, which has the same place in a cookie.
+// sharePrefix precedes a share link's ID in a cookie, to distinguish it from the fingerprint of an app's secret in the same place.
 const sharePrefix = "share-"
 
 var errShareEnded = unauthorized.Errorf("the share link is invalid, has expired or was ended; ask the operator for a new link")

@@ -112,7 +112,7 @@ type AppList struct {
 	Apps []App `json:"apps"`
 }
 
-// App describes one tenant.
+// App describes one tenant of the cluster: its ID, settings and hosts, and the fingerprints of its secrets.
 type App struct {
 	ID       string   `json:"appId"`
 	Listed   bool     `json:"listed"`  // whether an operator created the app

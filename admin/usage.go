@@ -42,7 +42,7 @@ const (
 	StepDay    = "day"    // kept for 2 years; a day starts at midnight UTC
 )
 
-// Metric describes a value of UsageQuery.Metrics.
+// Metric describes a metric that GET /v1/usage offers: its name, unit and help text, and the statistics and groupings that it allows.
 type Metric struct {
 	Name, Unit string
 	Stats      []string

@@ -23,7 +23,8 @@ type Login struct {
 	Time time.Time `json:"time"` // updated at most once a day
 }
 
-// DeletedUser is the response to DELETE /v1/apps/{app}/users?user=ID. It describes what remains.
+// DeletedUser is the response to DELETE /v1/apps/{app}/users?user=ID. It describes what remains of the user: a ban, open sessions, and
+// the nodes that did not respond and so keep the user's disconnects.
 type DeletedUser struct {
 	App          string   `json:"appId"`
 	Ban          *Ban     `json:"ban"`
