@@ -48,7 +48,8 @@ func (n *node) initExport() error {
 	return err
 }
 
-// subscribe connects everything that consumes the node's events. With --usage off, only the views in memory get them.
+// subscribe subscribes the console's feed, the recent disconnects, the usage recorder, webhooks and, if enabled, OTLP to the node's
+// events. With --usage off, it subscribes only the first two.
 func (n *node) subscribe(p *dataPlane) error {
 	stream := n.events.Stream
 	stream.Subscribe(events.Local, n.api.Live.Add)
@@ -64,7 +65,8 @@ func (n *node) subscribe(p *dataPlane) error {
 	return nil
 }
 
-// startUsage starts the recorder before the components that feed it, so that it stops after them.
+// startUsage opens and starts the usage recorder, or does nothing with --usage off. The recorder starts before the components that feed
+// it, so that it stops after them.
 func (n *node) startUsage(p *dataPlane) (err error) {
 	s := n.cfg
 	if s.Usage == "off" {

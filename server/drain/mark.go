@@ -47,10 +47,11 @@ func (m *Mark) ByOperator() bool {
 	return m.byOperator
 }
 
-// SetStopping marks the node for the rest of its life.
+// SetStopping marks the node as draining because it is shutting down. Unlike an operator's drain, this cannot be canceled.
 func (m *Mark) SetStopping() { m.update(func() { m.stopping = true }) }
 
-// update applies a change and publishes the result. It publishes under the lock, so that the last change is also published last.
+// update runs change, and then tells the Drainer's callback, if there is one, whether the node is draining. Both happen under the lock,
+// so that the last change is also reported last.
 func (m *Mark) update(change func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

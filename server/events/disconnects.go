@@ -14,7 +14,8 @@ const maxDisconnects = 1_000
 // Disconnects keeps the node's last 1,000 ended sessions and its last 1,000 rejected joins. It is safe for concurrent use.
 type Disconnects struct {
 	mu sync.Mutex
-	// The lists are separate, so that clients without a valid token cannot evict the records of sessions. The oldest comes first.
+	// ended and rejected list the ended sessions and the rejected joins, oldest first. They are separate, so that clients without a valid
+	// token cannot evict the records of sessions.
 	ended, rejected []*client.Disconnect
 }
 

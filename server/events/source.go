@@ -55,7 +55,7 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 		e.WaitedMillis = float64(e.Time.Sub(a.End).Milliseconds())
 	}
 
-	// Every node applies the change, so only the leader logs it.
+	// Only the leader marks an assignment, its end or a backend's end for the app's log, because every node applies the same change.
 	belongsInLog := (ofRoom || change.Kind == placement.BackendEnded) && a.Cause != admin.CauseAppDeleted
 	if belongsInLog && s.IsLeader() {
 		e.Scope = Logged
@@ -80,7 +80,7 @@ func reasonOf(a admin.Assignment) string {
 	return ""
 }
 
-// Attached reports that a backend has attached to this node.
+// Attached publishes the event that a backend has attached to this node. It ignores a backend that is not in the table.
 func (s *Source) Attached(id wire.BackendID) {
 	if b, ok := s.Table.Backend(id); ok {
 		s.Publish(Event{AppID: b.App, Event: admin.Event{

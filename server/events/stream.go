@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These kinds complement those of package admin, and never reach an app's log.
+// These kinds of event exist only inside a node, in addition to the kinds of package admin. They never reach an app's log.
 const (
 	Measured           = "measured" // a session's traffic since its previous measurement
 	BackendConnected   = "backend-connected"
@@ -27,7 +27,8 @@ const (
 	HandlerFailed      = "handler-failed" // Reason names the handler
 )
 
-// A Scope says how far an event may go. The scopes are ordered from the most public to the most private.
+// A Scope says whether an event enters an app's log, only its totals, or only this node's views. The scopes are ordered from the most
+// public to the most private.
 type Scope uint8
 
 const (
@@ -52,13 +53,13 @@ type Event struct {
 	Draining   bool               // for admin.EventBackendEnded
 }
 
-// JoinTime holds the parts of the time that a join took.
+// JoinTime holds how long a client's join spent in the handshake, in the login, and waiting for the backend.
 type JoinTime struct{ Handshake, Login, Backend time.Duration }
 
-// Total returns the sum of the parts.
+// Total returns the duration of the whole join: the sum of the handshake, the login and the wait for the backend.
 func (j JoinTime) Total() time.Duration { return j.Handshake + j.Login + j.Backend }
 
-// These limits bound the share of an app's log that one client can take.
+// These limits cap the events per minute that an app's log takes about one subject, so that one client cannot fill the log.
 const (
 	MaxPerMinute          = 60 // for one user, room or backend
 	MaxAnonymousPerMinute = 6  // for all refusals without a valid token
@@ -165,7 +166,8 @@ const (
 	OfBackend   = "backend "
 )
 
-// Subject returns whom or what the event is about.
+// Subject returns the kind and name of what the event is about: its user, or else its room, or else its backend. A refusal without a
+// user, and an event with none of the three, are anonymous.
 func (e *Event) Subject() (kind, name string) {
 	switch {
 	case e.User != "":

@@ -41,8 +41,8 @@ func causeOf(e *placement.Event) admin.Cause {
 	return admin.CauseUnknown
 }
 
-// blameHandler corrects the cause of a release that follows a handler's failure. known is the assignment as recorded before its end,
-// or nil.
+// blameHandler changes the cause of an ended assignment from "released" to "handler failed", if a handler other than create or load has
+// failed during the assignment. known is the assignment as recorded before its end, or nil.
 func blameHandler(ended, known *admin.Assignment) {
 	if ended.Cause != admin.CauseReleased || known == nil {
 		return

@@ -11,7 +11,7 @@ import (
 const (
 	// settleTime is how long a room that has failed must last on its next backend before it counts as working.
 	settleTime = 3 * time.Second
-	// maxTimeToFailure distinguishes a failure that follows each load from an occasional failure.
+	// maxTimeToFailure is how soon after its load a room must fail for the failure to count as repeated, rather than occasional.
 	maxTimeToFailure = 2 * time.Minute
 )
 
@@ -50,7 +50,8 @@ func IsSuperseded(assignments []admin.Assignment, epoch wire.Epoch, now time.Tim
 	return hasLasted(assignments[next:], settleTime, now)
 }
 
-// hasLasted reports whether the first assignment began at least needed ago, or any assignment was released without a failure.
+// hasLasted reports whether a room counts as working under the given assignments: either the first began at least the needed time ago,
+// or one of them was released without a failure.
 func hasLasted(assignments []admin.Assignment, needed time.Duration, now time.Time) bool {
 	if len(assignments) == 0 {
 		return false

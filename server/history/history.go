@@ -21,13 +21,13 @@ import (
 // limits holds the maximum numbers of assignments that the history keeps.
 type limits struct {
 	room, app, node int
-	// Once the node's total reaches shared, an app may grow only while its count is below reserve.
+	// Once the node keeps more than shared assignments, an app with more than reserve of them loses an old room for each new assignment.
 	shared, reserve int
-	// listedOnly is the part of the node's limit that unlisted apps leave free.
+	// listedOnly is how many assignments of the node's limit are reserved for listed apps, which are those that an operator has created.
 	listedOnly int
 }
 
-// History records the events of one table. It is safe for concurrent use.
+// History observes one table, and records each room's assignments to backends and why they ended. It is safe for concurrent use.
 type History struct {
 	table    *placement.Table
 	limits   limits
@@ -43,7 +43,7 @@ type History struct {
 	ended     map[wire.BackendID]*endedBackend // backends that are gone and still have rooms
 }
 
-// The history keeps an app's rooms in two groups, and drops the removed ones first.
+// The history groups an app's rooms by whether they still have a backend. When it is full, it drops those without one first.
 const (
 	placedRooms recent.Group = iota
 	removedRooms
@@ -88,7 +88,8 @@ func (h *History) OnAppDropped(f func(wire.AppID)) {
 	h.onDropped = f
 }
 
-// CaughtUp reports that the table is current. Earlier events get no time, because they come from old log entries.
+// CaughtUp tells the history that the table is current, so that it starts to timestamp changes and to call onChange. Earlier changes get
+// no time, because they come from old log entries.
 func (h *History) CaughtUp() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -149,7 +150,8 @@ func assignmentOf(epoch wire.Epoch, b *placement.Backend, node string) admin.Ass
 	return admin.Assignment{Epoch: uint64(epoch), Backend: uint64(b.ID), BackendName: b.BackendName, NodeID: node}
 }
 
-// end copies the backend's end into a. A nil b means that the history has missed the end.
+// end copies the time, cause and node of a backend's end into the assignment a. If b is nil, the history has missed that end, and the
+// cause becomes unknown.
 func (b *endedBackend) end(a *admin.Assignment) {
 	a.Cause = admin.CauseUnknown
 	if b != nil {
@@ -174,7 +176,8 @@ func (h *History) recordFailure(e *placement.Event, at time.Time) {
 	}
 }
 
-// record adds or completes an assignment, and then enforces the limits.
+// record adds an assignment to its room's history, or completes the one with the same epoch. If that exceeds a limit, it drops the
+// room's oldest assignment or an old room of the same app. A full node records nothing for an app that has no history yet.
 func (h *History) record(e *placement.Event, a admin.Assignment) {
 	p := h.apps[e.App]
 	l := h.limits
@@ -232,7 +235,8 @@ func (p *app) findOrAdd(e *placement.Event) *room {
 	return r
 }
 
-// dropRoom drops one room, and returns the number of its assignments.
+// dropRoom forgets the app's least recently changed room, preferring one without a backend. It returns how many assignments the room
+// had.
 func (p *app) dropRoom() int {
 	group := removedRooms
 	if p.rooms.GroupLen(removedRooms) == 0 {
@@ -273,7 +277,7 @@ func (h *History) find(appID wire.AppID, id wire.RoomID, epoch wire.Epoch) *admi
 
 // Room returns this node's history of a room. It always includes the room's current row.
 func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory) {
-	// Read the table first, because the table holds its own lock when it calls observe.
+	// Read the room's row, backend and node before taking h.mu, because the table locks in the opposite order when it calls observe.
 	row, placed := h.table.Lookup(appID, id)
 	backend, found := h.table.Backend(row.Backend)
 	lease, _ := h.table.Lease(backend.Node)

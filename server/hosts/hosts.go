@@ -29,7 +29,8 @@ type OwnNames struct {
 	Certified []string // the names in certificate files; they lead to the shared host unless a route takes them
 }
 
-// ClusterHost returns a Host header that leads to the cluster, preferably the client's. It returns "" if no name is known.
+// ClusterHost returns a Host header that leads to the cluster: the client's header if it names the cluster, and otherwise the host of
+// --public-url, or else the preferred name with the client's port. It returns "" if no name is known.
 func (o OwnNames) ClusterHost(header string) string {
 	name := hostroute.HostOf(header)
 	_, listed := o.Hosts[name]
@@ -50,7 +51,7 @@ func (o OwnNames) ClusterHost(header string) string {
 	return net.JoinHostPort(name, port)
 }
 
-// Check returns an error if host is one of the names, or a wildcard that would take one.
+// Check returns an error if a route's host is one of the cluster's own names, lies in its DNS zone, or is a wildcard that covers either.
 func (o OwnNames) Check(host string) error {
 	if domain, isWildcard := hostroute.CutWildcard(host); isWildcard {
 		return o.checkWildcard(host, domain)
@@ -124,7 +125,7 @@ func (i *index) findWildcard(host string) *hostroute.Route {
 	return nil
 }
 
-// App returns what an app's routes mean for its clients at every entrance.
+// App returns the rules that follow from all routes of an app, and that apply to its clients however they connect.
 func (d *Directory) App(app wire.AppID) hostroute.App { return d.current().apps[app] }
 
 // Versions returns the [placement.Route.Version] of each host that Find knows. The map must not be modified.

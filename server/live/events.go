@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/events"
 )
 
-// maxEventsPerKind limits the events of one observation, so that a mass failure does not displace its own cause.
+// maxEventsPerKind is how many events each about nodes, links, backends or rooms one update of a feed may add, so that the effects of a
+// mass failure do not displace its cause.
 const maxEventsPerKind = 10
 
 type eventList []admin.LiveEvent
@@ -22,7 +23,7 @@ func (l *eventList) warn(app, format string, args ...any) {
 	*l = append(*l, admin.LiveEvent{App: app, Text: fmt.Sprintf(format, args...), Warning: true})
 }
 
-// limited returns the first events of a kind, and a note about the others.
+// limited sorts the events by their text, and returns the first maxEventsPerKind, followed by a note that counts any omitted ones.
 func (l eventList) limited() eventList {
 	slices.SortFunc(l, func(a, b admin.LiveEvent) int { return cmp.Compare(a.Text, b.Text) })
 	return l[:min(len(l), maxEventsPerKind)].withOmitted(len(l) - maxEventsPerKind)
@@ -51,7 +52,8 @@ type backlog struct {
 	warnings, omitted int
 }
 
-// add limits the warnings and the other events separately, so that many new backends cannot hide a failure.
+// add appends an event to the backlog, or only counts it as omitted beyond maxEventsPerKind. Warnings and other events each have that
+// limit, so that many new backends cannot hide a failure.
 func (b *backlog) add(e admin.LiveEvent) {
 	switch {
 	case e.Warning && b.warnings < maxEventsPerKind:
@@ -64,7 +66,7 @@ func (b *backlog) add(e admin.LiveEvent) {
 	}
 }
 
-// backendEvents returns the sentence for an event of a backend, and nothing for other events.
+// backendEvents returns the console's sentence for a backend that has connected, reconnected, begun to drain or ended, and otherwise nil.
 func backendEvents(e *events.Event) (list eventList) {
 	switch e.Kind {
 	case events.BackendConnected:

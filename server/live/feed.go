@@ -55,7 +55,7 @@ func (f *feed) newSample(now time.Time, state State) admin.Sample {
 			sample.SessionsByRegion[node.Region] += node.Sessions
 		}
 	}
-	// The counters include every app, so the feed of one app must not reveal them.
+	// Only the cluster's feed gets traffic rates. The counters include every app, so the feed of one app must not reveal them.
 	if f.app == allApps && f.state.Counters != nil {
 		sample.PerSecond = ratesBetween(f.state.Counters, state.Counters)
 	}
@@ -86,7 +86,7 @@ func (f *feed) since(after time.Time) admin.Live {
 	}
 }
 
-// filter returns a new list, which is never nil.
+// filter returns the items for which keep is true, in a new list that is never nil.
 func filter[T any](list []T, keep func(T) bool) []T {
 	kept := []T{}
 	for _, item := range list {

@@ -54,7 +54,7 @@ type Counters struct {
 	Requests int64         `json:"requests"`
 }
 
-// Hub holds the feeds of one node. It is safe for concurrent use.
+// Hub keeps the console's live feeds of the cluster and of each watched app, and updates them every second. It is safe for concurrent use.
 type Hub struct {
 	observe Observer
 	wake    chan struct{}
@@ -84,7 +84,7 @@ func (h *Hub) Add(e events.Event) {
 	}
 }
 
-// changeFeeds calls change for the feeds that show an app.
+// changeFeeds calls change, under the hub's lock, for the cluster's feed, and for the app's own feed if there is one.
 func (h *Hub) changeFeeds(app string, change func(*feed)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// places lists cities before countries and continents, because the first match wins.
+// places maps the names and codes of locations to coordinates. Cities precede countries and continents, because the first match wins.
 var places = []struct {
 	names               string
 	latitude, longitude float64

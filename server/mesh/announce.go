@@ -28,7 +28,8 @@ func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Director
 			}
 		}
 
-		// Keep the last list if this node has no lease. A node that leaves gives up its lease first, and its SDKs then need that list.
+		// Update the SDKs' list of nodes only while this node has a lease, and otherwise keep the last list. A node that leaves gives up
+		// its lease first, and its SDKs then need that list.
 		if slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return n.Self }) {
 			directory.Set(nodes)
 		}
@@ -49,7 +50,7 @@ func dialableListeners(m cluster.Member) [][]netip.AddrPort {
 		}
 		for k, ip := range []netip.Addr{own, m.IPv4, m.IPv6} {
 			isDialable := ip.IsValid() && !ip.IsUnspecified() && ip.Zone() == ""
-			// Without --public-addr, the public address is the advertised one, at which this listener may not be bound.
+			// Skip a public address that equals the advertised one, as it does without --public-addr. This listener may not be bound there.
 			isDefaultPublic := k > 0 && ip == advertised.Addr()
 			if bound.IsValid() && isDialable && !isDefaultPublic {
 				all[i] = append(all[i], netip.AddrPortFrom(ip, bound.Port()))
