@@ -75,7 +75,7 @@ func (n *node) checkReady() error {
 		return adminapi.ErrStarting
 	}
 
-	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
+	// A node without a lease is not ready, but one without a leader is. The lease outlasts an election, so load balancers keep
 	// using the node while a new leader is elected.
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return mesh.ErrNoLease
@@ -104,7 +104,7 @@ func (n *node) start(ctx context.Context) error {
 		return fmt.Errorf("join cluster: %w", err)
 	}
 
-	// Webhooks stop after the router and the clients, and so get their last events.
+	// Start the webhooks before the router and the clients, so that they stop later and still get the last events of both.
 	run.start(ctx, "webhooks", n.webhooks.Run)
 	n.webhooks.Refresh(ctx)
 	run.start(ctx, "replication", n.spread.Run) // stops after the components that write records
@@ -123,7 +123,7 @@ func (n *node) start(ctx context.Context) error {
 		return err
 	}
 
-	// The declared app exists before the node accepts anybody, so its first backend and client are not refused.
+	// Create the app of --declare-app before the node accepts anybody, so that its first backend and client are not refused.
 	if app := n.cfg.declaredApp; app != nil {
 		if err := app.Ensure(ctx, n.cluster, n.api.CreateApp, n.log); err != nil {
 			return fmt.Errorf("create the app of --declare-app: %w", err)
@@ -216,7 +216,7 @@ func (n *node) shutdown(ctx, drainCtx context.Context) error {
 	}
 	cancel()
 
-	// The cluster component stops last, because other components may still submit proposals.
+	// Stop the components in reverse order, and close the sockets. The cluster stops last, because the others may still submit proposals.
 	stopCtx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	err := n.components.stop(stopCtx)

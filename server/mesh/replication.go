@@ -26,7 +26,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/usage"
 )
 
-// The bodies of these methods are encoded by the packages that serve them.
+// These RPC methods carry records between nodes: pushed records of any kind, logins, usage and round trips. The packages that serve them
+// encode their bodies.
 var (
 	MethodSpread = rpc.Raw{Name: "spread", Bulk: true}
 	MethodLogins = rpc.Raw{Name: "logins", Bulk: true}
@@ -75,7 +76,7 @@ func (p peer) pollLogins(ctx context.Context, request []byte) ([]byte, error) {
 	return response, err
 }
 
-// UsagePeers returns the other nodes for [usage.Config].
+// UsagePeers returns the other nodes, each with a function that sends it a usage request. The function fails while this node has no lease.
 func UsagePeers(c *cluster.Node) (list []usage.Peer) {
 	for _, p := range otherNodes(c) {
 		list = append(list, usage.Peer{Node: p.Node, Region: p.Region, Polled: p.polled, Call: func(ctx context.Context, request []byte) ([]byte, error) {
@@ -88,7 +89,8 @@ func UsagePeers(c *cluster.Node) (list []usage.Peer) {
 	return list
 }
 
-// Replicate tells topics and store who their peers are, until ctx ends.
+// Replicate keeps the lists of peers current as nodes come and go, until ctx ends. It gives topics the nodes to which records are pushed,
+// and has the login store poll the older nodes that do not push.
 func Replicate(ctx context.Context, c *cluster.Node, topics *spread.Node, store *logins.Store) error {
 	changed := make(chan struct{}, 1)
 	var following sync.WaitGroup

@@ -14,7 +14,7 @@ type awayRooms struct {
 	keys  map[room.Key]bool // all rooms that were away at index, and perhaps some that have left; nil until the first
 }
 
-// update returns the rooms that are away, by their backend.
+// update reads the table's latest changes, and returns the node's rooms that run outside their named home region, by their backend.
 func (a *awayRooms) update(node wire.LeaseID) map[wire.BackendID][]awayRoom {
 	a.followChanges(node)
 	if len(a.keys) == 0 {
@@ -70,7 +70,7 @@ func (a *awayRooms) addIfAway(key room.Key, row placement.Row, node wire.LeaseID
 	a.keys[key] = true
 }
 
-// distantHome returns the named home of a room that a backend of the node has accepted in another region, and otherwise "".
+// distantHome returns a room's named home region if a backend of the given node runs the room in another region, and otherwise "".
 func (a *awayRooms) distantHome(key room.Key, row placement.Row, node wire.LeaseID) string {
 	isAccepted := row.Backend != 0 && !row.Free && !row.Pending && !row.Tentative
 	if !isAccepted || row.Node != node {

@@ -39,8 +39,8 @@ type settleRequest struct {
 // calls.
 type ownerCalls struct{ cluster *cluster.Node }
 
-// Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],
-// another target may succeed.
+// Move asks the owner node of a room's current backend to move the room, and waits for the result. If it fails with
+// [owner.ErrOtherStore] or [owner.ErrTargetSilent], another target may succeed.
 func (c ownerCalls) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout+methodMove.ExtraTime)
 	defer cancel()

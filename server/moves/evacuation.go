@@ -21,14 +21,14 @@ const (
 	// a slower one by 1. So each step has four or two times the rooms of the last.
 	quickLoad = 2 * time.Second
 	quickGain = 3
-	// A slow load indicates a congested target if it takes congestionFactor times as long as a load without a queue. Such a load
-	// narrows the window.
+	// A slow load of a room indicates a congested target if it takes more than congestionFactor times as long as a load without a queue.
+	// One room fewer may then move at once.
 	congestionFactor = 1.25
 	// stuckAfter is how long the next room waits for a place among the moves in flight, before it starts anyway. A load may hang through
 	// the fault of its own room, and a target whose store hangs has reported that within this time.
 	stuckAfter = 6 * time.Second
-	// A target whose failures have shrunk the window to 0 gets no room for firstPause. Each further time, the pause is pauseFactor
-	// times longer.
+	// A target that fails to load so many rooms that none may move any more gets no room for firstPause. Each further time, the pause is
+	// pauseFactor times longer, up to maxPause.
 	firstPause  = time.Second
 	pauseFactor = 4
 	maxPause    = 2 * time.Minute
@@ -141,7 +141,8 @@ func (e *evacuation) passStuckRooms() {
 	}
 }
 
-// startMoves starts to move queued rooms until the window is full. It drops the rooms that have no target, until the next refill.
+// startMoves starts a goroutine to move each queued room, until as many rooms are moving as may at once. A room without a target leaves
+// the queue until the next refill. If the backend no longer reports a failure, startMoves empties the queue instead.
 func (e *evacuation) startMoves(ctx context.Context) {
 	if e.source.load() != wire.LoadFailed {
 		e.queue = nil
@@ -220,8 +221,9 @@ func (e *evacuation) handleOutcome(o outcome) {
 	}
 }
 
-// adaptWindow resizes the window after a successful load. It distinguishes a slow handler from a slow store: with a slow store, the
-// loads take longer with each room that the target gets.
+// adaptWindow adjusts how many rooms may move at once, after a target has loaded a room. A quick load adds quickGain, and a slow one adds
+// 1, because its handler may just be slow. A load that is much slower than one without a queue subtracts 1, because with a slow store,
+// the loads take longer with each room that the target gets.
 func (e *evacuation) adaptWindow(loadTime time.Duration, wasAlone bool) {
 	if loadTime <= quickLoad {
 		e.window = min(e.window+quickGain, maxWindow)
@@ -239,8 +241,9 @@ func (e *evacuation) adaptWindow(loadTime time.Duration, wasAlone bool) {
 	}
 }
 
-// narrow shrinks the window after a failed load, and pauses the target once the window is 0. A failure may be the room's own fault, so
-// the target is blamed only if successful loads do not make up for the failures.
+// narrow lets one room fewer move at once, after a target has failed to load a room. If that leaves none, it pauses the target, and
+// allows one move to another. A failure may be the room's own fault, so the target is blamed only if successful loads do not make up
+// for the failures.
 func (e *evacuation) narrow(o outcome) {
 	e.window--
 	if e.window > 0 {
@@ -263,7 +266,8 @@ func (e *roomError) Error() string { return fmt.Sprintf("room %v: %v", e.room, e
 
 func (e *roomError) Unwrap() error { return e.err }
 
-// stop resets the window, so that the next moves begin with a small step. It logs why no room is moving, unless nothing has changed.
+// stop runs when no room is moving. It resets the number of rooms that may move at once, and forgets which targets have declined rooms.
+// It logs how many rooms have moved and why no more do, unless none has moved and the reason is the same as last time.
 func (e *evacuation) stop() {
 	e.window = e.firstWindow
 	e.unfit = nil

@@ -103,7 +103,7 @@ func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
 	return rooms, nil
 }
 
-// usedThenEmpty returns the rooms that have clients, and then the others if they are stored.
+// usedThenEmpty lists the failed backend's rooms that have clients, followed by its empty rooms if the backend has a store.
 func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
 	isUsed := map[wire.RoomID]bool{}
 	for _, r := range b.owner.Rooms(b.id) {

@@ -21,7 +21,8 @@ const (
 	maxReturns     = 100
 	// busyDelay is how long a room waits for its next return after an attempt that was abandoned before the room paused.
 	busyDelay = 3 * time.Second
-	// After a return that may have paused a room, the next return waits for firstDelay. The delay doubles with each further one.
+	// After an attempt to move a room home that may have paused the room, the next attempt waits for firstDelay. The delay doubles with
+	// each further attempt, up to maxDelay.
 	firstDelay = 5 * time.Second
 	maxDelay   = 10 * time.Minute
 )
@@ -40,11 +41,11 @@ func (r awayRoom) region() appRegion { return appRegion{r.App, r.home} }
 
 // homecomingNode is what a homecoming needs from its node to find the rooms outside their home region, and to move them back.
 type homecomingNode interface {
-	// listAway returns the rooms of the node's backends that are away and can be saved, the most urgent first.
+	// listAway returns the rooms of the node's backends that run outside their home region and can be saved, the most urgent first.
 	listAway() []awayRoom
 	// healthy returns the backends of a region that want rooms.
 	healthy(appRegion) []backendTunnel
-	// target returns one of the backends among that may take the room, or 0. arriving counts the rooms on their way to each.
+	// target chooses a backend for the room from the list among, or returns 0. arriving counts the rooms on their way to each backend.
 	target(r awayRoom, among []wire.BackendID, arriving map[wire.BackendID]int) wire.BackendID
 	// move assigns a room to a target. It then returns a function that waits until the target has loaded the room.
 	move(ctx context.Context, r awayRoom, to wire.BackendID) (awaitLoad func() error, err error)
@@ -62,7 +63,8 @@ type homecoming struct {
 	moving  map[room.Key]wire.BackendID // the rooms on their way, with their targets; at most maxReturns
 }
 
-// lastReturn is the result of a room's last return. It outlives a success, because the room may be sent away again at once.
+// lastReturn records the result of the last attempt to move a room home, and when the next may begin. It is kept after a success too,
+// because the room may be sent away again at once.
 type lastReturn struct {
 	delay time.Duration // doubles with each return that may have paused the room; 0 until the first
 	next  time.Time     // no return begins earlier
@@ -169,7 +171,7 @@ func (h *homecoming) bringHome(ctx context.Context, r awayRoom, to wire.BackendI
 	log.Info("a room returned to its home")
 }
 
-// lastFailure returns why a room's recent return has failed, or nil.
+// lastFailure returns the error of the last recent attempt to move a room back to its home region, or nil.
 func (h *homecoming) lastFailure(key room.Key) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

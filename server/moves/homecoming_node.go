@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// localRooms implements homecomingNode for this node.
+// localRooms implements homecomingNode: it finds this node's rooms that run outside their home region, chooses targets, and moves them.
 type localRooms struct {
 	localNode
 	away awayRooms // only for the homecoming's own goroutine

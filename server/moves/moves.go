@@ -42,7 +42,7 @@ type Dispatcher struct {
 	log     *slog.Logger  // never nil
 	stays   stays         // of the rooms that evacuations have brought to this node
 
-	// These are nil until SetOwner, and constant afterwards.
+	// The owner, the evacuator and the homecoming are nil until SetOwner, and constant afterwards.
 	owner      *owner.Owner // runs the moves off this node's backends
 	evacuator  *evacuator   // starts the moves off a failed backend
 	homecoming *homecoming  // starts the moves back to a named home
@@ -53,7 +53,8 @@ func NewDispatcher(node *cluster.Node, log *slog.Logger) *Dispatcher {
 	return &Dispatcher{ownerCalls: ownerCalls{node}, targets: targets{node}, cluster: node, log: log}
 }
 
-// SetOwner completes the Dispatcher. It must be called once, before the router runs.
+// SetOwner gives the Dispatcher the owner of this node's backends, and creates the parts that evacuate rooms and return them home. It
+// must be called once, before the router runs.
 func (d *Dispatcher) SetOwner(o *owner.Owner) {
 	d.owner = o
 	node := localNode{cluster: d.cluster, owner: o, calls: d.ownerCalls, targets: d.targets, stays: &d.stays}
@@ -182,8 +183,8 @@ func (d *Dispatcher) awaitLocalArrival(ctx context.Context, q owner.MoveRequest)
 	return d.owner.AwaitArrival(ctx, q)
 }
 
-// settleLocal begins the stay of an evacuated room, and waits until the room is loaded. It waits for as long as its caller does, because
-// a slow load is no failure.
+// settleLocal records which backends a room that was evacuated to this node must avoid, and waits until the room is loaded. A slow load
+// lengthens the time for which the room avoids them. The wait lasts as long as the caller's, because a slow load is no failure.
 func (d *Dispatcher) settleLocal(ctx context.Context, q settleRequest) error {
 	start := time.Now()
 	d.stays.begin(q.Move.Key, q.Stay)

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// A backend gets rooms back after a trial, in which it must stay healthy for firstTrial. Each setback doubles its region's trial.
+	// A backend must stay healthy for firstTrial before rooms return to it. Each time that a region fails its returned rooms, this time
+	// doubles for the region, up to maxTrial.
 	firstTrial = 5 * time.Second
 	maxTrial   = 5 * time.Minute
-	// A backend that fails within provenAfter of getting a room back causes a setback: its region's next trial is twice as long.
+	// If a backend fails within provenAfter of getting a room back, its region's backends must stay healthy twice as long next time.
 	provenAfter = time.Minute
 	// firstReturns is how many rooms may be on their way back to a region before its backends have loaded one.
 	firstReturns = 8
@@ -62,7 +63,8 @@ func (r *regionTrial) isForgotten() bool {
 	return r.moving == 0 && time.Since(r.neededAt) > provenAfter
 }
 
-// observe takes the backends that are healthy now, and works out which have been so long enough. It also detects setbacks.
+// observe takes the region's healthy backends, and records which have been healthy long enough to get rooms back. If a backend that
+// recently got a room back is no longer among them, it stops the returns to the region, and lengthens the wait.
 func (r *regionTrial) observe(healthy []backendTunnel) {
 	maps.DeleteFunc(r.lastArrival, func(_ wire.BackendID, at time.Time) bool { return time.Since(at) > provenAfter })
 	for id := range r.lastArrival {
@@ -82,7 +84,7 @@ func (r *regionTrial) observe(healthy []backendTunnel) {
 }
 
 // noteArrival lets more rooms return at once after a backend has loaded a returned room, and fewer after it has failed to. A failure may
-// be the room's own fault, so the region gets a setback only if successful loads do not make up for the failures.
+// be the room's own fault, so the returns to the region stop only if successful loads do not make up for the failures.
 func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 	if loadErr == nil {
 		r.lastArrival[to] = time.Now()

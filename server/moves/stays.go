@@ -68,7 +68,8 @@ func (s *stays) barred(key room.Key) []wire.BackendID {
 	return nil
 }
 
-// next returns the stay of a room that leaves a backend. If the room has had a recent stay, the new stay is twice as long.
+// next returns which backends a room must avoid after its evacuation, and for how long: the one that it leaves, and those that it still
+// avoids. The time is minStay, or twice that of the room's recent stay, up to maxStay.
 func (s *stays) next(key room.Key, from wire.BackendID) stay {
 	return stay{
 		Left:   append(slices.Clone(s.barred(key)), from),

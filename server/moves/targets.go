@@ -68,7 +68,8 @@ func (t targets) HomeTargets(r placement.Room, home string) (cluster.Candidates,
 	return t.homeTargetsAmong(t.cluster.Loads.Candidates(r.App), r, home)
 }
 
-// homeTargetsAmong is like HomeTargets for the given candidates, which it overwrites.
+// homeTargetsAmong filters the candidates in place, down to the backends in a room's home region that may take the room. If none is left,
+// it returns the obstacle that excluded the last ones, such as a wrong version or no capacity.
 func (t targets) homeTargetsAmong(all cluster.Candidates, r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
 	table := t.cluster.Table()
 	from, _ := table.Backend(r.Backend)

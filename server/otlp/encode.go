@@ -46,7 +46,8 @@ func integer(n uint64) string { return strconv.FormatUint(n, 10) }
 
 func nanos(t time.Time) string { return strconv.FormatInt(t.UnixNano(), 10) }
 
-// envelope returns an export request for the signal "Metrics" or "Logs".
+// envelope wraps metrics or log records in an OTLP export request that names this node, its version and region. signal is "Metrics" or
+// "Logs".
 func (x *Exporter) envelope(signal, field string, items any) object {
 	resource := []attribute{
 		text("service.name", "trunkline"), text("service.instance.id", x.cfg.NodeID),

@@ -82,7 +82,7 @@ func ParseHeader(text string) (http.Header, error) {
 	return header, nil
 }
 
-// New returns an exporter. Its counters start now.
+// New returns an exporter whose HTTP client follows no redirects. The current time becomes the start time of the exported metrics.
 func New(cfg Config) *Exporter {
 	client := &http.Client{
 		Transport: http.DefaultTransport.(*http.Transport).Clone(), Timeout: requestTimeout,
@@ -163,7 +163,8 @@ func (x *Exporter) takeLocked() []admin.Event {
 	return events
 }
 
-// requeue puts the events of a failed request before the newer ones, unless they have been retried for long enough.
+// requeue puts the events of a failed request back into the queue, before the newer ones. It drops and counts the events that are older
+// than retryEventsFor.
 func (x *Exporter) requeue(failed []admin.Event) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -70,7 +70,8 @@ func (x *Exporter) post(ctx context.Context, path string, message object) error 
 	return err
 }
 
-// checkPartialSuccess returns an error if the response counts rejected items. A message without a count is only a warning.
+// checkPartialSuccess returns an error if the receiver's 2xx response counts rejected items. If the response has only an error message,
+// it logs that as a warning and returns nil.
 func (x *Exporter) checkPartialSuccess(path string, response []byte) error {
 	var parsed struct {
 		PartialSuccess struct {
@@ -90,7 +91,7 @@ func (x *Exporter) checkPartialSuccess(path string, response []byte) error {
 	return nil
 }
 
-// parseRetryAfter reads a number of seconds or a date. It returns 0 for anything else.
+// parseRetryAfter converts a Retry-After header, in seconds or as a date, to a wait of at most maxRetryAfter. Any other value gives 0.
 func parseRetryAfter(value string) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
 		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
