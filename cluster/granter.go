@@ -29,8 +29,9 @@ type leaseState struct {
 	inherited    bool   // renewedAt is the start of the term
 }
 
-// AnswerRenewal returns the response to a recorded renewal: the leader's table index, or an error. confirmed reports whether the
-// voters have confirmed the leadership since the renewal arrived. Every later leader then starts its term after that arrival.
+// AnswerRenewal returns the leader's table index, which grants a recorded renewal of a lease, or ErrLeaseOver if the lease has ended.
+// It returns ErrNoLeader unless the voters have confirmed the leadership since the renewal arrived. That confirmation ensures that
+// every later leader starts its term after the arrival.
 func AnswerRenewal(table *placement.Table, lease wire.LeaseID, confirmed bool) (index uint64, err error) {
 	if !confirmed {
 		return 0, ErrNoLeader
@@ -55,8 +56,9 @@ func (g *LeaseGranter) StartTerm(term uint64, open []placement.Lease, now time.T
 	}
 }
 
-// CountFrom backdates the leases that were not renewed in this term, from the term's start to lastContact, after which no earlier leader
-// has received a renewal that it granted. It backdates by at most limit, so that each node has time to find this leader after an outage.
+// CountFrom makes the leases that were not renewed in this term expire earlier, by starting their timeout at lastContact instead of at
+// the term's start. lastContact is a time after which no earlier leader has received a renewal that it granted. The timeout moves by at
+// most limit, so that each node has time to find this leader after an outage.
 func (g *LeaseGranter) CountFrom(term uint64, lastContact time.Time, limit time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,9 +80,9 @@ func (g *LeaseGranter) EndTerm() {
 	g.leases = nil
 }
 
-// AllowForPause must precede each check of the leases. A paused process may have missed renewals, so after a pause every lease
-// counts as just renewed. Overdue leases stay overdue, because their EndLease command may already be committed.
-// AllowForPause returns the length of the pause, or 0.
+// AllowForPause must precede each check of the leases. If more than pauseThreshold has passed since its last call, the process was
+// paused and may have missed renewals, so it treats every lease as just renewed and returns the length of the pause. Otherwise it
+// returns 0. Overdue leases stay overdue, because their EndLease command may already be committed.
 func (g *LeaseGranter) AllowForPause(now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -99,16 +101,16 @@ func (g *LeaseGranter) AllowForPause(now time.Time) time.Duration {
 	return pause
 }
 
-// Renew handles a renewal from a node that has applied the log up to the given index. hasReplica is false for a removed node.
-// Renew returns the term that the voters must confirm. It returns ErrLeaseOver if the node must give up its lease, and
-// ErrNoLeader if the node should retry.
+// Renew restarts the timeout of a node's lease, and records up to which index the node has applied the log. It returns the term that
+// the voters must confirm before the renewal is granted. It returns ErrLeaseOver if the lease has ended or the node was revoked or
+// removed (hasReplica is false), and ErrNoLeader if the node should retry.
 func (g *LeaseGranter) Renew(table *placement.Table, id wire.LeaseID, applied uint64, hasReplica bool, now time.Time) (term uint64, err error) {
 	if !g.inTerm() {
 		return 0, ErrNoLeader
 	}
 
-	// A term starts after catchUp, so the table is current here. A removed node keeps its lease until it expires, and must not
-	// postpone that by asking again.
+	// Refuse the renewal if the table, which is current since the term's start, shows an ended lease or a revoked node. Refuse a removed
+	// node too: it keeps its lease until that expires, and must not postpone the expiry by asking again.
 	lease, open := table.Lease(id)
 	if info, _ := table.NodeInfo(lease.Node); !open || info.Revoked || !hasReplica {
 		return 0, ErrLeaseOver

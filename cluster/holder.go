@@ -87,7 +87,7 @@ func (h *leaseHolder) resign() (left time.Duration) {
 	return left
 }
 
-// resume undoes resign. The lease is valid again after the next renewal.
+// resume lets renewals extend this node's lease again, after resign has ended it early. The lease is valid after the next renewal.
 func (h *leaseHolder) resume() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -89,8 +89,8 @@ func (j *joiner) run(ctx context.Context) error {
 	}
 }
 
-// sendRound sends one round of join calls and returns their results. The node's state determines which peers are called. A
-// healthy member usually calls no peers.
+// sendRound sends one round of join calls and returns their results. A node that is not admitted yet calls its peers, or admits itself
+// if it leads. An admitted node calls peers only if its lease renewals are overdue, or to retry join addresses that never responded.
 func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	n := j.node
 	switch {
@@ -287,7 +287,8 @@ func (j *joiner) storeResponses(results []joinResult) error {
 	return nil
 }
 
-// handleResults acts on a round of join responses. It accepts a grant, bootstraps a cluster or starts the replica.
+// handleResults acts on a round of join responses until the node is admitted. It accepts a lease if a response grants one. Otherwise it
+// tries to bootstrap a cluster if the node has none, or starts the node's replica, whose vote may be needed to elect a leader.
 func (j *joiner) handleResults(ctx context.Context, results []joinResult) error {
 	n := j.node
 	granted := slices.IndexFunc(results, func(r joinResult) bool { return r.err == nil && r.resp.Lease != 0 })

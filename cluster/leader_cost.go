@@ -46,7 +46,7 @@ func (r LeaderRegion) Costs() (costs []RegionCost, best string) {
 	return costs, best
 }
 
-// peersOf returns one peer for each member with a replica. Each peer has the node's ID in place of a server ID.
+// peersOf converts each member that has a Raft replica to a consensus.Peer, with the node's ID in place of a server ID.
 func peersOf(members []Member) []consensus.Peer {
 	byNode := map[string]consensus.Peer{}
 	for _, m := range members { // a node's newest lease comes last
@@ -57,7 +57,7 @@ func peersOf(members []Member) []consensus.Peer {
 	return slices.SortedFunc(maps.Values(byNode), func(a, b consensus.Peer) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// costModel predicts the wait for a new room under another leader.
+// costModel holds the nodes and the round trips between regions, to predict how long a room's creation takes under another leader.
 type costModel struct {
 	distances distance.Map
 	peers     []consensus.Peer
@@ -65,7 +65,8 @@ type costModel struct {
 	maxVoters int
 }
 
-// newRoom returns RegionCost.NewRoom for a leader in the given region.
+// newRoom predicts how long the creation of a room would take if the leader were in the given region: the average round trip from the
+// live regions to that leader, plus the round trip from the leader to its quorum.
 func (m costModel) newRoom(region string) (_ time.Duration, known bool) {
 	var successor consensus.Peer
 	toLeader := map[string]time.Duration{}

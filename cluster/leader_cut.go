@@ -29,7 +29,8 @@ func (w cutWatch) run(ctx context.Context) {
 			continue
 		}
 
-		// Check again after a round trip. A region that is just back from a pause or a partition may have answered the successor first.
+		// Wait for a round trip, and skip the transfer if this leader now hears from the region. A region that is just back from a pause or
+		// a partition may have answered the successor first.
 		chans.Sleep(ctx, l.state.times().RoundTrip)
 		if _, cutOff := w.survey(); cutOff[region] == nil || ctx.Err() != nil {
 			continue
@@ -70,7 +71,8 @@ func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
 	return heard, cutOff
 }
 
-// hears reports whether a node has recently answered Raft or renewed its lease. Packet loss seldom silences all those connections.
+// hears reports whether a node has recently answered this leader's Raft messages or renewed its lease. Either is enough, because packet
+// loss seldom silences all those connections.
 func (w cutWatch) hears(lease placement.Lease, server string) bool {
 	l := w.leader
 	r := l.replica()
@@ -108,7 +110,8 @@ func (w cutWatch) cannotLead(heard []string) func(consensus.Server) bool {
 	}
 }
 
-// regainedRegion returns a region of cutOff in which a voter has reached a node, provided that the voter has reached all heard nodes too.
+// regainedRegion returns a region that is cut off from the leader, but in which a possible successor has reached a node. It reports
+// false if there is none, or if the successor has missed any node that the leader hears from.
 func regainedRegion(reached, heard []string, cutOff map[string][]string) (region string, found bool) {
 	isReached := func(node string) bool { return slices.Contains(reached, node) }
 	if slices.ContainsFunc(heard, func(node string) bool { return !isReached(node) }) {

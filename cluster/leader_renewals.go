@@ -27,7 +27,8 @@ type renewalWatch struct {
 	renewedAt map[string]time.Time
 }
 
-// record notes the last granted renewal that a node's request reports.
+// record stores when a node's lease was last renewed, according to the age in the node's renewal request. It ignores a node without a
+// lease, and a renewal from before this term.
 func (w *renewalWatch) record(node string, req renewRequest) {
 	age := time.Duration(req.AgeMillis) * time.Millisecond
 	if age >= req.lease() { // a node without a lease reports this age, even if it was never renewed

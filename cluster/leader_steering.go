@@ -33,8 +33,9 @@ type steering struct {
 
 	healthySince failback.HealthySince[wire.LeaseID] // in this term; a node that restarts has a new lease
 
-	// wait doubles when the preferred region fails to take the leadership, or loses it soon. Otherwise a node that fails every
-	// minute would cost an election every minute. Every node keeps the wait up to date, since any may lead next.
+	// wait is how long a node of the preferred region must be healthy before it gets the leadership. It doubles when the region fails to
+	// take the leadership or loses it soon, or else a node that fails every minute would cost an election every minute. Every node keeps
+	// the wait up to date, since any may lead next.
 	wait       failback.Wait
 	preference uint64 // the version of the record that wait applies to
 }
@@ -45,7 +46,8 @@ func newSteering(leader *Leader, members func() []Member) *steering {
 
 func newLeaderWait() failback.Wait { return failback.Wait{First: minHealthyTime, Max: maxHealthyTime} }
 
-// observeLeader tells s.wait whether the preferred region has gained or lost the leadership. A new preference resets s.wait.
+// observeLeader records whether the preferred region has gained or lost the leadership, so that an early loss lengthens the wait before
+// the next handover to that region. A new preference resets the wait.
 func (s *steering) observeLeader() {
 	l := s.leader
 	record, isSet := l.table.Record(leaderRegionRecord)

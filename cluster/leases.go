@@ -208,9 +208,9 @@ func (k *leaseKeeper) stalledFor() time.Duration {
 // after the other half.
 func (k *leaseKeeper) tableStuck() bool { return k.stalledFor() >= k.state.times().Stall/2 }
 
-// askLeader sends a renewal to the leader, which may be this node. If this node loses the leadership meanwhile, askLeader passes the
-// renewal on to the peers. renewAfterElections would not repeat it while the disk hangs, because Raft stores the new term before it
-// names the new leader.
+// askLeader sends a lease renewal to the leader, which may be this node. If this node loses the leadership meanwhile, askLeader passes
+// the renewal on to the peers at once. It cannot rely on the renewal that follows each election, because Raft names the new leader only
+// after it has stored the new term, and the disk may hang.
 func (k *leaseKeeper) askLeader(ctx context.Context, req renewRequest) (index uint64, err error) {
 	if k.leader.isLeader() {
 		index, err = k.leader.handleRenew(ctx, k.selfPeer(), req)
@@ -232,7 +232,8 @@ func (k *leaseKeeper) renewOnFreshConnection(ctx context.Context, leader string)
 	_ = k.renewOnce(ctx, k.holder.leaseID(), ask) // renewLoop also learns that the lease has ended
 }
 
-// renewOnce sends one renewal with ask. It returns an error only if the lease has ended.
+// renewOnce sends one renewal of this node's lease through the function ask, and extends the lease if the renewal is granted. If the
+// cluster has ended the lease, it gives the lease up and returns ErrLeaseOver. It records any other failure, and returns nil.
 func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID, ask func(context.Context, renewRequest) (uint64, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()

@@ -27,7 +27,7 @@ type Loads struct {
 	mu     sync.Mutex
 	local  map[wire.BackendID]loadReport
 	remote map[wire.BackendID]loadReport
-	// forwarded has the remote reports as this leader last forwarded them.
+	// forwarded has, for each backend of another node, the load report that this leader last passed on to its peers.
 	forwarded map[wire.BackendID]loadReport
 }
 
@@ -98,8 +98,9 @@ func (c *Loads) own(now time.Time) (out []gossip.Load) {
 	return out
 }
 
-// dueForForwarding returns the remote reports that have changed, or that were received forwardInterval or more after the last forwarded
-// one. A report that its node no longer repeats is never due again, and so expires everywhere.
+// dueForForwarding returns the load reports of other nodes' backends that the leader must pass on, and marks them as forwarded. A report
+// is due if its load has changed, or if it arrived forwardInterval or more after the last forwarded one. A report that its node no longer
+// repeats is never due again, and so expires everywhere.
 func (c *Loads) dueForForwarding() (out []gossip.Load) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,8 +143,8 @@ func (c *Loads) Candidates(app wire.AppID) Candidates {
 	return list
 }
 
-// Choose returns the backend for a room with the preferences in, or 0 if none is available. The room counts toward that backend's
-// load in later choices from c.
+// Choose picks one of the candidate backends for a room with the given preferences, or returns 0 if none is available. The room counts
+// toward that backend's load in later choices from the same candidates.
 func (c Candidates) Choose(in placement.Inputs) wire.BackendID {
 	in.Candidates = c
 	in.Random = rand.Uint64()

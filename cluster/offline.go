@@ -133,7 +133,8 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 		return report, fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
 	}
 
-	// restoringFile marks an unfinished restore. It stays after a failure if this or an earlier restore has changed the directory.
+	// Create a file in the data directory that marks the restore as unfinished, and remove it at the end. After a failure the file stays,
+	// if this or an earlier restore has changed the directory.
 	halfDone := o.dir.checkNotRestoring() != nil
 	f, err := os.OpenFile(o.dir.path(restoringFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -283,7 +284,8 @@ func (o *offlineNode) position() (term, index uint64, err error) {
 	return term, index, errors.Join(err, r.Close())
 }
 
-// nextGeneration advances o.state to a generation above last, and returns the command that starts this generation.
+// nextGeneration gives the stopped node's state a new cluster generation, above both last and its own, and a new random incarnation. It
+// returns the command that starts this generation in the table.
 func (o *offlineNode) nextGeneration(last uint32) placement.Recover {
 	c := o.state.Cluster
 	c.Generation = max(last+1, c.Generation+1, generationAt(time.Now()))

@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// commitOnce commits a command that must not be applied twice. The table recognizes a retry by its request counter.
+// commitOnce commits a command that must not be applied twice. It sends a new request counter with the command, by which the table
+// recognizes a retry.
 func (p *Proposer) commitOnce(ctx context.Context, cmd placement.Command) (placement.Result, error) {
 	counter, err := p.requests.acquire(ctx)
 	if err != nil {

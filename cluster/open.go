@@ -168,7 +168,7 @@ func (n *Node) openReplica() error {
 			"or start with an empty data directory", dir, err)
 	}
 
-	// The replica may have forgotten a vote, so its server ID must not be used again.
+	// Clear the replica's server ID and move its files aside. The replica may have forgotten a vote, so the ID must not be used again.
 	n.log.Error("this node's table is damaged; keeping the files and fetching the table from the other nodes", "dir", dir, "err", err)
 	if err := n.state.update((*nodeState).dropReplica); err != nil {
 		return err

@@ -75,7 +75,7 @@ func (n *Node) removeSelf(ctx context.Context) error {
 	}
 
 	n.leaving.Store(true)
-	// The removal frees the rooms of this node's backends, so the node and its backends must stop serving them first.
+	// Give up the lease and detach this node's backends first, because the removal frees their rooms.
 	if left := n.holder.resign(); n.cfg.DetachBackends != nil {
 		n.cfg.DetachBackends(ctx, left)
 	}

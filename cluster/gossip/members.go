@@ -81,7 +81,8 @@ func (t *memberTable) markLive(m Member) {
 		m.leaving = old.leaving && old.Meta.Lease == m.Meta.Lease // a new lease means that the node has restarted
 	}
 	m.State = Live
-	// Keep the known value of Stopped, because a node of release 0.2.0 only announces its stop, and omits it from its metadata.
+	// Never lower the member's Meta.Stopped, the last lease under which it has announced a stop. A node of release 0.2.0 only sends that
+	// announcement, and omits the field from its metadata.
 	m.Meta.Stopped = max(m.Meta.Stopped, t.byName[m.Name].Meta.Stopped)
 	m.Meta.Draining = m.Meta.Draining || m.leaving
 	t.byName[m.Name] = m
@@ -105,7 +106,8 @@ func (t *memberTable) markGone(name string) {
 	})
 }
 
-// markLeaving records a leave announcement, which may arrive before or after memberlist reports the node gone.
+// markLeaving records that a member has announced its leave, by marking it as draining and its lease as stopped. The announcement may
+// arrive after memberlist has reported the member dead, and then changes the member's state from Dead to Left.
 func (t *memberTable) markLeaving(name string) {
 	t.update(name, func(m *Member) {
 		m.leaving = true

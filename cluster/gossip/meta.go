@@ -23,7 +23,7 @@ const (
 
 // Meta is the metadata that a node publishes about itself. It is encoded as JSON, so later versions can add fields.
 type Meta struct {
-	// Incarnation distinguishes clusters that share a name and a key.
+	// Incarnation is an ID of the node's cluster, which distinguishes clusters that share a name and a key.
 	Incarnation [16]byte     `json:"inc"`
 	Lease       wire.LeaseID `json:"lease,omitzero"`
 	NodeAddr    string       `json:"addr,omitzero"` // host:port of the node port
@@ -36,7 +36,7 @@ type Meta struct {
 	// IPv4 and IPv6 are the addresses at which clients reach the node. Either may be unset.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`
-	// Listeners is zero unless the node announces itself to SDKs.
+	// Listeners has the addresses on which the node accepts backends and clients. It is zero unless the node announces itself to SDKs.
 	Listeners Listeners `json:"listen,omitzero"`
 }
 

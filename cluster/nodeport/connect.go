@@ -29,7 +29,7 @@ func connect(ctx context.Context, dial func(context.Context) (net.Conn, error)) 
 		limited, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		conn, err := dial(limited)
-		// An attempt that has timed out is no answer, and the other attempts continue.
+		// Discard the result of a dial that has timed out, so that the other attempts continue.
 		if deadline, _ := limited.Deadline(); err != nil && !time.Now().Before(deadline) {
 			return
 		}

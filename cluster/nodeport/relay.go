@@ -44,8 +44,8 @@ func (p *Port) dialRelayed(ctx context.Context, r Route) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Check the pinned key, or the relay could pose as the node. The relay knows the cluster's secret, and Authorize accepts the secret
-	// alone while the local table may be stale.
+	// Abort the connection unless the peer has the node's pinned key, or the relay could pose as the node. The relay knows the cluster's
+	// secret, and Authorize accepts the secret alone while the local table may be stale.
 	if c.peer.KeyHash != r.KeyHash {
 		c.abort()
 		return nil, errors.New("wrong peer: its key is not the node's pinned key")
@@ -60,7 +60,7 @@ type carrier struct {
 	outer *Conn
 }
 
-// Close sends no TLS alert, because that write would block if the relay has stopped reading.
+// Close closes the connection to the relay without a TLS alert, because that write would block if the relay has stopped reading.
 func (c carrier) Close() error {
 	c.outer.abort()
 	return nil
