@@ -13,14 +13,15 @@ import (
 // callerRowSize is the encoded size of one request's Caller and Time.
 const callerRowSize = 8 + 4
 
-// callersKey is the key of the extra request.
+// callersKey is the key of the pseudo-request whose response holds the Caller and Time of all other stored requests.
 var callersKey = [16]byte([]byte("table of callers"))
 
 func hasCallers(requests []Request) bool {
 	return slices.ContainsFunc(requests, func(r Request) bool { return r.Caller != [8]byte{} })
 }
 
-// callersSize returns the size of the extra request's response: two bytes for the length of its empty headers, and the table.
+// callersSize returns the size of the pseudo-response that holds each stored request's Caller and Time: two bytes for the length of its
+// empty headers, and one row per request.
 func callersSize(requests int) int { return 2 + requests*callerRowSize }
 
 func callersEntry(requests []Request) *Request {
@@ -31,7 +32,8 @@ func callersEntry(requests []Request) *Request {
 	return &Request{Key: callersKey, Status: 200, Response: table}
 }
 
-// cutCallers removes the table from a decoded list, and fills in the requests that it describes.
+// cutCallers removes the leading pseudo-request from a decoded list of requests, and sets the Caller and Time of the others from the table
+// in its response. A list without that pseudo-request is returned unchanged.
 func cutCallers(list []Request) []Request {
 	if len(list) == 0 || list[0].Key != callersKey {
 		return list

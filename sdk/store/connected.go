@@ -15,10 +15,10 @@ import (
 // Player is a hash that identifies a user, or a client without a user.
 type Player [8]byte
 
-// MaxConnected is the limit for State.Connected.
+// MaxConnected is the largest number of connected players that a commit records in State.Connected.
 const MaxConnected = 4000
 
-// connectedClient is the client ID of the extra entry.
+// connectedClient is the made-up client ID that marks the entry of State.Failed in which the connected players are stored.
 var connectedClient = wire.ClientID([]byte("connected player"))
 
 func (s State) failedWithConnected(epoch wire.Epoch) []Message {
@@ -32,7 +32,8 @@ func (s State) failedWithConnected(epoch wire.Epoch) []Message {
 	return append(slices.Clip(s.Failed), Message{Client: connectedClient, User: hex.EncodeToString(list)})
 }
 
-// cutConnected moves the extra entry of a decoded state to its own field, or drops it if it belongs to another epoch.
+// cutConnected removes the entry that lists the connected players from a decoded State.Failed. It fills State.Connected from that entry,
+// but only if the entry was written in the given epoch.
 func (s *State) cutConnected(epoch wire.Epoch) {
 	i := slices.IndexFunc(s.Failed, func(m Message) bool { return m.Client == connectedClient && m.Seq == 0 })
 	if i < 0 {

@@ -45,8 +45,8 @@ func (w *Writer) DeleteKeeping(ctx context.Context, requests []Request) error {
 	return w.DeleteLeaving(ctx, Remains{Requests: requests})
 }
 
-// DeleteLeaving is like [Writer.Delete], but Open returns the remains until the room's next commit. To change them, open the room
-// and delete it again.
+// DeleteLeaving deletes the room like [Writer.Delete], but keeps the given requests, posts and senders, which Open returns until the
+// room's next commit. To change them, open the room and delete it again.
 func (w *Writer) DeleteLeaving(ctx context.Context, remains Remains) (err error) {
 	tombstone := remains.with([]byte(tombstoneContent))
 	if err := tombstone.check(); err != nil {
@@ -72,8 +72,8 @@ func (w *Writer) DeleteLeaving(ctx context.Context, remains Remains) (err error)
 	return nil
 }
 
-// createTombstone commits a seal that refers to no state, and returns the files that this makes obsolete. It lists them before the
-// commit, whose success then proves that none belongs to a later writer.
+// createTombstone commits the record that marks the room as deleted, and returns the files that this makes obsolete. It lists them before
+// the commit, whose success then proves that none belongs to a later writer.
 func (w *Writer) createTombstone(ctx context.Context, tombstone State) ([]string, error) {
 	if w.pending != nil {
 		if err := w.createPending(ctx); err != nil {

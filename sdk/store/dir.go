@@ -23,7 +23,7 @@ func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error
 		return err
 	}
 
-	// The root is never created, so that a missing mount causes an error.
+	// Create the file's folder if it is missing, but never the store's root directory, so that a missing mount causes an error.
 	dir := filepath.Join(string(d), folder)
 	if err := os.Mkdir(dir, 0o770); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

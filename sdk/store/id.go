@@ -16,7 +16,8 @@ import (
 // The file store/id holds the store's ID as 8 hexadecimal digits and a newline.
 const idFolder, idName = "store", "id"
 
-// closedPrefix begins the text that 'trunkline store copy' puts in place of the ID. The rest says what to do.
+// closedPrefix begins the text that 'trunkline store copy' puts in place of a store's ID to keep backends out. Check then fails with that
+// text, whose rest tells the operator what to do.
 const closedPrefix = "not for backends: "
 
 // Check verifies that a bucket can be read, written and listed, and returns its ID. The first check of a bucket creates a random ID.
@@ -53,7 +54,8 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 		}
 	}
 
-	// Creating the file again proves the permission to write, and must fail. Equal bytes could pass for a retry of the first Create.
+	// Create the ID file a second time. That must fail with fs.ErrExist, which proves that the bucket is writable and never overwrites.
+	// The content differs, because equal bytes could pass for a retry of the first Create.
 	if err == nil {
 		err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%s\n", data))
 		if err == nil {

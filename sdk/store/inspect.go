@@ -171,7 +171,8 @@ func readRoom(ctx context.Context, bucket Bucket, id wire.RoomID) (Room, error) 
 	return room.Room, err
 }
 
-// storedRoom is a room with the record from which it continues: its newest state, or else a seal that refers to none.
+// storedRoom is a room as read from the store, with the number and bytes of the record from which a backend would load it. That is its
+// newest state or, if it has no content, the record that its last Open or deletion has left.
 type storedRoom struct {
 	Room
 	number uint64
@@ -196,7 +197,8 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedR
 			return room, nameFile, nil
 		}
 
-		// A fast writer deletes a record before a distant reader gets it, so aim at the one that will be the newest by then.
+		// If the record numbers have grown since the previous listing, read ahead of the newest by half of that growth. A fast writer would
+		// delete the newest record before a distant reader gets it.
 		target := newest
 		if listed > 0 && newest > listed {
 			target += (newest - listed) / 2

@@ -10,7 +10,8 @@ import (
 // IntactEpoch returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the
 // bucket has no such room. It only reads.
 //
-// A single state does not count, because a commit leaves one in the empty directory below a mount that has just been lost.
+// It also returns 0 if that backend has left only a single state record, because a commit leaves one in the empty directory below a mount
+// that has just been lost.
 func IntactEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch, error) {
 	folder := folderName(id)
 	room, _, err := readNewest(ctx, bucket, folder)

@@ -18,8 +18,8 @@ const invisible = `[\p{Cc}\p{Zl}\p{Zp}\x{34f}\x{115f}\x{1160}\x{3164}\x{ffa0}]|[
 // hiddenCharacter finds an invisible character anywhere in a path, and white space or a joiner at either end of one of its parts.
 var hiddenCharacter = regexp.MustCompile(`(` + invisible + `)|(?:^|/)([\p{Zs}\p{Cf}])|([\p{Zs}\p{Cf}])(?:/|$)`)
 
-// refuseHiddenLocation is called before a file is created. It keeps a new store from getting its ID at a prefix or path that only looks
-// like the intended one, such as a value with the CR of an env file. A store that already exists there keeps working.
+// refuseHiddenLocation fails the creation of a new store's ID file if the store's prefix or path has an invisible character, such as the
+// CR of an env file, and so only looks like the intended one. It allows all other files, and a store that already exists there.
 func refuseHiddenLocation(ctx context.Context, bucket listableBucket, location, folder, name string) error {
 	if folder != idFolder || name != idName {
 		return nil

@@ -11,8 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// firstNameFile holds the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing.
-// A writer other than the room's first appends its seal's number, so that a paused Delete cannot remove the name of a later room.
+// firstNameFile is the file that holds a room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no
+// fencing. A writer other than the room's first adds to the file's name the number of the record with which it opened the room, so that a
+// paused Delete cannot remove the name of a later room.
 const firstNameFile = "name"
 
 func isNameFile(file string) bool {

@@ -61,8 +61,8 @@ const (
 		INSERT INTO {table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
 		DELETE FROM {table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
 		END $$`
-	// onPrimarySQL follows a SELECT, because a backend that acted on a stale answer could rewind a room. It adds no row and needs no
-	// privilege, but fails in a read-only transaction, and so on any standby. Behind PgBouncer, a separate statement could reach
+	// onPrimarySQL is appended to a SELECT to make it fail in a read-only transaction, and so on any standby, whose stale answer could make
+	// a backend rewind a room. It adds no row and needs no privilege. It is no separate statement, which behind PgBouncer could reach
 	// another server.
 	onPrimarySQL = ` UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'`
 )
@@ -80,7 +80,8 @@ func (p Postgres) Prepare(ctx context.Context) error {
 	state, err := p.inspect(ctx)
 	var createErr error
 	if state == "missing" {
-		// Even with IF NOT EXISTS, this fails if another backend creates the table at the same time.
+		// Create the table, and inspect the database again even after an error. Despite IF NOT EXISTS, the statement fails if another
+		// backend creates the table at the same time.
 		_, createErr = p.query(ctx, createTableSQL)
 		state, err = p.inspect(ctx)
 	}
@@ -134,7 +135,8 @@ func (p Postgres) createAndPeek(ctx context.Context, folder, name string, data [
 	case err != nil:
 		return nil, err
 	case len(created) == 0:
-		// The row may come from a Create that was canceled while it waited for a standby. The caller is about to rely on it.
+		// The file exists already. Wait until the standbys have it before returning fs.ErrExist, because the caller will rely on it, and
+		// its row may come from a Create that was canceled while it waited for a standby.
 		_, err = p.query(ctx, flushSQL)
 		return nil, cmp.Or(err, fs.ErrExist)
 	case len(created[0]) == 0:
@@ -216,7 +218,7 @@ func (p Postgres) query(ctx context.Context, statement string, args ...any) (row
 	return rows, err
 }
 
-// inTurn calls use when the pool has a connection for it.
+// inTurn waits in the ordered queue of the database's connection pool, and then calls use, which runs a statement.
 func (p Postgres) inTurn(ctx context.Context, use func() error) (err error) {
 	// With a deadline and a limited pool, skip the ordered queue. If that grew longer than the deadlines, all statements would get their
 	// turn too late, while the pool's random order still serves some.

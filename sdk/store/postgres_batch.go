@@ -17,7 +17,7 @@ const (
 	maxBatchBytes = 1 << 20
 	// maxSharedFile is the size above which a new file gets a statement of its own, so that small rooms do not wait for its upload.
 	maxSharedFile = 128 << 10
-	// batchParts is the number of parts in which a batch is repeated after the server has refused it.
+	// batchParts is the number of smaller batches into which a batch of calls is split for a retry, after the server has refused it.
 	batchParts = 10
 )
 
@@ -49,7 +49,8 @@ var (
 	openBatches = map[batchKey]*batch{} // the batches that still take calls
 )
 
-// run executes a call, in a batch if possible and otherwise in a statement of its own, and returns its values.
+// run executes one Create, Read, List or Delete on the database, and returns its results. The call shares a statement with others, unless
+// its file is large or its deadline is later than the default.
 func (p Postgres) run(ctx context.Context, c call) ([][]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
@@ -90,7 +91,8 @@ func (p Postgres) runInBatch(ctx context.Context, c call) answer {
 	}
 }
 
-// join adds a member to the open batch, or starts another one.
+// join adds a call to the batch that is waiting for a database connection, and returns that batch. If there is none, or it cannot take
+// the call, join starts a new batch and the goroutine that sends it.
 func join(key batchKey, m member) *batch {
 	batchesMu.Lock()
 	defer batchesMu.Unlock()
@@ -114,7 +116,7 @@ func (b *batch) accepts(c call) bool {
 	return !c.writes() || !slices.ContainsFunc(b.members, func(m member) bool { return m.folder == c.folder && m.name == c.name })
 }
 
-// take closes the batch, and returns its members.
+// take stops the batch from accepting further calls, and returns the calls that it has.
 func (b *batch) take() []member {
 	batchesMu.Lock()
 	defer batchesMu.Unlock()
@@ -138,7 +140,8 @@ func (b *batch) closeLocked() {
 	}
 }
 
-// send waits for a turn at the pool, and then runs and answers the members that take returns.
+// send waits for a database connection, runs the calls that take returns in one statement, and gives each caller its answer. If a single
+// call may have made the statement fail, it retries the calls in smaller batches.
 func (p Postgres) send(ctx context.Context, take func() []member) {
 	var members []member
 	var answers []answer

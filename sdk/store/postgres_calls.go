@@ -14,7 +14,8 @@ import (
 // Each of these statements runs a list of calls, which is JSON in $2. A row of the result has a call's number as an int32, and then one
 // of its values. sdk/js/backend/store/postgres-calls.js has the same statements, and docs/internals/design/store.md explains them.
 const (
-	// callsSQL makes the prefix a column, so that the planner looks up whole keys and never scans a prefix.
+	// callsSQL turns the JSON list of calls into rows. It adds the store's prefix as a column, so that the planner looks up whole keys and
+	// never scans a prefix.
 	callsSQL = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
 		AS c (number int, op text, folder text, name text, other text, start int, size int)`
 	// lookupsSQL runs reads and listings. For a file of more than $3 bytes, it returns only the negated number of the call.
@@ -32,8 +33,8 @@ const (
 		SELECT prefix, folder, name, substring($4::bytea FROM start + 1 FOR size) FROM "Calls" WHERE op = 'create'
 		ON CONFLICT (prefix, folder, name) DO NOTHING
 		RETURNING (SELECT int4send(c.number) || coalesce({peek}, '') FROM "Calls" c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`
-	// peekSQL reads a second file for a create. It runs after the create's insert, but in the snapshot from the statement's start, so only
-	// the column xmax shows whether that file was deleted since.
+	// peekSQL is the subquery with which a create also reads a second file, if that file still exists. It runs after the insert, but
+	// in the snapshot from the statement's start, so it checks the column xmax to notice a deletion since then.
 	peekSQL = `(SELECT f.data FROM {table} f WHERE (f.prefix, f.folder, f.name) = (created.prefix, created.folder, c.other) AND f.xmax = '0')`
 )
 
@@ -47,9 +48,11 @@ var (
 	writesWithPeekSQL    = strings.Replace(writesSQL, "{peek}", peekSQL, 1)
 	writesWithoutPeekSQL = strings.Replace(writesSQL, "{peek}", "NULL::bytea", 1)
 
-	// withoutXmax is the set of Postgres values whose table does not show the column xmax, such as a view.
+	// withoutXmax is the set of Postgres buckets whose table, such as a view, does not show the column xmax. Their creates read no second
+	// file.
 	withoutXmax sync.Map
-	// xmaxRefusals are the codes for an unknown column, an unsupported feature and a missing privilege.
+	// xmaxRefusals are the SQL error codes after which a write is repeated without reading the column xmax: an unknown column, an
+	// unsupported feature and a missing privilege.
 	xmaxRefusals = []string{"42703", "0A000", "42501"}
 
 	errBadAnswer = errors.New("the database has answered a call that was not made; check its driver and proxy")

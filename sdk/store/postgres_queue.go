@@ -37,7 +37,8 @@ func queueOf(db *sql.DB) *statementQueue {
 	return queue.(*statementQueue)
 }
 
-// enter waits for a turn. If ctx has no deadline, it gives up when no statement has succeeded for defaultDeadline.
+// enter blocks until the connection pool has a free slot for the caller's statement, and takes it. If ctx has no deadline, it fails when
+// no statement has succeeded for defaultDeadline.
 func (q *statementQueue) enter(ctx context.Context) error {
 	select {
 	case q.running <- struct{}{}:

@@ -29,9 +29,9 @@ type Post struct {
 
 // Senders lists the rooms whose posts a room has received. The zero value is that of a room that has received none.
 type Senders struct {
-	// Horizon is the latest arrival among the senders that the room has forgotten, or 0.
+	// Horizon is the latest time at which a post arrived from a sender that has since been dropped from the list, or 0.
 	Horizon int64
-	// List has the oldest arrival first.
+	// List has the senders, ordered by the arrival of their last post, oldest first.
 	List []Sender
 }
 
@@ -74,7 +74,7 @@ func (o *Outbox) valid() bool {
 	return previous.Counter <= o.LastCounter && (o.Name == "" || isRoomName(o.Name))
 }
 
-// size returns the size of the section's content, or 0 if the section is left out.
+// size returns the encoded size of the outbox in a stored record. It is 0 if the room has never posted, and the outbox is then left out.
 func (o *Outbox) size() int {
 	if o.LastCounter == 0 {
 		return 0
@@ -115,7 +115,7 @@ func (s *Senders) valid() bool {
 	return isTime(s.Horizon) && !slices.ContainsFunc(s.List, isInvalid)
 }
 
-// size returns the size of the section's content, or 0 if the section is left out.
+// size returns the encoded size of the senders in a stored record. It is 0 if the room has received no post, and they are then left out.
 func (s *Senders) size() int {
 	if s.Horizon == 0 && len(s.List) == 0 {
 		return 0

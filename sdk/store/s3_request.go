@@ -67,7 +67,8 @@ type s3Request struct {
 	hasVersion bool
 }
 
-// run returns the body of the response. It returns fs.ErrExist or fs.ErrNotExist if the key's state rules out the request.
+// run sends the request to S3, retries temporary failures, and returns the body of the response. It returns fs.ErrExist if a file to
+// create exists, and fs.ErrNotExist if a file to read or delete is missing.
 func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
@@ -115,7 +116,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// send makes one attempt. timeout limits the wait for the response's header.
+// send signs the S3 request, sends it once, and returns the body of the response. timeout limits the wait for the response's header.
 func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Credentials, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -130,7 +131,7 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 		credentials.sign(req, r.bucket.region(address.Hostname()), r.body, time.Now())
 	}
 
-	// A redirect would reveal the session token, and can turn a PUT into a GET that succeeds.
+	// Follow no redirects, because one would reveal the session token, and can turn a PUT into a GET that succeeds.
 	client := *cmp.Or(r.bucket.HTTPClient, defaultClient())
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
@@ -141,7 +142,7 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	}
 	defer resp.Body.Close()
 
-	// Cloudflare R2 can send the header, but keeps no versions.
+	// Record whether the response names a version of the file. Ignore Cloudflare R2, which can send that header but keeps no versions.
 	r.hasVersion = resp.Header.Get("X-Amz-Version-Id") != "" && !strings.HasSuffix(strings.ToLower(address.Hostname()), ".r2.cloudflarestorage.com")
 	data, err := readLimited(resp.Body)
 	switch status := resp.StatusCode; {

@@ -62,7 +62,7 @@ func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, 
 	return snapshot, nil
 }
 
-// frozenEpoch is above the epoch of any backend.
+// frozenEpoch is the epoch of the record that Freeze writes. It is above that of any backend, so none can open the room again.
 const frozenEpoch wire.Epoch = math.MaxUint64
 
 // Freeze fences a room's writer, and keeps all backends from opening the room again. It adds one small record and removes none of
@@ -80,7 +80,8 @@ func Freeze(ctx context.Context, bucket Bucket, id wire.RoomID) error {
 	return nil
 }
 
-// tryFreeze makes one try to add the freezing record. It follows the same steps as Open, but writes a seal that refers to no state.
+// tryFreeze appends a record without a state and with the highest possible epoch to a room's folder, which fences all backends. It returns
+// errRaced if a writer has got ahead of it.
 func tryFreeze(ctx context.Context, bucket Bucket, folder string) error {
 	last, err := newestNumber(ctx, bucket, folder)
 	if err != nil {
@@ -98,11 +99,11 @@ func tryFreeze(ctx context.Context, bucket Bucket, folder string) error {
 	if err != nil || newest == last+1 {
 		return err
 	}
-	// A writer has used and deleted the number meanwhile, so the seal fences nothing.
+	// Report a race, because a writer has used and deleted this record number meanwhile, so the new record fences nothing.
 	return errRaced
 }
 
-// isFreeze reports whether r is the record that Freeze writes. All other seals have content.
+// isFreeze reports whether r is the record that Freeze writes: one with frozenEpoch and, unlike those of Open and Delete, no content.
 func (r *record) isFreeze() bool {
 	return r.kind == kindSeal && r.epoch == frozenEpoch && len(r.state.Content) == 0
 }
@@ -113,7 +114,8 @@ func newestNumber(ctx context.Context, bucket Bucket, folder string) (uint64, er
 	return slices.Max(append(numbers, 0)), err
 }
 
-// readBelowFreeze is like readNewest, but skips the records of Freeze, so that tools see a frozen room as it was before.
+// readBelowFreeze returns the last commit in a room's folder. It skips the records that Freeze has added, so that tools see a frozen room
+// as it was before.
 func readBelowFreeze(ctx context.Context, bucket Bucket, folder string) (storedRoom, string, error) {
 	for {
 		room, nameFile, err := readNewest(ctx, bucket, folder)

@@ -136,7 +136,8 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		}
 	}
 
-	// The order matters: a writer's own seal must be gone before the seal that has taken its next number.
+	// Delete all older records but the current state, oldest first. The record with which an earlier writer opened the room must be gone
+	// before the record that blocks that writer's next commit.
 	for _, number := range older {
 		if number == w.current {
 			continue
@@ -155,10 +156,10 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	return loaded.state, err
 }
 
-// createSeal writes a seal at number, which makes the previous writer's next commit fail. It returns the older record numbers
-// in ascending order, and the content of the file other if the bucket can peek at it.
+// createSeal writes a seal, a record that takes the next number and so makes the previous writer's next commit fail. It returns the older
+// record numbers in ascending order, and the content of the file named other if the bucket can read it in the same call.
 func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (older []uint64, peeked []byte, err error) {
-	// The random content distinguishes the seal from that of a paused opener with the same number and epoch.
+	// Give the new record random content, to distinguish it from that of a paused Open with the same number and epoch.
 	sealed := w.inherited.with([]byte(rand.Text()))
 	w.seal = record{kind: kindSeal, epoch: w.epoch, base: w.current, state: sealed}.encode()
 	w.sealName = recordName(number)
@@ -186,7 +187,8 @@ func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (o
 	switch {
 	case err != nil:
 		return nil, nil, err
-	// While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
+	// Report a race unless the new record is the newest. While this process was paused, a writer may have used and deleted its number, and
+	// it then fences nothing.
 	case len(numbers) == 0 || slices.Max(numbers) != number:
 		return nil, nil, errRaced
 	case again == nil:
@@ -209,7 +211,8 @@ func (w *Writer) Commit(ctx context.Context, state State) error {
 		err = w.createName(ctx, state.Name)
 	}
 
-	// A number gets only one content. Otherwise a retry would mistake its first try for the record of another writer.
+	// First finish the record of an earlier commit that failed, so that its number never gets other content. Otherwise a retry would
+	// mistake its first try for the record of another writer.
 	if err == nil && w.pending != nil {
 		err = w.createPending(ctx)
 	}
@@ -275,7 +278,8 @@ func readRecord(ctx context.Context, bucket Bucket, folder string, number uint64
 	return r, err
 }
 
-// readRecordFile is like readRecord, but also returns the record's bytes.
+// readRecordFile reads and decodes the record with the given number in a room's folder, and also returns its bytes. A missing record
+// gives errRaced.
 func readRecordFile(ctx context.Context, bucket Bucket, folder string, number uint64) (record, []byte, error) {
 	data, err := bucket.Read(ctx, folder, recordName(number))
 	if errors.Is(err, fs.ErrNotExist) {

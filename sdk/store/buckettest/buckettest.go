@@ -172,7 +172,8 @@ func deletesMissing(f folder) error {
 	return errors.Join(f.delete("a"), f.create("b", nil), f.delete("a"))
 }
 
-// isCurrent checks that each call sees all earlier ones. It reads and lists before each change, which fills any cache.
+// isCurrent checks that a bucket's reads and listings show each create and delete at once. It reads and lists before each change, which
+// fills any cache.
 func isCurrent(f folder) error {
 	for round := range byte(10) {
 		err := errors.Join(f.expectMissing("a"), f.expectNames(), f.createAndRead("a", []byte{round}), f.expectNames("a"), f.delete("a"))
@@ -183,7 +184,8 @@ func isCurrent(f folder) error {
 	return nil
 }
 
-// folder is the folder of one rule. Its methods write through the first instance, and read through the second.
+// folder is the bucket folder in which one rule is tested. Its methods write through one instance of the bucket, and read through the
+// other.
 type folder struct {
 	ctx           context.Context
 	first, second store.Bucket
