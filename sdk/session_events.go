@@ -13,13 +13,15 @@ import (
 
 // This file has the methods of a session that its room's worker runs.
 
-// isCurrent reports whether an event from att still concerns the session. The caller holds s.room.mu.
+// isCurrent reports whether an event from the tunnel att still concerns the session: its room is active on that tunnel, and the session
+// has neither ended nor been closed by the backend. The caller holds s.room.mu.
 func (s *Session) isCurrent(att *attachment) bool {
 	isAttached := s.room.life.phase == phaseActive && s.room.att == att
 	return isAttached && !s.left && !s.kicked && s.delayed.close == nil
 }
 
-// awaitTurn is like worker.awaitLease, and reports whether a handler may start for an event from att.
+// awaitTurn blocks until the backend has a lease or the room is leaving. It then reports whether an event from the tunnel att still
+// concerns the session, so that a handler may start for it.
 func (s *Session) awaitTurn(att *attachment) bool {
 	s.room.worker.awaitLease()
 	s.room.mu.Lock()
@@ -36,9 +38,9 @@ func (s *Session) handleOpen(e *event) {
 	if !joined {
 		before, ok := r.sessions.ended.find(s.client)
 		s.lastHandled = max(s.lastHandled, before.lastHandled)
-		// Report a gap if the client stayed connected between its two sessions, because the client missed the broadcasts in
-		// between. Assume a gap if the previous session may have been dropped from the ended ones. A node with
-		// wire.FeatureResume detects the new session by its numbers.
+		// Tell the node of a gap in the client's messages if the client stayed connected between its previous session and this one, because
+		// it missed the broadcasts in between. Assume a gap if the room may have forgotten the previous session. A node with
+		// wire.FeatureResume is told nothing, because it detects the new session by its message numbers.
 		stayedConnected := ok && before.conn == s.conn
 		mayBeForgotten := !ok && r.sessions.ended.truncated && s.resumed
 		if current && !e.att.tun.Resumes() && (stayedConnected || mayBeForgotten) {
@@ -140,7 +142,8 @@ func (s *Session) storeNewRoom() {
 	}
 }
 
-// acceptUpgrade completes a new session's upgrade, with the first subprotocol that the client offers.
+// acceptUpgrade answers a new session's WebSocket request with status 101 and the first subprotocol that the client offers. It does
+// nothing if the backend has ManualUpgrade set.
 func (s *Session) acceptUpgrade() {
 	req := s.Request()
 	if req == nil || s.resumed || s.room.b.cfg.ManualUpgrade {
@@ -235,7 +238,8 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 }
 
-// callMessage is like failures.call, with fewer stack frames. Otherwise each new worker would have to grow its stack once more.
+// callMessage runs the room's Message handler, and turns a panic into an error. It uses fewer stack frames than failures.call, with
+// which each new worker would have to grow its stack once more.
 func (s *Session) callMessage(payload []byte) error {
 	r := s.room
 	p := r.failures.catch(wire.HandlerMessage, func() {
@@ -249,7 +253,8 @@ func (s *Session) callMessage(payload []byte) error {
 	return nil
 }
 
-// reportLost makes the acknowledgement of message seq tell the sender that the message has had no effect.
+// reportLost adds message seq to the session's lost messages. A notice then precedes its acknowledgement, and tells the sender that the
+// message has had no effect.
 func (s *Session) reportLost(seq uint64) {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
@@ -276,7 +281,8 @@ type withheldMessage struct {
 	payload []byte
 }
 
-// withhold keeps a reliable message without returning its credit, which makes the senders wait and limits the memory.
+// withhold keeps a copy of a reliable message that arrived after StopMessages, and drops an unreliable one. It does not return the
+// message's flow control credit, which makes the senders wait and limits the memory.
 func (s *Session) withhold(e *event, payload []byte) {
 	if e.kind != evData {
 		return
@@ -365,8 +371,8 @@ func (s *Session) callLeave() {
 	s.call(wire.HandlerLeave, wire.HandlerLeave, s.room.handlers().Leave)
 }
 
-// call runs an optional handler. traced is the name under which the trace announces it to the node, and failed is the name under which
-// a panic is reported.
+// call runs a session's handler, such as Leave, unless it is nil or the room is leaving. After a panic, it releases the room. traced
+// names the handler to the node if the room is traced, and failed names it in the report of a panic.
 func (s *Session) call(traced, failed wire.Handler, handler func(*Room, *Session)) {
 	if handler == nil {
 		return

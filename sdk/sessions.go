@@ -48,7 +48,8 @@ func (ss *roomSessions) dropAll() {
 	ss.open = nil
 }
 
-// lastHandled yields the clients' last handled messages. The oldest come first, because a node keeps the end of a long list.
+// lastHandled yields each client of an open or recently ended session, with the number of its last handled message. Ended sessions come
+// first, oldest first, because a node keeps only the end of a long list.
 func (ss *roomSessions) lastHandled(yield func(client clientKey, seq uint64) bool) {
 	for _, e := range ss.ended.list {
 		if s := ss.open[e.client]; s != nil && s.lastHandled >= e.lastHandled {
@@ -85,7 +86,7 @@ type endedSessions struct {
 	truncated bool           // at least one old entry was dropped
 }
 
-// add appends an entry, and drops expired and excess ones.
+// add appends a session that has just ended to the list, and drops the oldest entries if they have expired or the list is full.
 func (e *endedSessions) add(s endedSession) {
 	s.at = time.Now()
 	for len(e.list) > 0 && (s.at.Sub(e.list[0].at) > endedSessionTTL || len(e.list) >= maxEndedSessions) {
@@ -152,7 +153,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	s.channels = append(s.channels, o.Channel)
 	s.binds++
 
-	// Ignore a late Open from the client's previous node, unless all other channels have closed.
+	// Make the new channel the session's current one. A late Open frame from the client's previous node does that only if all other
+	// channels have closed.
 	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
 		s.att = att
 		s.conn = o.Conn
@@ -181,7 +183,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	return s
 }
 
-// channelClosed records the node's Close frame for in, and moves the session to another of its channels if it has one.
+// channelClosed records the code and reason with which the node has closed a channel of the session. If that was the session's current
+// channel, the session switches to another of its channels, if it has one.
 func (s *Session) channelClosed(in *inboundChannel, code wire.Code, reason []byte) {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
@@ -212,7 +215,8 @@ func (s *Session) skip(att *attachment, channel uint32) bool {
 	return true
 }
 
-// missingSessions returns the sessions that have not resumed on att, or none if att is no longer the room's tunnel.
+// missingSessions returns the room's sessions that are still bound to an earlier tunnel, and have not resumed on the tunnel att. It
+// returns none if att is no longer the room's tunnel.
 func (r *Room) missingSessions(att *attachment) (missing []*Session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -230,7 +234,7 @@ func (r *Room) disconnectMissing(att *attachment) {
 	}
 }
 
-// expireSessions ends the sessions that have not resumed on att.
+// expireSessions ends the room's sessions that have not resumed on its new tunnel att.
 func (r *Room) expireSessions(att *attachment) {
 	for _, s := range r.missingSessions(att) {
 		s.remove(func() bool { return r.att != att || s.att == att })

@@ -46,7 +46,7 @@ type silenceWatch struct {
 	stopped   bool          // the node was found silent, or stop was called; no timer starts again
 }
 
-// read reads from t, and records that the node has been heard. w may be nil.
+// read reads from the client's transport, and records for the watch that the node has been heard. On a nil watch, it only reads.
 func (w *silenceWatch) read(t dial.Transport, b []byte) ([]byte, error) {
 	if w == nil {
 		return t.Receive(b)
@@ -58,7 +58,8 @@ func (w *silenceWatch) read(t dial.Transport, b []byte) ([]byte, error) {
 	return b, err
 }
 
-// use records that a message is about to be sent, or has been received. It reports whether the message is lone.
+// use records that the client is about to send a message or has received one, and starts the watch for a silent node. It reports whether
+// the message is lone: sent after a quiet time.
 func (w *silenceWatch) use(sending bool) (lone bool) {
 	if w.used.Load() {
 		return false
@@ -87,7 +88,7 @@ func (w *silenceWatch) use(sending bool) (lone bool) {
 	return lone
 }
 
-// probe sends the regular heartbeat, and waits for its answer.
+// probe sends the client's regular heartbeat, and starts the watch for the node's answer. It does not block until that arrives.
 func (w *silenceWatch) probe() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,7 +111,8 @@ func (w *silenceWatch) startLocked() {
 	}
 }
 
-// tick reports whether the node is silent.
+// tick runs on the watch's timer. If the client has waited in vain for input since the last tick, it sends a heartbeat, or counts down the
+// time for the answer to a pending one. It reports true, for a silent node, once that time is up.
 func (w *silenceWatch) tick() (silent bool) {
 	if !w.heard.Load() {
 		runtime.Gosched() // in an overloaded process, a timer can run ahead of the waiting writer or reader, so let them go first

@@ -64,7 +64,8 @@ func (st *stall) cause() *stallCause {
 	return st.causes[slices.IndexFunc(st.causes, func(c *stallCause) bool { return c.reason == reason })]
 }
 
-// begin records that r waits, until end is called or r is gone. The caller must not hold Room.mu.
+// begin records that a room is blocked for the given cause, until the returned function is called or the room is gone. It starts the
+// goroutine that reports long waits, if necessary. The caller must not hold Room.mu.
 func (s *stalls) begin(r *roomEnv, cause *stallCause) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +106,8 @@ func (s *stalls) remove(r *roomEnv, st *stall) {
 	}
 }
 
-// watch calls check periodically and writes the log. It runs while there is a stall or an unwritten line, unless the backend stops.
+// watch periodically reports the rooms that have been blocked for stallAfter to the node and the log. It returns when no room is blocked
+// and all log lines are written, or when the backend stops.
 func (s *stalls) watch() {
 	tick := time.NewTicker(stallCheckInterval)
 	defer tick.Stop()
@@ -132,7 +134,8 @@ func (s *stalls) reset() {
 	s.log = stallLog{}
 }
 
-// check reports the stalls that are long enough. It returns the lines for the log, and whether watch must go on.
+// check tells the node of the rooms that have been blocked for stallAfter, and forgets the rooms that are gone. It returns the log lines
+// that are due, and whether a blocked room or an unwritten line remains.
 func (s *stalls) check() (lines []stallLine, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,7 +178,7 @@ const (
 	maxLoggedRooms = 10
 )
 
-// stallLog gathers the stalls of one cause into one line. It has no clock and no I/O.
+// stallLog gathers the rooms that are blocked for the same cause into one log line. It has no clock and no I/O.
 type stallLog struct {
 	pending    map[*stallCause]*stallLine // the stalls that no line has had yet
 	quietUntil map[*stallCause]time.Time  // the earliest time of the next line
@@ -207,7 +210,8 @@ func (l *stallLog) add(cause *stallCause, label string) {
 
 func (l *stallLog) hasPending() bool { return len(l.pending) > 0 }
 
-// take returns the lines that are due, given the number of rooms that now stand still.
+// take removes and returns the pending log lines, at most one per cause and stallLogInterval. If no room is blocked any more after a
+// warning, it adds a line that says so.
 func (l *stallLog) take(now time.Time, stalled int) (lines []stallLine) {
 	for cause, line := range l.pending {
 		if !now.Before(l.quietUntil[cause]) {

@@ -27,7 +27,7 @@ func newCommitter(r *Room) *commit.Committer {
 	})
 }
 
-// committedRoom implements commit.Room, whose methods must stay out of the API of Room.
+// committedRoom wraps a Room to give package commit the methods of commit.Room, which must stay out of Room's public API.
 type committedRoom struct{ room *Room }
 
 func (c committedRoom) Status() commit.Status {

@@ -69,8 +69,8 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	}
 }
 
-// begin announces a handler that is about to start. It waits for the write, so the caller must check afterwards that the backend
-// still has the room.
+// begin tells the node that a handler is about to start, if the room is traced or the handler is the alarm's. It waits for the write, so
+// the caller must check afterwards that the backend still has the room. It skips an optional call once the trace's time budget is spent.
 func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !t.on.Load() && handler != wire.HandlerAlarm {
 		return
@@ -125,7 +125,7 @@ func (t *roomTrace) charge(cost time.Duration) {
 	t.allowance -= max(cost, minTraceCost)
 }
 
-// end tells the node that the announced call has ended, or has not been made. It does nothing without such a call.
+// end tells the node that the handler call which begin has announced is over, or was not made. It does nothing if none was announced.
 func (t *roomTrace) end() {
 	if t.told != nil {
 		t.told.tun.SendTrace(tunnel.Trace{Kind: wire.TraceEnd, Room: t.id, Epoch: t.epoch})
@@ -147,7 +147,7 @@ func (t *roomTrace) reportFailure(handler wire.Handler) {
 	}
 }
 
-// skips reports whether a message has crashed backends, and must not reach the handler.
+// skips reports whether the node has named a message as one that has crashed backends. Such a message must not reach the handler.
 func (t *roomTrace) skips(from clientKey, seq uint64) bool {
 	if !t.hasSkipped.Load() {
 		return false

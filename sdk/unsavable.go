@@ -69,7 +69,8 @@ type unsavableSearch struct {
 	next       candidates // for the reloaded room; nil unless the last Save has failed
 }
 
-// start begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy.
+// start turns on the search for the event that makes Save fail, if this backend has lately failed to save the room. Another backend's
+// failure starts no search, because it may be that of a bad deploy.
 func (u *unsavableSearch) start() {
 	u.candidates, u.searches = u.b.unsavable.find(u.id)
 	if u.searches {
@@ -77,7 +78,8 @@ func (u *unsavableSearch) start() {
 	}
 }
 
-// watches reports whether the search is running and e may be what makes Save fail. The room must then pass e to watch.
+// watches reports whether the room is searching for the event that makes Save fail, and the given message, join, request or post may be
+// that event. The room must then handle it through watch.
 func (u *unsavableSearch) watches(e *event) bool {
 	if !u.searches || u.cause != nil || u.life.age() >= unsavableSearchTime {
 		return false
@@ -85,7 +87,7 @@ func (u *unsavableSearch) watches(e *event) bool {
 	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest || e.kind == evPost
 }
 
-// watch calls handle between two checkpoints. It records the event as the cause if Save works before the event, and fails after it.
+// watch handles an event between two calls of Save. It records the event as the cause if Save works before the event, and fails after it.
 func (u *unsavableSearch) watch(e *event, handle func()) {
 	u.timeInbox()
 	u.stored.Changed(commit.Plain) // an earlier checkpoint would not show that Save works now
@@ -107,7 +109,8 @@ func (u *unsavableSearch) watch(e *event, handle func()) {
 	}
 }
 
-// timeInbox counts the time until the room has handled its waiting events as a stall, because the next tick waits behind them.
+// timeInbox marks the room as stalled by the search for the cause of a failed Save, and queues a task that ends the stall. The stall thus
+// lasts until the events now in the inbox are handled, because the room's next tick waits behind them.
 func (u *unsavableSearch) timeInbox() {
 	if u.timing {
 		return
@@ -119,7 +122,8 @@ func (u *unsavableSearch) timeInbox() {
 	}})
 }
 
-// checkContent is called with each result of Save. It returns an error if the content is too large for any store.
+// checkContent returns an error if a result of Save is too large for any store. Otherwise Save has worked, so it forgets the events that
+// were suspected of making Save fail.
 func (u *unsavableSearch) checkContent(content []byte) error {
 	if len(content) > maxContent {
 		return fmt.Errorf("a result of %d bytes exceeds the limit of 64 MiB; save less content", len(content))
@@ -129,7 +133,8 @@ func (u *unsavableSearch) checkContent(content []byte) error {
 	return nil
 }
 
-// saveFailed records the candidates at the first of several consecutive failures of Save. No later message can be the cause.
+// saveFailed records the number of each client's last handled message when Save fails, because no later message can be the cause. It does
+// nothing at further failures in a row.
 func (u *unsavableSearch) saveFailed() {
 	if u.next != nil {
 		return
@@ -151,7 +156,8 @@ func (u *unsavableSearch) gaveUp() {
 	u.b.unsavable.add(u.id, u.next)
 }
 
-// skip keeps the reloaded room from handling an event again, as after a panic of the event's handler.
+// skip logs the event after which Save fails, and keeps the reloaded room from handling it again. It marks a message or post as failed,
+// closes the session of a join, and fails a request.
 func (u *unsavableSearch) skip(e *event) {
 	log := u.logger()
 	switch e.kind {

@@ -19,7 +19,7 @@ import (
 const (
 	// verdictTimeout limits a room's wait for the node to move it or to say that it stays. It exceeds the time that a node may take.
 	verdictTimeout = 40 * time.Second
-	// noteTTL is how long a backend keeps the note of a room that does not arrive.
+	// noteTTL is how long a backend keeps the note that lists the backends which have tried a room, if the room does not arrive.
 	noteTTL = time.Minute
 )
 
@@ -42,7 +42,7 @@ func (n startNote) encode() []byte {
 	return append(append(head, '\n'), n.data...)
 }
 
-// decodeStartNote is the inverse of encode. It returns the zero value unless b is a whole note.
+// decodeStartNote parses a startNote from a line of JSON and the data after it. It returns the zero value if b is invalid or incomplete.
 func decodeStartNote(b []byte) (n startNote) {
 	head, data, _ := bytes.Cut(b, []byte("\n"))
 	if err := json.Unmarshal(head, &n); err != nil || n.Size != len(data) || max(len(n.Tried), len(n.Failed)) >= wire.MaxUser/8 {
@@ -53,7 +53,7 @@ func decodeStartNote(b []byte) (n startNote) {
 	return n
 }
 
-// noteExchange sends and receives the notes of one tunnel.
+// noteExchange sends and receives, over one tunnel, the notes that tell a room's next backend which backends have already tried the room.
 type noteExchange struct {
 	sending sync.Mutex // the node reads one note at a time
 
@@ -85,7 +85,8 @@ func (x *noteExchange) dropOld() {
 	x.incoming = recent
 }
 
-// take removes and returns a room's note. It returns the zero value if the room has none, or an expired one.
+// take removes and returns the startNote that a room's previous backend has sent ahead of the room. It returns the zero value if there is
+// none, or it has expired.
 func (x *noteExchange) take(id wire.RoomID) startNote {
 	note := x.incoming[id]
 	delete(x.incoming, id)
@@ -95,7 +96,8 @@ func (x *noteExchange) take(id wire.RoomID) startNote {
 	return decodeStartNote(note.encoded)
 }
 
-// ask sends a room's note, and asks the node for a move.
+// ask asks the node to move a room that has not started here to another backend. It first sends the note that tells the next backend which
+// backends have tried the room.
 func (x *noteExchange) ask(ctx context.Context, att *attachment, r *Room, note startNote, tried wire.Backends) error {
 	x.sending.Lock()
 	defer x.sending.Unlock()
@@ -107,7 +109,8 @@ func (x *noteExchange) ask(ctx context.Context, att *attachment, r *Room, note s
 	return nil
 }
 
-// lateStart implements agenthooks.Start, which describes the methods.
+// lateStart lets the agent report whether the process of an accepted room has started, and have the room moved to another backend if not.
+// It implements agenthooks.Start, which describes the methods.
 type lateStart struct {
 	room  *Room        // never changes
 	stays chans.Signal // signaled when the node has found no other backend
@@ -115,7 +118,8 @@ type lateStart struct {
 	note startNote // zero unless the room has failed elsewhere, and its start here has no result yet; guarded by room.mu
 }
 
-// begin initializes s. It must be called after lifecycle.begin, and before anything else uses the room's context, which it may replace.
+// begin stores the room and the note from its previous backend. If the backend runs a process for each room, begin also puts s into the
+// room's context for the agent. Call it after lifecycle.begin, and before anything else uses that context.
 func (s *lateStart) begin(r *Room, note startNote) {
 	s.room = r
 	s.note = note
@@ -188,7 +192,8 @@ func (s *lateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
 	return r.life.ctx.Err() != nil
 }
 
-// visit adds a backend that gives the room up now to the note, together with the time that the room has waited there.
+// visit adds a backend that is giving the room up to the note's tried backends, and to its failed ones if the room's start has failed
+// there. It also adds the time that the room has waited on that backend.
 func (n *startNote) visit(backend wire.BackendID, hasFailed bool) {
 	n.Tried = append(n.Tried, backend)
 	if hasFailed {
@@ -199,8 +204,8 @@ func (n *startNote) visit(backend wire.BackendID, hasFailed bool) {
 	}
 }
 
-// awaitVerdict blocks until the room has left, or the node has said that it stays. It also returns when the tunnel ends, because the node
-// then cancels the move.
+// awaitVerdict blocks, after a request to move a room, until the room has left this backend or the node has said that it stays. It also
+// returns when the tunnel ends, because the node then cancels the move.
 func (s *lateStart) awaitVerdict(ctx context.Context, att *attachment, stays <-chan struct{}) {
 	select {
 	case <-stays:

@@ -72,7 +72,8 @@ func (u *upload) attachTo(req *http.Request) {
 	req.Trailer = u.trailer
 }
 
-// receive takes the node's next message. It never waits for the handler.
+// receive adds the node's next part of a streamed request body to the buffer, and wakes the handler that reads it. An invalid part ends
+// the request. It never waits for the handler.
 func (u *upload) receive(message []byte) {
 	x := u.exchange
 	if err := u.add(message); err != nil {
@@ -122,7 +123,7 @@ func (u *upload) addEnd(trailers wire.Headers) error {
 	return nil
 }
 
-// Read returns all that has arrived and fits into p.
+// Read copies as much of the buffered request body into p as fits, and waits if nothing has arrived yet.
 func (u *upload) Read(p []byte) (int, error) {
 	if !u.detached.Load() {
 		return 0, errReadInRoom
@@ -169,8 +170,8 @@ func (u *upload) tryRead(p []byte) (n int, deadline time.Time, err error) {
 	return n, u.deadline, nil
 }
 
-// acknowledge queues an Ack if one is due, and reports whether it has. It holds the lock so that no Ack follows a call of fail, after
-// which another session may have the channel's number.
+// acknowledge queues an Ack for the parts of the request body that the handler has read, if one is due, and reports whether it did. It
+// holds the lock so that no Ack follows the upload's failure, after which another session may have the channel's number.
 func (u *upload) acknowledge() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -235,7 +236,8 @@ func (a *uploadAcks) add(messageSize int, end int64) {
 	}
 }
 
-// takeDue returns the message to acknowledge when the handler has read so many bytes, or 0.
+// takeDue removes the planned acknowledgements that are due once the handler has read the given number of bytes of the body. It returns
+// the message number of the last one, or 0 if none is due.
 func (a *uploadAcks) takeDue(read int64) (seq uint64) {
 	for len(a.planned) > 0 && a.planned[0].end <= read {
 		seq = a.planned[0].seq

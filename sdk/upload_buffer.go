@@ -44,7 +44,7 @@ func (b *uploadBuffer) write(p []byte) {
 	}
 }
 
-// read fills p. The buffer must have enough bytes.
+// read fills p with the oldest buffered bytes of an upload, and removes them from the buffer, which must have enough.
 func (b *uploadBuffer) read(p []byte) {
 	b.idleSince = time.Now()
 	for len(p) > 0 {

@@ -105,8 +105,9 @@ func (w *worker) handleBatch(b batch) {
 	w.commits.Advance()
 }
 
-// prepare takes a checkpoint if the next event is a keyed request or follows one, because no failed handler may undo such a request. It
-// also takes one before each caller of a room that has accepted no one, to tell whether a refusal has changed anything.
+// prepare takes a checkpoint, a copy of a stored room's state, before the room's next event. It does so before and after a request with an
+// Idempotency-Key, because no failed handler may undo such a request. It also does so before each join or request of a room that has
+// accepted no one, to tell whether a refusal has changed anything.
 func (w *worker) prepare(next *event) {
 	switch {
 	case w.stored == nil:
@@ -123,8 +124,8 @@ func (w *worker) prepare(next *event) {
 	w.awaitLease()
 }
 
-// beginTask announces a function that no client has caused to the room's crash trace, as a call of Do. It reports whether the room is
-// still active, and so may run the function.
+// beginTask tells the node, if the room is traced, that a function which no client has caused is about to run, and names it as a call of
+// Do. It reports whether the room is still active, and so may run the function.
 func (w *worker) beginTask() (active bool) {
 	w.trace.begin(wire.HandlerDo, clientKey{}, 0)
 	return w.inPhase(phaseActive)
@@ -168,7 +169,7 @@ type pendingAck struct {
 	seq     uint64 // set by sendAcks
 }
 
-// oweAck makes the next call of sendAcks include s.
+// oweAck adds a session to those whose handled messages the worker's next call of sendAcks acknowledges.
 func (w *worker) oweAck(s *Session) {
 	if !s.unacked {
 		s.unacked = true

@@ -17,7 +17,7 @@ type workerPool struct {
 	stopped chan struct{} // closed when Backend.Run returns; the next Run replaces it, when all goroutines have exited
 }
 
-// start gives w a goroutine, which runs it until its inbox is empty.
+// start hands a room's worker to an idle goroutine, or else to a new one, which runs the room's events until its inbox is empty.
 func (p *workerPool) start(w *worker) {
 	p.busy.Add(1)
 	select {
