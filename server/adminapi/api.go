@@ -74,7 +74,7 @@ type Dev struct {
 	StopBackend, CutLink admin.Endpoint
 }
 
-// roomHostsOf returns RoomHosts for the dev app, and otherwise "".
+// roomHostsOf returns the wildcard host under which the dev app's rooms have their own hosts. It returns "" for any other app.
 func (d *Dev) roomHostsOf(app, devApp wire.AppID) string {
 	if d == nil || app != devApp {
 		return ""
@@ -146,7 +146,8 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 	return a, err
 }
 
-// Join completes the handlers, starts to serve their RPCs and the given calls, and then opens the remaining routes.
+// Join is called once the node has joined its cluster. It creates the handlers for apps, users, rooms and the console's overview, serves
+// their RPCs and the given ones to other nodes, and then enables the admin routes that need the join.
 func (a *API) Join(s Services, calls ...rpc.Handler) {
 	id := a.id
 	c := a.node.Cluster

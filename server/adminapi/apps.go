@@ -136,7 +136,7 @@ func secretOrGenerated(given string) (secret, generated string) {
 	return cmp.Or(given, generated), generated
 }
 
-// CreateApp does what POST /v1/apps does. Call it after Join.
+// CreateApp creates an app in the cluster, as POST /v1/apps does. Call it after Join.
 func (a *API) CreateApp(ctx context.Context, req admin.CreateAppRequest) error {
 	_, err := a.apps.createApp(ctx, req)
 	return err
@@ -159,8 +159,8 @@ func (h *appHandler) createApp(ctx context.Context, req admin.CreateAppRequest) 
 
 	secret := placement.SecretOf(text)
 	settings := tableSettings(req.Settings)
-	// The ID may belong to an app that a backend created implicitly in open mode. To protect that app's backends, require
-	// the secret from which the ID is derived.
+	// Refuse an ID that the table already has, unless it is derived from the given secret. The ID may belong to an app that a backend
+	// created implicitly in open mode, and that app's backends must be protected.
 	if _, ok := h.cluster.Table().App(id); ok && id != secret.Hash {
 		return nil, apiError(placement.ErrAppExists)
 	}

@@ -76,7 +76,7 @@ func describeDeadServers(members []cluster.Member) (out []admin.NodeStatus) {
 	return out
 }
 
-// describeNode converts the status that a node has reported.
+// describeNode converts the status that a node has reported, such as its Raft state, lease and sessions, to the admin API's type.
 func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 	var extra admin.NodeStatus
 	if len(st.Extra) > 0 && json.Unmarshal(st.Extra, &extra) != nil && st.Error == "" {

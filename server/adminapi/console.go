@@ -106,7 +106,7 @@ func (h *appHandler) share(r *http.Request, app wire.AppID, req admin.ShareReque
 	return admin.Created{Result: h.signShare(app.String(), id, expires)}, nil
 }
 
-// makeRoomForShare deletes the records of expired links, and fails if the remaining links have reached their limit.
+// makeRoomForShare deletes the records of the console's expired share links, and fails if the cluster still has maxShares links.
 func (h *appHandler) makeRoomForShare(ctx context.Context) error {
 	active := 0
 	for _, record := range h.cluster.Records(shareRecords) {

@@ -26,8 +26,8 @@ func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.Roo
 	return crash, suspect
 }
 
-// explainProbation corrects the reason shown for a room's wait, if one of the room's handler calls is suspected of a crash. To a client's
-// node, a room that waits to retry such a call looks like a room that is slow to move or load.
+// explainProbation replaces "moving" or "loading", as the reason shown for a room's wait, with a text that says that the room is retrying
+// a handler call. It does so only if such a call is suspected of a crash, because a client's node cannot tell these waits apart.
 func explainProbation(wait *admin.RoomWait, suspect *admin.RoomSuspect) {
 	if wait == nil || suspect == nil {
 		return

@@ -12,7 +12,7 @@ import (
 
 // This file keeps the routes and the JSON fields of release 06d001e9.
 
-// oldRoute serves a former route, with the former names of its fields.
+// oldRoute wraps an endpoint for a deprecated route, so that its JSON response has the former field names instead of the current ones.
 func oldRoute(next admin.Endpoint) admin.Endpoint { return encodeWith(oldjson.Common.Replace, next) }
 
 // withOldFields adds the former names of the fields to a response.
@@ -28,7 +28,8 @@ func encodeWith(encoding func(any) json.Marshaler, next admin.Endpoint) admin.En
 	}
 }
 
-// findState parses {state} as a room ID in upper or lower case. Otherwise the next endpoint would take "00AB" for a name.
+// findState wraps an endpoint for a deprecated route. It parses the {state} path parameter as a room ID in upper or lower case, and passes
+// the canonical ID on as {room}. Otherwise the endpoint would take "00AB" for a name.
 func findState(next admin.Endpoint) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		id, err := wire.ParseRoomID(r.PathValue("state"))

@@ -33,7 +33,8 @@ func (h *clusterHandler) clearLeaderRegion(r *http.Request) (any, error) {
 	return h.status(r)
 }
 
-// describeRegions returns the regions and the best one for the leader, or nothing if the cluster has only one region.
+// describeRegions returns the cluster's regions with the round trips between them, and the best region for the Raft leader. It returns
+// nothing if the cluster has only one region.
 func describeRegions(n *cluster.Node) (regions []admin.Region, best string) {
 	costs, best := cluster.LeaderRegionOf(n).Costs()
 	if len(costs) < 2 {
@@ -56,7 +57,8 @@ func describeRegions(n *cluster.Node) (regions []admin.Region, best string) {
 	return regions, best
 }
 
-// describeMisfit returns the longest round trip that a node has reported as too long for the profile, or nil.
+// describeMisfit returns the two nodes with the longest round trip among those reported as too far apart for the cluster's --profile, and
+// the profile that they need. It returns nil if there are none.
 func describeMisfit(nodes []cluster.NodeStatus) (worst *admin.ProfileMisfit) {
 	for _, st := range nodes {
 		if far := st.TooFar; far != nil && (worst == nil || wholeMillis(far.RoundTrip) > worst.RoundTripMillis) {

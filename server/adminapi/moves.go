@@ -93,7 +93,8 @@ func (h *roomHandler) checkLevel(subject string, level uint16) error {
 	return nil
 }
 
-// findTarget returns the backend to which a room should move: the named one, unless it cannot take the room, or else a chosen one.
+// findTarget returns the backend to which a room should move. If the operator has named one, it returns that backend, or an error if the
+// backend cannot take the room. Without a name, it chooses one.
 func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row placement.Row, name string, isTrial bool) (to placement.Backend, err error) {
 	if name == "" {
 		return h.moves.ChooseTarget(from, id, row)
@@ -135,7 +136,7 @@ func findBackend(list []placement.Backend, text string) (placement.Backend, erro
 	return placement.Backend{}, admin.BadRequest.Errorf("%d backends are named %.64q; use an ID from 'trunkline backends'", len(named), text)
 }
 
-// selectBackend is findBackend for the apps that a request selects.
+// selectBackend returns the live backend with the given ID or name, among those of the request's ?app=, or of all apps without it.
 func (h *roomHandler) selectBackend(r *http.Request, text string) (placement.Backend, error) {
 	apps, err := selectedApps(r, h.cluster.Table())
 	if err != nil {

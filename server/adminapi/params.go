@@ -180,7 +180,8 @@ func (h *roomHandler) withRoom(endpoint func(*http.Request, sessionFilter) (any,
 	}
 }
 
-// findRoomWithHistory is like withRoom, but also finds a room that has left the table.
+// findRoomWithHistory returns a filter for the room that a request names. Without an ?app= parameter, it selects the only app that has the
+// room in the table or in this node's history, and fails if there is none or several.
 func (h *roomHandler) findRoomWithHistory(r *http.Request) (sessionFilter, error) {
 	f, filterErr := h.parseSessionFilter(r)
 	apps, appErr := selectedApps(r, h.cluster.Table())

@@ -22,10 +22,11 @@ const (
 	callTimeout = 5 * time.Second
 )
 
-// methodForward takes a path. Its response is a two-byte HTTP status followed by the body.
+// methodForward is the RPC that passes an admin read request to another node. It takes the request's path, and its response is a
+// two-byte HTTP status followed by the body.
 var methodForward = rpc.Raw{Name: "admin", Bulk: true}
 
-// askAll is peers.CallAll within callTimeout.
+// askAll calls an RPC on all nodes, and returns their responses and the names of the nodes that have not responded within callTimeout.
 func askAll[Req, Resp any](ctx context.Context, nodes *peers.Set, m rpc.Method[Req, Resp], req Req) (_ []Resp, unresponsive []string) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -35,7 +35,8 @@ var obstacleClauses = map[admin.Obstacle]string{
 	admin.ObstacleCannotSave:    "its backend cannot save it",
 }
 
-// describeHome returns a room's home. It returns the zero value if the home is unknown, or if no other region is involved.
+// describeHome returns a room's home region, and how that was chosen. It returns the zero value if the home is unknown, or if no other
+// region is involved.
 func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.Row) admin.RoomHome {
 	table := h.cluster.Table()
 	home := table.Home(app, id)
@@ -222,7 +223,8 @@ func (h *roomHandler) playerCosts(e *admin.RoomExplanation, reports map[string]r
 	return emptyIfNil(slices.SortedFunc(maps.Values(byRegion), func(a, b admin.PlayerCost) int { return cmp.Compare(a.Region, b.Region) }))
 }
 
-// addedMillis sums those hops between a node and a room's backend that leave a region.
+// addedMillis returns the round-trip time that crossing regions adds between a client's node and a room's backend. It counts the link to
+// the owner node and the tunnel, each only if its ends are in different regions.
 func (h *roomHandler) addedMillis(node string, room admin.Room, reports map[string]roomReport) (added float64, isMeasured bool) {
 	path := pathOf(admin.Session{NodeID: node}, room, reports)
 	ownerRegion := h.regionOfNode(room.NodeID)

@@ -12,7 +12,8 @@ type access int
 
 const (
 	operator access = iota
-	// ownApp also accepts an app's secret, and for a GET the app's share link. The handler must restrict itself to {app} or ?app=.
+	// ownApp marks a route that accepts, besides an operator, an app's secret, and for a GET the app's share link. The handler must
+	// restrict itself to {app} or ?app=.
 	ownApp
 )
 

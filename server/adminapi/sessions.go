@@ -118,7 +118,8 @@ func (h *roomHandler) stopProcess(ctx context.Context, q closeRequest) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	// The error is ignored: an old node lacks the method, and closeSessions already reports a node that does not respond.
+	// Ask the owner node to stop the room's process, and ignore any error: an old node lacks the method, and closeSessions already reports
+	// a node that does not respond.
 	_, _ = peers.Call(ctx, h.cluster.Nodes(), row.Node, methodStopProcess, q)
 }
 

@@ -69,7 +69,8 @@ func checkTokenRoom(table *placement.Table, app wire.AppID, room string) error {
 	return nil
 }
 
-// loginLink returns a link to host, at the port of clientURL. Only a link under .localhost may lack TLS.
+// loginLink returns a URL that logs a browser in at a room's host, with the token in its query and the port of clientURL. It uses https,
+// except that a host under .localhost gets the scheme of clientURL.
 func loginLink(clientURL, host, token string) string {
 	link := url.URL{Scheme: "https", Host: host, Path: "/", RawQuery: "token=" + token}
 	client, err := url.Parse(clientURL)

@@ -144,8 +144,8 @@ func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 		return nil, admin.TooMany.Errorf("delete user: the app exceeds %d deletions per second; retry in a second", deletionsPerSecond)
 	}
 
-	// The login store and the usage data replicate their deletions, also to nodes that are down.
-	// An anonymous user has no record, but needs the tombstone, which prevents the renewal of the login.
+	// Delete the user's login and usage data. Both deletions replicate, also to nodes that are down. An anonymous user has no login
+	// record, but needs the deletion's tombstone, which prevents the renewal of the login.
 	if err := h.logins.Delete(u.App.String(), u.User); err != nil {
 		return nil, err
 	}
