@@ -57,7 +57,7 @@ func New(cfg Config) *Waker {
 	return &Waker{cfg: cfg, warnings: loglimit.New(cfg.Log, warningInterval), apps: map[wire.AppID]*queue{}}
 }
 
-// Run blocks until ctx ends.
+// Run loads the rooms whose reminder is due whenever this node is the leader. It blocks until ctx ends.
 func (w *Waker) Run(ctx context.Context) error {
 	for tick := time.Tick(leaderCheckInterval); chans.Wait(ctx, tick); {
 		if w.cfg.IsLeader() {
@@ -67,7 +67,8 @@ func (w *Waker) Run(ctx context.Context) error {
 	return nil
 }
 
-// lead follows the table until ctx or the node's leadership ends.
+// lead watches the table's changes, and schedules the loading of each room that has a reminder. When ctx or the node's leadership ends, it
+// cancels the loads under way and forgets all schedules.
 func (w *Waker) lead(ctx context.Context, tick <-chan time.Time) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer w.wakes.Wait()
@@ -97,7 +98,7 @@ func (w *Waker) lead(ctx context.Context, tick <-chan time.Time) {
 	}
 }
 
-// rescan compares all queues with the table.
+// rescan reschedules the loading of every room of every app from the table's reminders, and starts the loads that are due.
 func (w *Waker) rescan(ctx context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -54,7 +54,8 @@ func newQueue(ctx context.Context, w *Waker, app wire.AppID) *queue {
 	return q
 }
 
-// update applies a change that does not come from the table, and then advances the queue. It takes Waker.mu.
+// update runs change with Waker.mu held, and then starts to load the app's rooms that are due. It does nothing if the leadership has ended
+// or the queue was dropped.
 func (q *queue) update(change func()) {
 	q.waker.mu.Lock()
 	defer q.waker.mu.Unlock()
@@ -64,10 +65,10 @@ func (q *queue) update(change func()) {
 	}
 }
 
-// refresh compares a room with the table, and schedules its next wake if it needs one.
+// refresh schedules the next loading of a room from its row and reminder in the table. It forgets a room that has no reminder.
 func (q *queue) refresh(id wire.RoomID) {
-	// A release changes the row and the reminder together. Reading the row first ensures that a missing row is never combined with
-	// the reminder from before the release.
+	// Read the room's row before its reminder. A release changes both together, and this order never combines a missing row with the
+	// reminder from before the release.
 	row, _ := q.waker.cfg.Table.Lookup(q.app, id)
 	reminder, exists := q.waker.cfg.Table.Reminder(q.app, id)
 
@@ -147,7 +148,8 @@ func (q *queue) beginRound(now time.Time) {
 		r.isEarly = r.held || r.isWaking || r.times.Retry != 0
 		r.endPause()
 
-		// A room without a row was released, so its wakes have crashed no backend.
+		// Reset the backoff of a room that was loaded successfully but has no row again, although its reminder is still due at once. It was
+		// released, so loading it has crashed no backend.
 		row, _ := q.waker.cfg.Table.Lookup(q.app, id)
 		keepsLeaving := r.held && r.failure == 0 && r.attempts > 0 && row.Backend == 0
 		if keepsLeaving {
@@ -173,7 +175,8 @@ func (q *queue) setFailure(r *room, code wire.Code) {
 	}
 }
 
-// advance starts the wakes that are due, and sets the timer for the next. It drops an empty queue.
+// advance starts to load the app's rooms that are due, and sets the timer for the next one. If the queue has no rooms left, it removes the
+// queue from the Waker.
 func (q *queue) advance() {
 	q.timer.Stop()
 	now := time.Now()
@@ -203,7 +206,8 @@ func (q *queue) nextToWake(now time.Time) *room {
 	return nil
 }
 
-// sleepTime returns the time until the next wake or round. It ignores wakes that are already due, which wait for another wake to end.
+// sleepTime returns how long the queue may sleep, at most maxSleep, until a room must be loaded or all retries become due. It ignores rooms
+// that are due already, which wait for another load to end.
 func (q *queue) sleepTime(now time.Time) time.Duration {
 	ms := now.UnixMilli()
 	next := q.retries.next(ms, q.alarms.next(ms, ms+maxSleep.Milliseconds()))
@@ -214,7 +218,8 @@ func (q *queue) sleepTime(now time.Time) time.Duration {
 	return sleep
 }
 
-// start begins to wake a room that is due. If no backend can take the room now, start parks or postpones it instead.
+// start loads a room that is due, in a new goroutine. If no backend can take the room now, the room instead waits for a backend, or is
+// scheduled for later.
 func (q *queue) start(r *room, now time.Time) {
 	q.schedule(r, never, never)
 	row, _ := q.waker.cfg.Table.Lookup(q.app, r.id)
@@ -232,8 +237,8 @@ func (q *queue) start(r *room, now time.Time) {
 	q.waker.wakes.Go(func() { q.wake(r, row, wasEarly) })
 }
 
-// setAside parks or postpones a room that no backend can take now, and reports whether it has done so. A wake of such a room would only
-// wait, and hold up the rooms behind it.
+// setAside reports whether no backend can take a due room now. Such a room then waits for a backend, or is rescheduled for the time when
+// it stops waiting for a certain version. An attempt to load it would only wait, and hold up the rooms behind it.
 func (q *queue) setAside(r *room, row placement.Row, now time.Time) bool {
 	cfg := &q.waker.cfg
 	switch kept := cfg.KeptVersion(q.app, r.id); {
@@ -253,8 +258,8 @@ func (q *queue) setAside(r *room, row placement.Row, now time.Time) bool {
 	return true
 }
 
-// park makes a room wait for a backend, which signals demand to an autoscaler. A retry that is due only because of a round returns to
-// its original time instead. Otherwise an app could never scale to zero.
+// park marks a due room as waiting for a backend, which signals demand to an autoscaler. If the room's retry was only brought forward by a
+// change of the backends, it returns to its original time instead. Otherwise an app could never scale to zero.
 func (q *queue) park(r *room, reason string, now time.Time) {
 	if !r.isDue(now) {
 		r.isEarly = false

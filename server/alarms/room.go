@@ -53,18 +53,20 @@ func newRoom(id wire.RoomID) *room {
 
 func isPlaced(row placement.Row) bool { return row.Backend != 0 && !row.Free }
 
-// isAlarmDue reports whether the alarm is due within headStart. A held reminder, which is due at once, counts too, because it may stand
-// for an alarm.
+// isAlarmDue reports whether the room's alarm is due within headStart. It also reports true for a reminder that is held, which means due
+// at once, because that may stand for an alarm.
 func (r *room) isAlarmDue(now time.Time) bool {
 	return r.held || r.times.Alarm != 0 && r.times.Alarm <= now.Add(headStart).UnixMilli()
 }
 
-// isDue reports whether the room's alarm or retry is due by its own time. A retry that a round has brought forward does not count.
+// isDue reports whether the room's alarm or retry is due by its own time. A retry that a change of the app's backends has brought forward
+// does not count.
 func (r *room) isDue(now time.Time) bool {
 	return r.isAlarmDue(now) || r.times.Retry != 0 && r.times.Retry <= now.UnixMilli()
 }
 
-// isOverdue reports whether the alarm is due and the room is parked or has failed. A room that only awaits a retry is not overdue.
+// isOverdue reports whether the room's alarm is due, while the room waits for a backend or has failed to load. A room that only awaits a
+// retry is not overdue.
 func (r *room) isOverdue(now time.Time) bool {
 	return (r.isParked || r.failure != 0) && r.isAlarmDue(now)
 }
@@ -99,7 +101,8 @@ func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	return alarmAt, postpone(retryAt, r.notBefore)
 }
 
-// dueTimes is like plan, but ignores the room's earlier wakes.
+// dueTimes returns when the room must be loaded for its alarm and for a retry, by its reminder and row and without any backoff. Each time
+// may be never.
 func (r *room) dueTimes(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	switch {
 	case row.Pending && isPlaced(row): // if the creation fails, a waiting wake would load what the backend is about to delete
@@ -143,7 +146,8 @@ func (r *room) endWake(now time.Time) {
 	r.attempts++
 }
 
-// endPause cancels the backoff after a failed wake, so a new backend gets the room at once, unless that wake may have crashed a backend.
+// endPause cancels the backoff of a room that has failed to load, so that a new backend gets it at once. The backoff stays if the failed
+// load may have crashed a backend.
 func (r *room) endPause() {
 	if r.failure != 0 && r.failure != wire.CodeUndelivered {
 		r.notBefore = 0

@@ -2,7 +2,7 @@ package alarms
 
 import "container/heap"
 
-// never replaces the time of a wake, and means that the room needs no such wake.
+// never stands in place of the time at which to load a room, and means that no such load is needed.
 const never = -1
 
 // entry is a room's place in one schedule.
@@ -13,7 +13,7 @@ type entry struct {
 	at          int64 // Unix milliseconds
 }
 
-// schedule is a heap of entries, ordered by their times.
+// schedule is a heap of rooms, ordered by the time at which each must be loaded.
 type schedule []*entry
 
 // put schedules an entry for the time at, even if the entry is already scheduled. If at is never, put removes the entry.
