@@ -44,7 +44,7 @@ func listenOnSocket(path string) (net.Listener, error) {
 			return nil, fmt.Errorf("%s exists and is not a socket", path)
 		}
 
-		// Only a refused connection shows that the socket is stale.
+		// Dial the existing socket, and remove it as stale only if the connection is refused. Any other outcome is an error.
 		conn, err := net.Dial("unix", path)
 		if err == nil {
 			_ = conn.Close()

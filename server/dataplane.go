@@ -121,7 +121,8 @@ func (p *dataPlane) initOverloadControl(log *slog.Logger) {
 	p.load = overload.NewMonitor(p.slots, p.loops.Delay, log)
 }
 
-// rpcHandlers returns the handlers for the calls that fail with adminapi.ErrStarting before the join.
+// rpcHandlers returns the data plane's handlers for calls from other nodes, such as moves, usage queries and drain steps. Before the join,
+// these calls fail with adminapi.ErrStarting.
 func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
 	return slices.Concat(p.moves.Handlers(), p.stores.Handlers(), routerHandlers(p.router), []rpc.Handler{
 		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {

@@ -185,7 +185,7 @@ func (c *DevConfig) certificateHosts() []string {
 	return out
 }
 
-// newDevNode binds the port that only a development node has, and returns the node's hooks.
+// newDevNode binds the extra client port for Hathora's SDKs, fills in the startup banner, and returns the hooks of a development node.
 func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
 	if failure := listenHTTPS(s, b, dev.HTTPSPort); failure != "" {

@@ -140,7 +140,8 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 		case err := <-done:
 			return err
 		case sig := <-base.proc.Stop:
-			// Nodes and bots that stop together report each other as failed. A failed shutdown still returns its error.
+			// Turn off the log for the shutdown, except at the debug level, because nodes and bots that stop together report each other as
+			// failed. A failed shutdown still returns its error.
 			if c.LogLevel != "debug" && (c.Nodes > 1 || c.Bots > 0) {
 				base.proc.LogLevel.Set(logLevelOff)
 			}

@@ -146,7 +146,7 @@ func (b backend) serveUntilStopped(ctx context.Context, cfg sdk.BackendConfig) (
 	}
 }
 
-// saveNothing lets a room move on command. The bots' rooms have no state.
+// saveNothing is the Save handler of the bots' rooms. It returns no content, because they have no state, and lets a room move on command.
 func saveNothing(*sdk.Room) ([]byte, error) { return nil, nil }
 
 func runPlayer(ctx context.Context, index int, nodes []Node) error {

@@ -219,7 +219,8 @@ func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, 
 			if _, err = config.CacheManagedCertificate(ctx, domain); err == nil {
 				return
 			}
-			// The stored key and certificate may not match if a node crashed between writing them. Renewing replaces both.
+			// The stored certificate has failed to load, so renew it, which replaces both it and its key. The two may not match if a node
+			// crashed between writing them.
 			err = errors.Join(err, config.RenewCertAsync(ctx, domain, false))
 		}
 

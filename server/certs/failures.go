@@ -43,8 +43,8 @@ func (f *failedOrders) add(name string, expires time.Time, err error) {
 	f.byName[name] = failure{FailedOrder{name, time.Now().UTC(), text}, expires}
 }
 
-// get returns the failure of a name whose current certificate has the given expiry. A failure is outdated once the
-// certificate has changed, which another node's order can also cause.
+// get returns this node's last failed certificate order for a name. It reports false if there is none, or if the given expiry shows that
+// the certificate has changed since, which another node's order can also cause.
 func (f *failedOrders) get(name string, expires time.Time) (FailedOrder, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

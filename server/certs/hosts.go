@@ -98,14 +98,15 @@ func (h *hostOrders) stop() {
 	}
 }
 
-// CanOrder reports whether some challenge can validate a host.
+// CanOrder reports whether ACME can issue a certificate for a host. It can for all but a wildcard, which needs the nodes' own DNS zone.
 func (a *ACME) CanOrder(host string) bool { return !isWildcard(host) || a.cfg.Zone != "" }
 
 func isWildcard(name string) bool { return strings.HasPrefix(name, "*.") }
 
 func (a *ACME) hasRoute(host string) bool { return a.cfg.Hosts != nil && a.cfg.Hosts()[host] != 0 }
 
-// ordersHost reports whether host is one of ACMEConfig.Hosts, and needs an order of its own.
+// ordersHost reports whether the node must order a certificate for a host of ACMEConfig.Hosts. It need not for a wildcard that the
+// configured domains or a certificate file cover, and cannot for a wildcard without a DNS zone.
 func (a *ACME) ordersHost(host string) bool {
 	if !a.hasRoute(host) || !a.CanOrder(host) {
 		return false

@@ -25,7 +25,8 @@ type Set struct {
 	tickets Tickets
 }
 
-// NewSet combines source and acme, which may both be nil. It must precede [ACME.Run].
+// NewSet returns a node's certificates from source, which is files or the dev CA, and from ACME, with their shared TLS configuration. Both
+// may be nil. Call it before [ACME.Run].
 func NewSet(source Source, acme *ACME) *Set {
 	s := &Set{ACME: acme}
 	s.Files, _ = source.(Files)
@@ -48,7 +49,7 @@ func (s *Set) Certificates() []Info {
 	return append(s.Files.Certificates(), s.ACME.Certificates()...)
 }
 
-// Covers reports whether the set has a certificate for host, other than the temporary one.
+// Covers reports whether a file, ACME or the dev CA has a certificate for host. ACME's temporary self-signed one does not count.
 func (s *Set) Covers(host string) bool {
 	return s.Files.covers(host) ||
 		s.ACME != nil && s.ACME.leaf(host) != nil ||

@@ -74,7 +74,8 @@ func New(name, id string, secret wire.Secret) (*App, error) {
 func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slog.Logger) error {
 	log = log.With("name", a.name)
 
-	// The record is written after the app, so it must be read first. Otherwise another node's work could look like a deletion.
+	// Read the record that says that the app was created, and only then look for the app. Nodes write them in the opposite order, so an
+	// app that another node is just creating cannot look deleted.
 	recorded, isRecorded := c.Record(a.recordName())
 	app, exists := a.find(c.Table(), string(recorded))
 

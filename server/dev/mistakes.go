@@ -67,7 +67,7 @@ func (n *Node) warnOfWrongPort(local net.Addr) {
 // notForAdminPort matches the first bytes of a native, legacy or TLS connection, and the HTTP requests of client SDKs.
 var notForAdminPort = regexp.MustCompile(`^(` + wire.Magic + `|[{\x00\x16]|[A-Z]+ /(connect/|[0-9a-f]{64}))`)
 
-// PlainAdminListener detects clients and backends that connect to the admin port.
+// PlainAdminListener wraps the admin port's listener, so that it logs a warning when a client or backend connects there by mistake.
 func (n *Node) PlainAdminListener(ln net.Listener) net.Listener {
 	return adminListener{ln, n.warnOfWrongPort}
 }

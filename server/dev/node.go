@@ -62,8 +62,8 @@ func (n *Node) ConfigureCluster(cfg *cluster.Config) {
 	}
 }
 
-// ConfigureAdmin adds the dev app's tokens, the bad network and, with bots, the simulated faults. It must be called before the cluster
-// runs.
+// ConfigureAdmin lets the admin API issue tokens of the dev app, change the simulated network and, with bots, stop a backend or cut a
+// link. It must be called before the cluster runs.
 func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	n.cluster = parts.Cluster
 	parts.Dev = &adminapi.Dev{Nodes: len(n.members), Mint: func(id auth.Identity) (string, error) {
@@ -79,7 +79,8 @@ func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	}
 }
 
-// ConfigureRouter lets a backend stay in a debugger, and adds the warnings about backends.
+// ConfigureRouter relaxes the router's timeouts, so that a backend can pause in a debugger. It also makes the router warn of a backend
+// that uses the wrong port or a mistyped secret.
 func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	cfg.ExemptLoopback = true
 	cfg.WaitForDebugger = true
@@ -94,7 +95,7 @@ func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	}
 }
 
-// WrapTokens adds the warnings about tokens.
+// WrapTokens wraps the verifier of clients' tokens, so that it also logs warnings about their mistakes.
 func (n *Node) WrapTokens(tokens entrance.Tokens) entrance.Tokens { return warningTokens{tokens, n} }
 
 // ConfigureAPI exempts loopback addresses from the rate limit on logins.
@@ -147,6 +148,7 @@ func (n *Node) Joined(ctx context.Context) error {
 // Up prints the banner and lets the bots connect.
 func (n *Node) Up() {
 	_, _ = io.WriteString(n.cfg.Stdout, n.cfg.Banner.text(n.members, n.bots != nil))
-	// The send must not block, because the channel is still full if the node has restarted within the process.
+	// Pass the node's addresses to the bots without blocking, because the channel is still full if the node has restarted within the
+	// process.
 	chans.TrySend(n.started[n.index(n.cfg.Name)], bots.Node{ClientAddr: n.addr("client"), TunnelAddr: n.addr("tunnel"), TLS: n.cfg.Banner.TLS != "off"})
 }

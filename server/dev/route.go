@@ -48,7 +48,8 @@ var (
 	nodePrefixes = []string{"/room/", "/agent/", "/users/"}
 )
 
-// find returns the route, or nil for a request to the node. A name under .localhost belongs wholly to the app, as in production.
+// find returns the dev app's route for a request, or nil if the node itself should serve the request. A host name under .localhost always
+// gets the route, because it belongs wholly to the app, as in production.
 func (r *Route) find(host, path, query string) *hostroute.Route {
 	if strings.HasSuffix(hostroute.HostOf(host), ".localhost") || !r.route.HostPerRoom && !r.isForNode(path, query) {
 		return r.route

@@ -1,4 +1,4 @@
 package dev
 
-// AdoptsAnyStore lets a developer delete the stored rooms, and go on with an empty store.
+// AdoptsAnyStore always reports true on a dev node, so that a developer can delete the stored rooms, and go on with an empty store.
 func (*Node) AdoptsAnyStore() bool { return true }

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// departureTick is how soon a client follows a backend that has left.
+	// departureTick is how often a node that misses its lease renewals asks clients to leave, and so how soon they follow their backend.
 	departureTick = 100 * time.Millisecond
-	// departureRepeat is the time between two requests to a backend, which tries each of its addresses once per request.
+	// departureRepeat is how often a node that misses its lease renewals asks its backends to leave. A backend tries each of its addresses
+	// once per request.
 	departureRepeat = 500 * time.Millisecond
 )
 
@@ -53,9 +54,9 @@ func NewDeparture(c *cluster.Node, load *overload.Monitor, log *slog.Logger) Dep
 	return Departure{cluster.NewDropoutDetector(c), load.IsLate, log}
 }
 
-// dropout returns the node's current dropout, or nil. It also returns nil while input waits long for a processor: the load may be the
-// only reason for the missed renewals, and the clients would carry that load to the other nodes. A node that is also cut off has
-// little load left once its lease has ended.
+// dropout describes the node's current dropout, a period in which it misses its lease renewals, or returns nil if there is none. It also
+// returns nil while input waits long for a processor: the load may be the only reason for the missed renewals, and the clients would carry
+// that load to the other nodes. A node that is also cut off has little load left once its lease has ended.
 func (d Departure) dropout() *cluster.Dropout {
 	if d.isLate() {
 		return nil
@@ -63,20 +64,21 @@ func (d Departure) dropout() *cluster.Dropout {
 	return d.detector.Dropout()
 }
 
-// TakesClient reports whether the node accepts a client whose room is on ownerNode. During a dropout, it does so only if it reaches
-// ownerNode, and no other node is known to have renewed its lease.
+// TakesClient reports whether the node accepts a client whose room is on ownerNode. It normally does. While it misses its lease renewals,
+// it does so only if it reaches ownerNode, and no other node is known to have renewed its lease.
 func (d Departure) TakesClient(ownerNode wire.LeaseID) bool {
 	out := d.dropout()
 	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
 }
 
-// TakesTunnel reports whether the node accepts a backend's tunnel, which it does except during a dropout.
+// TakesTunnel reports whether the node accepts a backend's tunnel. It refuses tunnels only while it misses its lease renewals.
 func (d Departure) TakesTunnel() bool { return d.dropout() == nil }
 
-// HearsLeader implements edge.Gate.
+// HearsLeader reports whether the node has just heard from the leader and misses no lease renewal. It implements edge.Gate.
 func (d Departure) HearsLeader() bool { return d.detector.HearsLeader() }
 
-// CheckReady fails during a dropout, but only if another node is ready. Otherwise load balancers could be left with no node.
+// CheckReady reports the node as not ready if it misses its lease renewals while another node has renewed its own. If no other node has,
+// it returns nil, because load balancers could be left with no node.
 func (d Departure) CheckReady() error {
 	if out := d.dropout(); out != nil && out.PeerIsRenewed {
 		return errDroppedOut
@@ -84,7 +86,7 @@ func (d Departure) CheckReady() error {
 	return nil
 }
 
-// Run asks backends and clients to leave during each dropout, until ctx ends.
+// Run asks backends and clients to move to other nodes whenever this node misses its lease renewals, until ctx ends.
 func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client.Server) error {
 	droppedOut := make(chan struct{}, 1)
 	var wg sync.WaitGroup
@@ -98,7 +100,7 @@ func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client
 	return nil
 }
 
-// askToLeave repeatedly asks backends and clients to move to other nodes. It returns when the dropout has ended.
+// askToLeave repeatedly asks backends and clients to move to other nodes, for as long as this node misses its lease renewals.
 func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
 	out := d.dropout()
 	if out == nil {

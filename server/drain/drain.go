@@ -161,7 +161,8 @@ func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 	}
 }
 
-// Step does one step of an operator's drain. The command line paces the drain, with one request per step.
+// Step does one step of an operator's drain: it marks the node as draining and redirects some clients or backends, or cancels the drain. It
+// returns the drain's state, or a refusal if the node is stopping or no other node is ready. The command line sends one request per step.
 func (d *Drainer) Step(ctx context.Context, req admin.NodeDrainRequest) Response {
 	switch {
 	case errors.Is(d.Mark.Reason(), errStopping):
