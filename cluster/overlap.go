@@ -23,9 +23,9 @@ func (l *Leader) answerSilence(_ context.Context, _ nodeport.Peer, term uint64) 
 	return 0, rpcErrorf(codeUnavailable, "this node has not reached term %d", term)
 }
 
-// overlapElection counts the time since the voters' last contact with an earlier leader towards the expiry of the leases that this term
-// has inherited. servers is the configuration with which the term began. No time is counted unless a majority answers, which voters of
-// release 0.5.0 do not.
+// overlapElection asks the voters when they last heard from an earlier leader. It starts the timeouts of the leases that this term has
+// inherited at the latest such time among a majority, so that a dead node's lease expires sooner. servers is the Raft configuration with
+// which the term began. The timeouts stay unchanged unless a majority answers, which voters of release 0.5.0 do not.
 func (l *Leader) overlapElection(ctx context.Context, term uint64, servers []consensus.Server) {
 	times := l.state.times()
 	ctx, cancel := context.WithTimeout(ctx, times.Lease)

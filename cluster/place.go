@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// placeRoom chooses a backend for a room and adds the command to the batch. If the room is already placed or cannot be
-// placed, it fills in resp instead.
+// placeRoom chooses a backend for a room, and adds the command that creates or moves the room's row to the batch. If the room is already
+// placed, it only writes the room's backend and epoch into the proposal's response. If it cannot be placed, the response says why.
 func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	row, known := l.table.Lookup(p.App, p.Room)
 	switch {

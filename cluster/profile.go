@@ -35,7 +35,7 @@ type Profile struct {
 // ProfileOf returns the Profile of a node.
 func ProfileOf(n *Node) Profile { return Profile{n.leader, n.Proposer, n.keeper} }
 
-// Chosen returns placement.OneRegion or placement.MultiRegion.
+// Chosen returns the profile that is set for the cluster: placement.OneRegion or placement.MultiRegion.
 func (p Profile) Chosen() uint8 { return p.leader.profile().ChosenProfile() }
 
 // NeedsRestart reports whether Raft and gossip still run with the timeouts of another profile. Their libraries read some timeouts only
@@ -68,8 +68,8 @@ func raftTiming(profile uint8) consensus.Timing {
 	return consensus.OneRegion()
 }
 
-// profile returns a ClusterInfo with the profile that is in force. Below placement.ProfileLevel, the nodes take the profile from their
-// state files. The table may have another profile, if an earlier release has restored the snapshot of another cluster.
+// profile returns a ClusterInfo with the profile that is in force: the table's, or below placement.ProfileLevel the one in this node's
+// state file. The table may then have another profile, if an earlier release has restored the snapshot of another cluster.
 func (l *Leader) profile() placement.ClusterInfo {
 	if l.table.Level() < placement.ProfileLevel {
 		return placement.ClusterInfo{Profile: l.state.get().Cluster.Profile}
@@ -77,7 +77,8 @@ func (l *Leader) profile() placement.ClusterInfo {
 	return l.table.Cluster()
 }
 
-// keepProfile is a SetProfile that follows a RaiseLevel in the same entry, so that raising the level does not change the profile in force.
+// keepProfile is a SetProfile command that writes the profile in force into the table. It follows a RaiseLevel in the same log entry,
+// so that raising the feature level does not change the profile.
 type keepProfile struct{ placement.SetProfile }
 
 func (*keepProfile) NeedsLevel() uint16 { return 0 }

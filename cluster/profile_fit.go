@@ -14,7 +14,8 @@ const (
 	// maxOneRegionRoundTrip is the longest round trip to a peer that fits the profile one-region. It exceeds the round trip between the
 	// zones of a region, and is half of what the profile's renewals allow for.
 	maxOneRegionRoundTrip = 25 * time.Millisecond
-	// A peer is too far if its last fitSamples probes were all slow. Until there are that many, all probes count, from minFitSamples on.
+	// A peer is too far for the profile one-region if its last fitSamples gossip probes were all slow. A peer with fewer probes is
+	// judged by all of them, once it has minFitSamples.
 	fitSamples    = 60
 	minFitSamples = 8
 )

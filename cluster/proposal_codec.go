@@ -34,8 +34,9 @@ func codeProposal(c *codec, item **proposal) {
 	codeInt(c, &p.Request.Counter)
 }
 
-// codeKindAndOptions codes a proposal's kind, whose high bits say which optional fields follow. It omits empty fields, so that a node
-// below a field's feature level can decode the proposal.
+// codeKindAndOptions encodes or decodes a proposal's kind and its optional fields: the version, the home and the backends that have
+// refused the room. The kind's high bits say which of them follow. Empty fields are omitted, so that a node below a field's feature
+// level can decode the proposal.
 func codeKindAndOptions(c *codec, p *proposal) {
 	const versionFollows, homeFollows, refusalsFollow = 0x80, 0x40, 0x20
 	kind := p.Kind

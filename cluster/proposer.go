@@ -60,7 +60,7 @@ type Proposer struct {
 type proposal struct {
 	Kind proposalKind
 
-	// These fields are set for proposeCreate and proposePlace.
+	// These fields describe the room that needs a backend, in a proposal of the kind proposeCreate or proposePlace.
 	App     wire.AppID
 	Room    wire.RoomID
 	Region  string
@@ -71,7 +71,7 @@ type proposal struct {
 
 	RefusedBy []wire.BackendID // only for proposeCreate
 
-	// These fields are set for proposeCommands.
+	// These fields hold the commands to commit, in a proposal of the kind proposeCommands.
 	Commands []byte            // encoded by placement.AppendCommand
 	Request  placement.Request // set if the commands must apply at most once
 
@@ -121,7 +121,7 @@ const (
 // Create commits a row with a random room ID, on a backend that the leader chooses. The row is pending below
 // placement.FinalCreateLevel. Create can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
-	// All attempts use the same ID, so a retry cannot create a second room.
+	// Draw the room's random ID once for all attempts, so that a retry cannot create a second room.
 	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid, Version: r.Version}
 	p.addHome(create, r.Home, placement.NoPlayer)
 	if p.table.Level() >= placement.CreatorsLevel {
@@ -308,7 +308,8 @@ func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error 
 	return ctx.Err()
 }
 
-// startForward is the flush function for batches that go to the leader. Their order does not matter, so the returned function sends them.
+// startForward returns a function that sends a batch of proposals to the leader and waits for the responses. It sends nothing itself,
+// because the order of forwarded batches does not matter.
 func (p *Proposer) startForward(batch []*proposal) awaitResponses {
 	return func() ([]response, error) { return p.forward(batch) }
 }
@@ -337,7 +338,8 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	return responses, nil
 }
 
-// matches reports whether r is a valid response to p.
+// matches reports whether the leader's response fits a proposal: it is a rejection, or has another known status and one result for each
+// of the proposal's commands.
 func (r response) matches(p *proposal) bool {
 	if r.Status == statusRejected {
 		return true

@@ -143,7 +143,7 @@ func (l *Links) dialPathOf(ctx context.Context, to placement.Lease, other net.Co
 	return l.trackPath(r, to), nil
 }
 
-// dialPath dials through a relay, or directly if relay is the zero Member.
+// dialPath dials a link connection to a node through the given relay, or directly if relay is the zero Member, and times the dial.
 func (l *Links) dialPath(ctx context.Context, to placement.Lease, relay Member) dialResult {
 	r := dialResult{via: relay}
 	began := time.Now()
@@ -228,7 +228,8 @@ func (p *linkPaths) relayedTo(to wire.LeaseID) []*relayedConn {
 // isOldest reports whether c is the oldest relayed connection to its node, which tests the direct path on behalf of all of them.
 func (c *relayedConn) isOldest() bool { return slices.Index(c.paths.relayedTo(c.to), c) == 0 }
 
-// trackPath returns the connection of a successful dial. It registers a relayed connection and starts testing the direct path.
+// trackPath returns the connection of a successful dial. If the connection is relayed, trackPath also registers it and starts a goroutine
+// that closes it once the direct path works again.
 func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
 	if r.via.Node == "" {
 		return r.conn
@@ -276,8 +277,8 @@ func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to pla
 	}
 }
 
-// closeInTurn closes relayed connections one after another. Lanes also redial one after another, and the rooms of each lane keep running
-// until its connection is closed.
+// closeInTurn closes relayed link connections one after another, with a pause of returnGap after each. A link also redials its
+// connections one after another, and the rooms on each connection keep running until it is closed.
 func (l *Links) closeInTurn(conns []*relayedConn) {
 	for _, c := range conns {
 		c.stopTesting()

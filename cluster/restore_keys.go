@@ -15,7 +15,7 @@ type RecordsReport struct {
 	Reencrypted int `json:"reencrypted,omitempty"`
 	// Unreadable lists the records that no key file can decrypt. They stay in the table, where they count as missing.
 	Unreadable []SealedRecord `json:"unreadable,omitempty"`
-	// Unchecked lists all records if the node's key file is unknown.
+	// Unchecked lists all encrypted records of the snapshot if the node's key file is unknown, so that none could be tested.
 	Unchecked []SealedRecord `json:"unchecked,omitempty"`
 	// AdoptedOldKeyFile means that a new data directory runs with RestoreConfig.OldKeyFile, which undoes every later rotation.
 	AdoptedOldKeyFile bool `json:"adoptedOldKeyFile,omitempty"`
@@ -40,7 +40,7 @@ func CheckRestore(cfg RestoreConfig, info SnapshotInfo) (RecordsReport, error) {
 	return report, err
 }
 
-// restoreKeys holds the key files of a restore. Either may be nil.
+// restoreKeys holds the two key files of a restore: the node's current one, and the one from the time of the snapshot. Either may be nil.
 type restoreKeys struct {
 	current, old *trust.Keys
 	adoptOld     bool // the data directory is new, and gets a copy of the old key file

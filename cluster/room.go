@@ -47,8 +47,8 @@ func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID
 	return wrapf(outcomeError(p.commit(ctx, &placement.Release{App: app, Room: room, Epoch: epoch})), "release room %s", room)
 }
 
-// ReleaseAttached is like Release, for a room that its backend has released on the tunnel of generation gen. From
-// placement.TransferLevel on, it also returns placement.ErrStale if the backend has reattached.
+// ReleaseAttached deletes the row of a room that its backend has released on the tunnel of generation gen. It returns placement.ErrStale
+// if the row has another epoch and, from placement.TransferLevel on, if the backend has reattached.
 func (p *Proposer) ReleaseAttached(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen) error {
 	if p.table.Level() < placement.TransferLevel {
 		return p.Release(ctx, app, room, epoch)
@@ -70,7 +70,7 @@ func (p *Proposer) PinReminder(ctx context.Context, app wire.AppID, room wire.Ro
 	return wrapf(err, "hold the reminder of room %s", room)
 }
 
-// Rest is like ReleaseAttached, and also sets the room's reminder, or removes it if times is zero.
+// Rest deletes the row of a released room as ReleaseAttached does, and also sets the room's reminder, or removes it if times is zero.
 func (p *Proposer) Rest(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen, times placement.RestTimes) error {
 	release := placement.ReleaseAttached{Release: placement.Release{App: app, Room: room, Epoch: epoch}, Gen: gen}
 	err := outcomeError(p.commit(ctx, placement.NewRest(p.table.Level(), release, times, p.table.Index())))

@@ -73,7 +73,8 @@ func (r *roster) addrOf(node string) string {
 		return r.addr
 	}
 	known := r.state.get().Peers[node]
-	// Gossip keeps a moved node's old address for a few seconds, so ignore gossip if the state file is newer.
+	// Return the address from gossip if the node is live there, but the state file's address if that is newer. Gossip keeps a moved
+	// node's old address for a few seconds.
 	m, ok := r.gossip().Member(node)
 	hasLiveAddr := ok && m.State == gossip.Live && m.Meta.NodeAddr != ""
 	if hasLiveAddr && (m.Meta.Lease == 0 || uint64(m.Meta.Lease) > known.Index) {

@@ -67,7 +67,8 @@ type staleGuard struct {
 	compared sync.Map                    // set of node IDs that have passed compareLog
 }
 
-// arm turns the guard on if the node starts as the only voter.
+// arm stores the position of the last log entry if the node starts as the only voter. That turns on the check that no peer has newer
+// entries. It does nothing on a node that has not joined yet, or that an operator has recovered.
 func (g *staleGuard) arm() error {
 	if s := g.state.get(); !s.OnlyVoter || !s.Joined || s.Recovered {
 		return nil

@@ -35,12 +35,13 @@ const (
 	// inviteTimeout is how long a node retries an invite that no member recognizes. A member that is catching up may not
 	// have the invite's record yet.
 	inviteTimeout = 15 * time.Second
-	// duplicateWindow is the gap between two rejections with codeDuplicateNode after which the node's time for retries starts again.
+	// duplicateWindow is how long a node must go without being rejected as a copy of a running node, before its time limit for retrying
+	// such rejections starts again.
 	duplicateWindow = 5 * time.Second
 )
 
-// fatalError returns an error if any of results requires the node to stop. It returns nil if the joiner can continue or
-// retry.
+// fatalError returns an error if a join response requires the node to stop, for example because its data is stale or its invite is
+// invalid. It returns nil if the joiner can continue or retry.
 func (j *joiner) fatalError(results []joinResult) error {
 	n := j.node
 	s := n.state.get()
@@ -56,10 +57,12 @@ func (j *joiner) fatalError(results []joinResult) error {
 		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && n.keys.HasOnlyInvite() && j.rejectionPersists(codeBadInvite, inviteTimeout):
 			return invalidInviteError("it was cancelled, expired long ago, or belongs to another cluster")
 		case (errors.Is(r.err, nodeport.ErrNoSharedSecret) || errors.Is(r.err, nodeport.ErrInvitesUnavailable)) && aboutToLeadAlone:
-			// The data directory may come from an old backup. Since then, other nodes may have joined and rotated the secret.
+			// Stop instead of leading alone. The data directory may come from an old backup, and other nodes may have joined and rotated
+			// the secret since then.
 			return fmt.Errorf("the node at %s uses a different cluster secret; start with the current key file, or without --join to run alone", r.addr)
 		case errors.Is(r.err, errOtherCluster) && aboutToLeadAlone:
-			// This node probably formed a cluster by mistake, in an earlier run without --join.
+			// Stop instead of leading alone, because the other node is in a different cluster of the same name. This node probably formed a
+			// cluster by mistake, in an earlier run without --join.
 			return fmt.Errorf("the node at %s and the data in %s belong to different clusters, both named %q; "+
 				"start with an empty data directory to join that node, or without --join to keep the data", r.addr, n.cfg.DataDir, s.Cluster.Name)
 		}

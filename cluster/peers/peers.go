@@ -29,7 +29,7 @@ func New(self string, table *placement.Table, client *rpc.Client, server *rpc.Se
 	return &Set{self: self, table: table, client: client, server: server}
 }
 
-// Serve adds handlers to this node.
+// Serve registers RPC handlers with this node's server, so that nodes can call their methods.
 func (s *Set) Serve(handlers ...rpc.Handler) { s.server.Add(handlers...) }
 
 // Leases returns the newest lease of each node, including this one, by node name.
@@ -66,7 +66,8 @@ func (s *Set) caller() nodeport.Peer {
 	return nodeport.Peer{Claims: nodeport.Claims{NodeID: s.self}, Kind: nodeport.Control}
 }
 
-// CallOwner calls m on a backend's owner node. m must have rpc.Method.Failures set. The errors are worded for an operator.
+// CallOwner calls an RPC method, which must have rpc.Method.Failures set, on a backend's owner node. If the backend is gone or its owner
+// node does not answer, the error tells an operator which commands to run.
 func CallOwner[Req any](ctx context.Context, s *Set, id wire.BackendID, m rpc.Method[Req, struct{}], req Req) error {
 	backend, found := s.table.Backend(id)
 	if !found || backend.Gone {

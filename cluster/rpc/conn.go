@@ -162,7 +162,7 @@ func (c *Client) Run(ctx context.Context) error {
 	return nil
 }
 
-// ownConn returns a new connection, which the caller must close.
+// ownConn dials a connection to a node that no other call shares, and waits until it is ready. The caller must close it.
 func (c *Client) ownConn(ctx context.Context, addr, nodeID string, kind nodeport.Kind) (*clientConn, error) {
 	c.mu.Lock()
 	conn := c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.Dial(ctx, addr, nodeID, kind) })

@@ -92,7 +92,8 @@ type Failure struct {
 func (f *Failure) Error() string { return f.Text }
 func (f *Failure) Unwrap() error { return f.cause }
 
-// failureResponse is the response of a method with Failures. The text is the body, and the code travels in errorHeader.
+// failureResponse is the response of a method with Method.Failures: the text of the handler's error, which travels as the body, and the
+// error's code, which travels in errorHeader.
 type failureResponse struct {
 	code Code
 	text string // empty on success
@@ -122,7 +123,8 @@ func (r *failureResponse) toError(known map[Code]error) error {
 	return &Failure{r.text, known[r.code]}
 }
 
-// matchText recognizes an error from a node of version 0.2.0, which sends no code with a failure.
+// matchText returns the known error whose message occurs in the text of a failure, or nil. A node of version 0.2.0 sends no code with
+// a failure, so only the text identifies the error.
 func matchText(text string, known map[Code]error) error {
 	for _, target := range known {
 		if strings.Contains(text, target.Error()) {

@@ -88,12 +88,12 @@ func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Pee
 	return Handler{name: m.Name, join: m.Join, limit: maxTimeout + m.ExtraTime, typed: f, run: run}
 }
 
-// Answer is like Handler for a function that cannot fail and does not care who calls.
+// Answer returns a handler that serves the method by calling f, a function that cannot fail and is not told which node calls.
 func (m Method[Req, Resp]) Answer(f func(context.Context, Req) Resp) Handler {
 	return m.Handler(func(ctx context.Context, _ nodeport.Peer, req Req) (Resp, error) { return f(ctx, req), nil })
 }
 
-// Action is like Handler for a function that returns only an error and does not care who calls.
+// Action returns a handler that serves the method by calling f, a function that returns only an error and is not told which node calls.
 func (m Method[Req, Resp]) Action(f func(context.Context, Req) error) Handler {
 	return m.Handler(func(ctx context.Context, _ nodeport.Peer, req Req) (none Resp, _ error) { return none, f(ctx, req) })
 }

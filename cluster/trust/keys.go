@@ -219,8 +219,8 @@ func (k *Keys) setKeyring(next *keyring) {
 	k.changed.Broadcast()
 }
 
-// writeFile stores next in the key file. Nodes on one machine may share the file, so it may be up to date already. To
-// preserve manual edits, writeFile fails if the file has a secret that is in neither old nor next.
+// writeFile stores the new keyring in the key file, unless another node on this machine that shares the file has done so already. To
+// preserve manual edits, writeFile fails if the file has a secret that is in neither the old nor the new keyring.
 func (k *Keys) writeFile(old, next *keyring) error {
 	if k.path == "" {
 		return nil
