@@ -27,7 +27,8 @@ type probeRequest struct {
 	Gen     wire.Gen
 }
 
-// routerCalls carries the questions of a router to the routers of other nodes, because package edge cannot import the cluster.
+// routerCalls lets this node's router ask other nodes whether a backend's tunnel is alive, and for their lobbies. It exists because
+// package edge cannot import the cluster.
 type routerCalls struct{ nodes *peers.Set }
 
 // probeBackend asks the node with the given lease whether the backend's tunnel is alive.
@@ -43,7 +44,7 @@ func (c routerCalls) peerLobbies(q api.LobbyQuery) []api.Lobby {
 	return slices.Concat(lists...)
 }
 
-// routerHandlers answers the routerCalls of other nodes.
+// routerHandlers returns the RPC handlers that tell other nodes whether a backend's tunnel is alive here, and list this node's lobbies.
 func routerHandlers(router *edge.Router) []rpc.Handler {
 	encodedLobbies := rpc.Method[api.LobbyQuery, json.RawMessage]{Name: methodLobbies.Name} // EncodeLobbies limits the size
 	return []rpc.Handler{

@@ -65,7 +65,7 @@ func (t tokenKeys) verifies(k *placement.Key) bool {
 	return k.Retired == 0 || time.Since(time.Unix(k.Retired, 0)) < t.lifetime
 }
 
-// find returns the key with the given ID, if it verifies tokens.
+// find returns the public key with the given ID. It reports false if the key is unknown, or was retired longer ago than its lifetime.
 func (t tokenKeys) find(kid string) (ed25519.PublicKey, bool) {
 	if k, ok := t.cluster.Table().Key(kid); ok {
 		return k.Public[:], t.verifies(&k)
@@ -73,8 +73,8 @@ func (t tokenKeys) find(kid string) (ed25519.PublicKey, bool) {
 	return t.cluster.Key(kid) // waits for the key of a node that has just started
 }
 
-// findRenewing returns the key with the given ID, however old it is, unless its node is revoked. Whoever has taken over a node
-// can sign any user's token, and a renewal would turn that into a login without an end.
+// findRenewing returns the public key with the given ID, however old it is, for the renewal of a login. It reports false if the key's node
+// is revoked: whoever has taken over a node can sign any user's token, and a renewal would turn that into a login without an end.
 func (t tokenKeys) findRenewing(kid string) (ed25519.PublicKey, bool) {
 	if info, _ := t.cluster.Table().NodeInfo(placement.NodeOfKey(kid)); info.Revoked {
 		return nil, false

@@ -57,7 +57,8 @@ func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.St
 	})
 }
 
-// newUDPPort returns a port that passes UDP clients to clients. It uses config unless plain is set.
+// newUDPPort returns a port that passes UDP clients to the client server. It encrypts with the certificate of the TLS configuration,
+// or not at all if plain is set.
 func newUDPPort(clients *client.Server, plain bool, config *tls.Config, slots *overload.Slots) (*udpport.Port, error) {
 	cfg := udpport.Default()
 	deps := udpport.Deps{OnPanic: clients.LogPanic, ServeNative: func(ctx context.Context, s *udpport.Stream) {

@@ -42,7 +42,8 @@ func newApp() *app {
 	return &app{eventLimit: rate.NewLimiter(appEventsPerMinute/60.0, appEventBurst)}
 }
 
-// receive records a report, and returns the event to publish for it, or nil.
+// receive records an agent's report about one of the app's rooms: a process's state or output, a refusal by a full agent, or a start on
+// another agent. It returns the event to publish for a process that has started or ended, or nil.
 func (a *app) receive(report edge.ProcessReport, now time.Time) *admin.Event {
 	if report.StartedElsewhere {
 		a.receiveProof(report, now)
@@ -127,7 +128,8 @@ func (a *app) receiveRefusal(report edge.ProcessReport, now time.Time) {
 	a.problems.add(problemOf(report, admin.ProblemAgentFull, "", now))
 }
 
-// receiveProof handles the news that a room has started elsewhere. It blames the agent for the room's last failed start on that agent.
+// receiveProof handles the report that a room has started on another agent. It counts the room's last failed start on the reported
+// agent as that agent's fault.
 func (a *app) receiveProof(report edge.ProcessReport, now time.Time) {
 	r := a.rooms.Find(report.Room)
 	if r == nil {
@@ -147,7 +149,7 @@ func problemOf(report edge.ProcessReport, kind, reason string, now time.Time) ad
 	}
 }
 
-// touch marks a room as the most recently used one of its group, so that it is dropped last.
+// touch files a room among the failed or the healthy rooms, as the most recently used one of that group, so that it is dropped last.
 func (a *app) touch(id wire.RoomID) {
 	group := healthyRooms
 	if a.rooms.Find(id).lastFailure() != nil {
@@ -156,7 +158,8 @@ func (a *app) touch(id wire.RoomID) {
 	a.rooms.Touch(id, group)
 }
 
-// dropRoom forgets the oldest room of the larger group.
+// dropRoom forgets the app's least recently used room and its output. It takes a failed room if those outnumber the healthy ones,
+// and otherwise a healthy room.
 func (a *app) dropRoom() {
 	larger := healthyRooms
 	if a.rooms.GroupLen(failedRooms) > a.rooms.GroupLen(healthyRooms) {

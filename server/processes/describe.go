@@ -13,9 +13,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file puts the numbers of a report into words.
+// This file converts an agent's report about a process, with its codes and exit status, into the texts and types of the admin API.
 
-// causes are the values of admin.ProcessEnd.Cause.
+// causes maps each way in which a process can end to its name in admin.ProcessEnd.Cause.
 var causes = map[wire.ProcessEnd]string{
 	wire.ProcessFinished: "finished", wire.ProcessIdle: "idle", wire.ProcessStopped: "stopped", wire.ProcessNoLease: "no-lease",
 	wire.ProcessExited: "exited", wire.ProcessNotRun: "not-run", wire.ProcessStartTimeout: "start-timeout", wire.ProcessHung: "hung",

@@ -13,7 +13,8 @@ type Record struct {
 	Refusal   *admin.AgentRefusal
 }
 
-// Merge adds the records of several nodes to an explanation whose room and assignments are already set. It takes ownership of records.
+// Merge combines what several nodes know about a room's processes, and stores the last processes and any refusal by a full agent in the
+// room's explanation. The explanation must already have its room and assignments. Merge takes ownership of records.
 func Merge(e *admin.RoomExplanation, records []Record) {
 	for _, record := range records {
 		for _, p := range record.Processes {
@@ -46,7 +47,8 @@ func RemoveOutput(e *admin.RoomExplanation) {
 	}
 }
 
-// mergeProcess adds p to known. Two nodes report the same process if its agent has changed nodes, and the later report then wins.
+// mergeProcess appends a process to the list known, or updates the entry with the same ID. Two nodes report the same process if its agent
+// has changed nodes. A report of the process's end then wins, and otherwise the later report.
 func mergeProcess(known []admin.RoomProcess, p admin.RoomProcess) []admin.RoomProcess {
 	i := slices.IndexFunc(known, func(other admin.RoomProcess) bool { return other.ID == p.ID })
 	if i < 0 {

@@ -12,7 +12,7 @@ import (
 
 const (
 	recentMinutes = 10
-	// maxReasons limits the labels of one app for each kind of problem. The least recently seen reason is evicted.
+	// maxReasons is how many different reasons an app keeps for each kind of problem. A further one evicts the least recently seen.
 	maxReasons = 5
 )
 
@@ -42,7 +42,8 @@ func (l *problems) add(latest admin.ProcessProblem) {
 	*l = append(*l, p)
 }
 
-// take removes and returns the problem with this kind and reason. If there is none, it makes space and returns an empty one.
+// take removes the problem with this kind and reason from the list, and returns it. If there is none, it returns an empty one, and evicts
+// the kind's least recently seen problem if the kind already has maxReasons.
 func (l *problems) take(kind, reason string) *problem {
 	var ofKind []int
 	for i, p := range *l {
@@ -77,7 +78,8 @@ func (l problems) recent(now time.Time) (out []admin.ProcessProblem) {
 	return out
 }
 
-// Problems returns the recent problems of one app, or of all apps if only is nil. The result is already merged.
+// Problems returns the recent crashes, failed starts and refusals of one app, or of all apps if only is nil. It counts them by app, kind
+// and reason.
 func (r *Registry) Problems(only *wire.AppID) []admin.ProcessProblem {
 	r.mu.Lock()
 	defer r.mu.Unlock()

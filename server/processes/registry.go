@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These limits hold for one node.
+// These limits cap the rooms, the kept outputs of failed processes, and the apps in one node's registry.
 const (
 	maxRooms   = 30_000
 	maxOutputs = 500
@@ -57,7 +57,8 @@ func (r *Registry) Receive(report edge.ProcessReport) {
 	}
 }
 
-// record stores a report, and returns the event to publish for it, or nil.
+// record passes an agent's report to its app's records, and evicts old records beyond the limits. It returns the event to publish, or
+// nil. Once the registry has maxApps, it ignores a new app that no operator has created.
 func (r *Registry) record(report edge.ProcessReport, isListed bool) *admin.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,7 +79,7 @@ func (r *Registry) record(report edge.ProcessReport, isListed bool) *admin.Event
 	return event
 }
 
-// change calls f, which modifies a, and then updates the registry's totals.
+// change calls f, which modifies an app's records, and then adjusts the registry's counts of rooms and kept outputs by the difference.
 func (r *Registry) change(a *app, f func()) {
 	rooms, outputs := a.rooms.Len(), len(a.withOutput)
 	f()

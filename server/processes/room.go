@@ -35,7 +35,8 @@ type process struct {
 	reportedAt   time.Time
 }
 
-// update records a report, and returns its process. It returns nil if the process had already ended.
+// update stores the reported state in the room's process with the report's ID, which it adds if it is new, and returns that process. If
+// the process had already ended, it changes nothing and returns nil.
 func (r *room) update(report edge.ProcessReport, state wire.Process, now time.Time) *process {
 	i := slices.IndexFunc(r.processes, func(p *process) bool { return p.id == report.Process })
 	var p *process
@@ -73,7 +74,8 @@ func (r *room) lastFailure() *process {
 	return nil
 }
 
-// allowEvent applies the room's own rate limit, which keeps one room from using up its app's events.
+// allowEvent reports whether the room's rate limit allows another event, and counts it. The limit keeps one room from using up its
+// app's events.
 func (r *room) allowEvent(now time.Time) bool {
 	if r.eventLimit == nil {
 		r.eventLimit = rate.NewLimiter(roomEventsPerMinute/60.0, roomEventBurst)

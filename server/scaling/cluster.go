@@ -17,7 +17,8 @@ var methodDemand = rpc.Method[report, demands]{Name: "demand", Bulk: true}
 // demandLevel is the feature level from which every node serves methodDemand.
 const demandLevel = 3
 
-// New returns the signal of the named node of c. Other nodes learn this node's demand while [Signal.Run] runs.
+// New returns the Signal with which the named node computes how many backends each app needs. While [Signal.Run] runs, the node reports
+// its waiting clients to the leader.
 func New(node string, c *cluster.Node, demand func() map[wire.AppID]edge.Demand) *Signal {
 	return newSignal(config{
 		Node: node, Apps: c.Table().Apps, Demand: demand, IsLeader: c.IsLeader,
@@ -36,7 +37,7 @@ func New(node string, c *cluster.Node, demand func() map[wire.AppID]edge.Demand)
 	})
 }
 
-// Handler receives the reports of other nodes while this node leads.
+// Handler returns the RPC handler with which the leader stores another node's demand for backends, and returns the total if asked.
 func (s *Signal) Handler() rpc.Handler {
 	return methodDemand.Answer(func(_ context.Context, r report) demands { return s.ledger.add(r) })
 }

@@ -18,10 +18,10 @@ const (
 	reportLifetime = 3 * time.Second
 )
 
-// demands holds the demand of each app that has any, by app ID.
+// demands holds the rooms, sessions and creations that wait for a backend, by app ID. It omits the apps that have none.
 type demands = map[string]edge.Demand
 
-// report is a node's request to the leader.
+// report tells the leader what waits for a backend on one node, and may ask for the sum over all nodes.
 type report struct {
 	Node      string  `json:"node"`
 	Apps      demands `json:"apps"`
@@ -36,7 +36,8 @@ type ledger struct {
 	reports map[string]report
 }
 
-// add stores a report. It returns the sum of all current reports if the report asks for it.
+// add stores a node's report in place of its previous one. If the report asks for the total, add returns each app's demand summed over
+// all unexpired reports, and otherwise nil.
 func (l *ledger) add(r report) demands {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -28,7 +28,7 @@ type config struct {
 	// Demand returns what waits for a backend on this node.
 	Demand   func() map[wire.AppID]edge.Demand
 	IsLeader func() bool
-	// CallLeader adds a report to the leader's ledger.
+	// CallLeader sends this node's demand for backends to the leader, and returns the sum over all nodes if the report asks for it.
 	CallLeader func(context.Context, report) (demands, error)
 }
 
@@ -42,7 +42,8 @@ func newSignal(cfg config) *Signal {
 	return &Signal{cfg: cfg, ledger: ledger{reports: make(map[string]report)}}
 }
 
-// Read returns the signal of one app.
+// Read returns how many backends an app needs, given its backends' loads and the clients that wait on all nodes. If the leader does not
+// respond, it counts only this node's clients, and marks the result as partial.
 func (s *Signal) Read(ctx context.Context, app wire.AppID) admin.Scaling {
 	demand, partial := s.clusterDemand(ctx)
 	out := compute(s.cfg.Backends(app), demand[app.String()])
@@ -51,7 +52,7 @@ func (s *Signal) Read(ctx context.Context, app wire.AppID) admin.Scaling {
 	return out
 }
 
-// Collect emits the signals as metrics.
+// Collect emits each app's wanted backends, rooms, capacity and waiting clients as metrics. It omits unlisted apps beyond maxUnlisted.
 func (s *Signal) Collect(emit admin.Emit) {
 	apps := s.cfg.Apps()
 	if len(apps) == 0 {

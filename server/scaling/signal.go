@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// compute returns the signal of an app with the given live backends. It measures a backend as placement does: by its rooms or by
-// its reported load, whichever is higher.
+// compute returns an app's load and how many backends it needs, given its live backends and what waits for one. It measures a backend as
+// placement does: by its rooms or by its reported load, whichever is higher.
 func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 	s := admin.Scaling{WaitingSessions: demand.Sessions, WaitingCreates: demand.Creates, RecentlyRejected: demand.Rejected}
 	work := 1000 * float64(demand.Rooms+demand.Creates) // in thousandths of a room
@@ -36,7 +36,7 @@ func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 		total = new(placement.Candidate).RoomCapacity()
 	}
 
-	// Rounding up keeps the load of a single room above zero.
+	// Compute the load in thousandths of an average backend, rounded up so that the load of a single room stays above zero.
 	permille := math.Ceil(work * float64(count) / float64(total))
 	s.Load = permille / 1000
 	s.WantedBackends = int(math.Ceil(permille / 1000))

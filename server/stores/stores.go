@@ -21,7 +21,7 @@ import (
 
 const (
 	interval = 250 * time.Millisecond
-	// answerTimeout is the time after which a backend is asked again. A late answer still counts.
+	// answerTimeout is how long a node waits for a backend to list its stored rooms before it asks again. A late answer still counts.
 	answerTimeout = 10 * time.Second
 )
 
@@ -114,7 +114,8 @@ func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, conn tun
 	})
 }
 
-// examine asks a backend whether its store has the app's rooms, and adopts the store if so. It returns false if it must be retried.
+// examine asks a backend whether its store has the app's rooms, and makes it the app's store if so. It skips the question if the app's
+// former store is back, or AdoptsAny is set. It returns false if it must be retried.
 func (w *Watcher) examine(ctx context.Context, b placement.Backend, conn tunnel.Tunnel) bool {
 	app, _ := w.Cluster.Table().App(b.App)
 	if w.replacementOf(b.App) == (replacement{App: b.App, Former: b.Store, By: app.Store}) {
@@ -169,10 +170,11 @@ func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 		switch {
 		case i < 0:
 		case room.Epoch == found[i].Epoch:
-			// Only one backend gets an epoch, so a room in the expected epoch is proof.
+			// A room that is stored with the expected epoch proves that this is the app's store, because only one backend gets an epoch.
 			return true
 		case room.Epoch == 0 && found[i].Epoch.Generation() == generation:
-			// The store of another cluster may have all the names, but not this cluster's generation.
+			// If no epoch is expected, count the room only if it was stored under this cluster's generation. The store of another
+			// cluster may have all the same names.
 			present++
 		}
 	}

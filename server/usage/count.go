@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These constants bound the recorder's memory.
+// These constants bound the recorder's memory: the number of apps, the bytes of unwritten events, and the size and time span of a chunk.
 const (
 	maxApps            = 10_000
 	maxUnwrittenPerApp = 16 << 20 // bytes of events
@@ -22,10 +22,11 @@ const (
 	maxChunkSpan       = time.Minute
 )
 
-// keptOnAnyDay is a mask that clears the lower half of a hash. The log keeps an event with such a hash however full the day is.
+// keptOnAnyDay is a mask that clears the lower half of an event's hash. The log keeps an event with such a hash even when it thins out
+// the events of a day that is too full.
 const keptOnAnyDay = math.MaxUint32 << 32
 
-// app holds one app's open periods and unwritten events.
+// app holds what the recorder has in memory for one app: the totals of the current minute, hour and day, and the unwritten events.
 type app struct {
 	players map[string]uint64 // open sessions, by transport
 
@@ -54,7 +55,7 @@ type period struct {
 	changed, usersAdded bool
 }
 
-// A chunk has events of one app, class and day, within maxChunkSpan of each other.
+// A chunk is a batch of encoded events that becomes one record. They share their app, class and day, and lie within maxChunkSpan.
 type chunk struct {
 	encoder
 	app            wire.AppID
@@ -77,7 +78,8 @@ func (r *Recorder) isFull(id wire.AppID, used, capacity int) bool {
 	return used >= capacity || used >= capacity/2 && r.cfg.IsListed != nil && !r.cfg.IsListed(id)
 }
 
-// app returns the state of an app for the current minute, or nil if there are too many apps. The caller must hold r.mu.
+// app returns an app's counters, which it creates if needed, or nil if there are too many apps. If a new minute has begun, it first adds
+// the last minute's counts to the totals. The caller must hold r.mu.
 func (r *Recorder) app(id wire.AppID) *app {
 	a := r.apps[id]
 	if a == nil {
@@ -117,7 +119,8 @@ func (a *app) addRecent() {
 	a.recent = totals{}
 }
 
-// hash returns a hash that cannot be computed without the cluster's key. A client therefore cannot choose whether it is sampled.
+// hash returns a 64-bit hash of an app's user, room or backend, which decides whether that is sampled. The hash includes the cluster's
+// secret key, so a client cannot influence the decision.
 func (r *Recorder) hash(app wire.AppID, subject, name string) uint64 {
 	b := append(append(make([]byte, 0, 192), r.cfg.Key[:]...), app[:]...)
 	sum := sha256.Sum256(append(append(b, subject...), name...))
@@ -286,7 +289,8 @@ type Backend struct {
 	RTT           time.Duration
 }
 
-// sampleGauges records the gauges. All nodes call it at the same multiples of sampleInterval.
+// sampleGauges records each app's current players, backends, rooms, tunnel queues and tunnel round trips. All nodes call it at the same
+// multiples of sampleInterval.
 func (r *Recorder) sampleGauges(backends []Backend) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

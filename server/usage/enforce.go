@@ -20,8 +20,8 @@ const (
 	fillPercent = 75
 )
 
-// A class is a part of an app's events with its own daily budget. The separate budgets keep a user who opens many rooms from pushing
-// other users out of the log.
+// A class says whether an event is about a user, or about a room or backend. Each class of an app's events has its own daily budget of
+// bytes, so that a user who opens many rooms cannot push other users out of the log.
 type class uint64
 
 const (
@@ -29,13 +29,13 @@ const (
 	ofRooms       // also backends, and refusals without a user
 )
 
-// classOf returns the class in a chunk's At or in a budget. The class is the lowest bit, which allows only two classes.
+// classOf returns the class of events that a chunk's timestamp or a budget's key encodes in its lowest bit. That allows only two classes.
 func classOf(at uint64) class { return class(at & 1) }
 
-// withClass returns the smallest number of class c that is not less than at.
+// withClass encodes a class of events in the lowest bit of a timestamp, by adding 1 if that bit differs.
 func withClass(at uint64, c class) uint64 { return at + uint64(classOf(at)^c) }
 
-// budgetOf returns the start of a chunk's day plus its class. That number names the chunk's budget.
+// budgetOf returns the key of the daily budget against which a chunk of events counts: the start of the chunk's day plus its class.
 func budgetOf(at uint64) uint64 { return withClass(dayOf(at), classOf(at)) }
 
 func (s *store) budgetBytes(budget uint64) uint64 {
@@ -55,7 +55,7 @@ func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
 
 func isKept(hash uint64, halvings int) bool { return bits.TrailingZeros64(hash) >= halvings }
 
-// deletedAt returns the time of the latest deletion with from <= At <= to, or 0.
+// deletedAt returns when an app or a user was last deleted, or 0. It reads the deletion records of kind k with from <= At <= to.
 func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 	for r := range t.records(app, k, from, to) {
 		at = max(at, numberOf(r.Data))
@@ -63,7 +63,8 @@ func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 	return at
 }
 
-// filter returns the data of a record without the parts that halvings and deletions exclude. It returns nil if nothing is left.
+// filter returns a record's data without what belongs to a deleted app or user, and without the events that were thinned out to fit a
+// daily budget. It returns nil if nothing is left.
 func (t tx) filter(r record) []byte {
 	switch r.Kind {
 	case kindDeletedUser, kindDeletedApp, kindHalvings, kindRun, kindOutage:
@@ -103,8 +104,8 @@ func (t tx) filter(r record) []byte {
 	return r.Data
 }
 
-// enforce applies pending deletions and halvings, halves the events of each daily budget that the written records have exceeded, and
-// trims the file.
+// enforce keeps the usage file within its limits after a write. It applies pending deletions, drops the events of half the users or rooms
+// as often as a daily budget is exceeded, and deletes the oldest records if the file is too full.
 func (s *store) enforce(written []record) error {
 	for {
 		if err := s.applyRules(); err != nil {
@@ -133,7 +134,8 @@ func (s *store) enforce(written []record) error {
 	}
 }
 
-// applyRules applies each pending halving or deletion to the records that were stored before it. After a crash, it resumes the work.
+// applyRules rewrites the stored records for each pending deletion of a user or app, and for each pending thinning of a day's events. It
+// removes a rule only after applying it, so the work resumes after a crash.
 func (s *store) applyRules() error {
 	for {
 		var group []byte
@@ -190,7 +192,8 @@ func (s *store) applyRules() error {
 	}
 }
 
-// hasAnyUser returns a function that reports whether a chunk or a sample may have one of the ascending hashes.
+// hasAnyUser returns a function that reports whether a record of events or of sampled users may contain one of the given users. Their
+// hashes must be in ascending order.
 func hasAnyUser(hashes []uint64) func(record) bool {
 	if len(hashes) <= 8 { // a few searches are faster than the loop below
 		return func(r record) bool {
@@ -220,7 +223,7 @@ func hasAnyUser(hashes []uint64) func(record) bool {
 	}
 }
 
-// hasUser reports whether a chunk or a sample may have a user. It is much faster than decoding the record.
+// hasUser reports whether a record of events or of sampled users may contain a user's hash. It is much faster than decoding the record.
 func hasUser(r record, hash uint64) bool {
 	if r.Kind == kindEvents {
 		return bytes.Contains(r.Data, keyOf(nil, hash))
