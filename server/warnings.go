@@ -56,7 +56,7 @@ func (s *Config) Warnings(given []string) []string {
 	return append(warnings, s.staticWarnings()...)
 }
 
-// Warnings is like [Config.Warnings], for [Dev].
+// Warnings describes the flags of [Dev] that were set but are ignored, and the harmless faults of the --static site.
 func (c *DevConfig) Warnings(given []string) []string {
 	warnings := describeIgnored(append(c.ignoredFlags(),
 		ignoredFlag{"tls-name", len(c.TLSCert) > 0, "with --tls-cert"},

@@ -133,7 +133,7 @@ func refusalCode(err error) wire.Code {
 	return wire.CodeProtocol
 }
 
-// maxExtras is the number of entries that wire.Extras adds to a room list.
+// maxExtras is how many entries in a backend's list of rooms may be no rooms, but carry its store, attempt and grace period (wire.Extras).
 const maxExtras = 3
 
 func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, error) {

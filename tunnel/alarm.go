@@ -2,7 +2,8 @@ package tunnel
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// This file carries the frame Alarm of wire.FeatureAlarms. Times are Unix milliseconds, and 0 means no alarm.
+// This file sends and handles Alarm frames, with which a backend has the node keep its rooms' reminders. They need wire.FeatureAlarms.
+// Times are Unix milliseconds, and 0 means no alarm.
 
 // latestAlarm, the end of the year 9999, caps the times of alarms, because JSON cannot show a later one. An early reminder is harmless.
 const latestAlarm = 253402300799999
@@ -21,7 +22,7 @@ func (u Uplink) AlarmReport(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmReport, at))
 }
 
-// AlarmRest makes the next Release set the room's reminder to the given time, or remove it.
+// AlarmRest tells the node to set the room's reminder to the given time when the backend next releases the room. 0 removes the reminder.
 func (u Uplink) AlarmRest(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRest, at))
 }
@@ -49,7 +50,7 @@ func alarmFrame(room wire.RoomID, epoch wire.Epoch, kind wire.AlarmKind, at int6
 	return &wire.Frame{Type: wire.Alarm, Room: room, Epoch: epoch, Size: uint32(kind), Index: uint64(at)}
 }
 
-// RetrySink is an AlarmSink that also takes the frames of wire.MoreRetries.
+// RetrySink is an optional extension of AlarmSink, which learns from a backend when a room must be loaded for a retry (wire.MoreRetries).
 type RetrySink interface {
 	// AlarmRetry is called before AlarmRest, with the time at which the room must be loaded to retry posts or an alarm.
 	AlarmRetry(room wire.RoomID, epoch wire.Epoch, at int64)

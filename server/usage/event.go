@@ -16,7 +16,8 @@ type loggedEvent struct {
 	hash uint64
 }
 
-// fields lists the stored fields, in their order. The record's key has the app, and Text follows from the other fields.
+// fields returns pointers to the event's stored strings, integers and decimals, in the order of their encoding. The app is in the
+// record's key, and Text follows from the other fields.
 func (e *loggedEvent) fields() (texts [14]*string, integers [2]*uint64, decimals [4]*float64) {
 	texts = [...]*string{
 		&e.Kind, &e.User, &e.Name, &e.SessionID, &e.Client, &e.Transport, &e.Room, &e.RoomName, &e.Backend, &e.Previous,
@@ -74,7 +75,7 @@ func decodeEvents(data []byte) iter.Seq[*loggedEvent] {
 
 func timeOf(nanos uint64) time.Time { return time.Unix(0, int64(nanos)).UTC() }
 
-// nanosOf clamps t to the range of a record's key.
+// nanosOf returns a time as Unix nanoseconds for a record's key. A time before 1970 gives 0.
 func nanosOf(t time.Time) uint64 { return uint64(max(t.Sub(time.Unix(0, 0)), 0)) }
 
 func dayOf(nanos uint64) uint64 { return nanos - nanos%uint64(day) }

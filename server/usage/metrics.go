@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
-// metricLabels has the second label of each metric that has one. Reasons and backends would make too many series.
+// metricLabels names the label by which each Prometheus metric is split besides the app, if any. Reasons and backends would make too many
+// series.
 var metricLabels = map[string]string{
 	"players": "transport", "joins": "transport", "resumes": "transport", "bytes_in": "transport", "bytes_out": "transport",
 	"ends": "fault", "refusals": "fault", "requests": "status",
@@ -32,7 +33,7 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 		a.addRecent()
 
 		t := &totals{}
-		// Prometheus sees an increase only after an earlier sample, so rare events start at zero.
+		// Emit the moves and failover gaps even while they are zero, because Prometheus sees an increase only after an earlier sample.
 		t.of(seriesKey{metric: "moves"})
 		t.of(seriesKey{metric: "failover_gap"})
 		for _, from := range []*totals{&a.sinceStart, &a.gauges} {
@@ -48,8 +49,8 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 
 	metrics.Collect(emit, &file)
 
-	// A scrape has a limit on series. The fixed order makes it omit the same ones each time: histograms first, and among
-	// equals those of unlisted apps.
+	// Emit listed apps before unlisted ones, each sorted, and all histograms last. A scrape has a limit on series, and the fixed order
+	// makes it omit the same ones each time.
 	slices.Sort(listed)
 	slices.Sort(unlisted)
 	names := map[string]string{}

@@ -13,14 +13,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These constants bound the size of a response.
+// These constants bound the time steps and the values in the response to a usage query.
 const (
 	preferredSteps = 750
 	maxSteps       = 3_000
 	maxValues      = 500_000
 )
 
-// query is a valid admin.UsageQuery. Its range consists of whole steps.
+// query is a validated admin.UsageQuery: the metrics, the label to split them by, and a time range of whole minutes, hours or days.
 type query struct {
 	metrics  []admin.Metric
 	by       string
@@ -153,7 +153,7 @@ func (t tx) keptFrom(apps []wire.AppID, q *query, m admin.Metric, now time.Time)
 	return timeOf(until + 1)
 }
 
-// A line holds the cells of each step, followed by those of the whole range.
+// A line holds the numbers of one metric and label in a query's result: one entry for each time step, and a last one for the whole range.
 type line []cells
 
 // lines maps a metric and a label to its line.
@@ -204,7 +204,8 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 	return found, nil
 }
 
-// raiseRecentPeaks adds the more frequent samples of the last hour's minutes, so that a new cluster has the right peaks at once.
+// raiseRecentPeaks raises the gauges' peaks in a result by hour or day to those of the last hour's minute records. Minutes are sampled
+// more often, so a new cluster has the right peaks at once.
 func (t tx) raiseRecentPeaks(apps []wire.AppID, q *query, now time.Time, found lines) {
 	recent := query{by: q.by, step: minuteStep, from: now.Truncate(time.Minute).Add(-time.Hour), count: 61}
 	recent.to = recent.start(recent.count)
@@ -225,7 +226,8 @@ func (t tx) raiseRecentPeaks(apps []wire.AppID, q *query, now time.Time, found l
 	}
 }
 
-// series computes a statistic. A step without a record is zero if isKnown returns true for it.
+// series computes one statistic of a metric, such as its peak or p99, for each time step and for the whole range. A step without a record
+// counts as empty if isKnown returns true for it, and otherwise gets no value.
 func (l line) series(m admin.Metric, stat, label string, isKnown func(step int) bool) admin.Series {
 	s := admin.Series{Metric: m.Name, Label: label, Stat: stat, Unit: m.Unit, Values: make([]*float64, len(l)-1)}
 	if slices.Contains(m.By, "reason") {

@@ -16,8 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A cursor maps each origin to the At of the last chunk that a client has read from it. Chunks of different nodes arrive in any order,
-// so a single time for all origins would skip events.
+// A cursor marks how far a client has read the log of events. For each start of a node, it has the time of the last chunk of events that
+// was read. Chunks of different nodes arrive in any order, so a single time for all nodes would skip events.
 type cursor map[uint64]uint64
 
 func (c cursor) String() string {
@@ -46,7 +46,7 @@ func parseCursor(text string) (cursor, error) {
 	return c, nil
 }
 
-// eventFilter is a valid admin.EventQuery.
+// eventFilter selects logged events by time, user, room, backend and kind. It is a validated admin.EventQuery, with its defaults set.
 type eventFilter struct{ admin.EventQuery }
 
 func parseEventQuery(q admin.EventQuery, now time.Time) (eventFilter, error) {
@@ -115,7 +115,7 @@ func sortEvents(events []admin.Event) {
 	slices.SortStableFunc(events, func(a, b admin.Event) int { return a.Time.Compare(b.Time) })
 }
 
-// newest returns the newest events, and reports whether there are older ones.
+// newest returns the newest events in the chunks that match the filter, up to its limit, and reports whether there are older ones.
 func (f *eventFilter) newest(chunks []record) (events []admin.Event, more bool) {
 	var parts [][]admin.Event
 	count, oldest := 0, uint64(math.MaxUint64) // of the first events that reach the limit
@@ -137,7 +137,8 @@ func (f *eventFilter) newest(chunks []record) (events []admin.Event, more bool) 
 	return events[max(count-f.Limit, 0):], count > f.Limit
 }
 
-// next returns the events of the first chunks, advances c past those chunks, and reports whether chunks are left.
+// next collects the matching events of one chunk after another, until it has reached the filter's limit. It advances the cursor past those
+// chunks, and reports whether chunks are left.
 func (f *eventFilter) next(chunks []record, c cursor) (events []admin.Event, more bool) {
 	for _, chunk := range chunks {
 		if len(events) >= f.Limit {

@@ -20,7 +20,7 @@ func (s samples) of(key string) *userSample {
 	return s[key]
 }
 
-// readDay returns the sample of a day, and its parts by label.
+// readDay returns an app's sample of users for one day, both merged over all nodes and split by node or region.
 func (t tx) readDay(app wire.AppID, at uint64, by string) (*userSample, samples) {
 	all, parts := newSample(), samples{}
 	for r := range t.records(app, kindUsers, at, at+uint64(day)-1) {
@@ -32,7 +32,8 @@ func (t tx) readDay(app wire.AppID, at uint64, by string) (*userSample, samples)
 	return all, parts
 }
 
-// readUsers adds the daily metrics to found. It estimates each app alone, so a small app keeps its exact counts.
+// readUsers adds the daily counts of users, newcomers, returning users and retention to a query's result. It estimates each app alone, so
+// a small app keeps its exact counts.
 func (t tx) readUsers(apps []wire.AppID, q *query, now time.Time, found lines) {
 	if !slices.ContainsFunc(q.metrics, func(m admin.Metric) bool { return m.Daily }) {
 		return

@@ -144,7 +144,8 @@ func (r *Recorder) every(ctx context.Context, interval time.Duration, f func(at 
 	}
 }
 
-// report logs at most one error per minute. The node serves its clients even if it cannot record them.
+// report counts a failed write of usage records, and logs at most one such error per minute. It ignores nil, and the errors of a shutdown.
+// The node serves its clients even if it cannot record them.
 func (r *Recorder) report(err error) {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, bolterrors.ErrDatabaseNotOpen) { // a peer may push while the node stops
 		return
@@ -163,7 +164,7 @@ func (r *Recorder) report(err error) {
 	}
 }
 
-// A flushScope selects the records to write. Each scope includes the earlier ones.
+// A flushScope selects which records a flush writes: none, events, minute totals or all totals. Each scope includes the earlier ones.
 type flushScope int
 
 const (
@@ -174,7 +175,8 @@ const (
 	flushLast // also marks the run as stopped
 )
 
-// dueAt returns the scope of a periodic flush. Totals are written one tick after their sample.
+// dueAt returns what the periodic flush at a given time writes: all totals once a minute, the minute's totals after each other sample of
+// the gauges, and otherwise only events. Totals are written one tick after their sample.
 func dueAt(at time.Time) flushScope {
 	switch at = at.Add(-flushInterval); {
 	case at.Equal(at.Truncate(time.Minute)):

@@ -25,7 +25,7 @@ const (
 	minSyncInterval = 250 * time.Millisecond
 )
 
-// Peer is another node.
+// Peer is another node, from which the recorder can fetch usage records.
 type Peer struct {
 	Node, Region string
 	// Polled marks a node of an earlier release, which pushes no records.
@@ -68,7 +68,8 @@ type syncs struct {
 	failed    []Peer
 }
 
-// Serve handles the request of a peer. The caller must have authenticated the peer.
+// Serve answers a peer's request with the usage records that the peer lacks, after writing the latest ones if asked. A request may instead
+// ask this node to copy the peer's records. The caller must have authenticated the peer.
 func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	var request pullRequest
 	if err := json.Unmarshal(body, &request); err != nil {
@@ -98,7 +99,8 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	return json.Marshal(response)
 }
 
-// since returns the records after seen that fit into one response, starting with this node's own.
+// since returns the records that a peer has not seen, as far as they fit into one response. This node's own come first, and those of
+// other nodes and earlier starts follow if all is set.
 func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
 	response := pullResponse{Origin: s.origin}
 	budget := maxPullBytes
@@ -170,8 +172,8 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 	return nil
 }
 
-// pullAll pulls from the peers concurrently, and returns the peers that have failed. suppliers is the number of peers, at the start of
-// the list, that are asked for the records of all origins.
+// pullAll copies new records from the peers concurrently, and returns the peers that have failed. suppliers is the number of peers, at the
+// start of the list, that also send their copies of other nodes' records.
 func (r *Recorder) pullAll(ctx context.Context, peers []Peer, suppliers int, flush flushScope) (failed []Peer) {
 	errs := make([]error, len(peers))
 	var pulls sync.WaitGroup
@@ -188,8 +190,8 @@ func (r *Recorder) pullAll(ctx context.Context, peers []Peer, suppliers int, flu
 	return failed
 }
 
-// follow records the outages of peers that record nothing, and polls the peers of earlier releases. The polled peers take turns in
-// supplying the records of dead nodes and earlier runs.
+// follow fetches new records from the peers of earlier releases, which do not push them, and notes an outage for each peer that cannot be
+// reached. The polled peers take turns in supplying the records of dead nodes and earlier runs.
 func (r *Recorder) follow(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, flushInterval)
 	defer cancel()
@@ -206,8 +208,8 @@ func (r *Recorder) follow(ctx context.Context) {
 	r.noteOutages(failed)
 }
 
-// read makes the file current, and calls f with the nodes that failed to sync. The queries of one app run one at a
-// time, so an app takes at most one processor.
+// read copies the latest records of all nodes into the file, and then calls f with a read transaction and the nodes that failed to supply
+// theirs. The queries of one app run one at a time, so an app takes at most one processor.
 func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f func(t tx, failed []Peer) error) error {
 	failed := r.sync(ctx, scope)
 	reader, _ := r.readers.LoadOrStore(app, &sync.Mutex{})
@@ -249,8 +251,8 @@ func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	return s.failed
 }
 
-// pullCurrent makes each peer write and supply its latest records. If a peer fails that is not in failedBefore, the others supply
-// their copies of its records.
+// pullCurrent makes each peer write and supply its latest records, and returns the peers that have failed. If a peer fails that did not
+// fail last time, the others supply their copies of its records.
 func (r *Recorder) pullCurrent(ctx context.Context, scope flushScope, failedBefore []Peer) (failed []Peer) {
 	pull := func(peers []Peer, suppliers int, scope flushScope) []Peer {
 		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
@@ -294,7 +296,7 @@ func (r *Recorder) handOver(ctx context.Context) {
 	calls.Wait()
 }
 
-// replica implements [spread.Log]. The data of a page is a pullResponse.
+// replica implements [spread.Log], so that nodes can push usage records to each other. The data of a page is a pullResponse in JSON.
 type replica struct{ *Recorder }
 
 func (r replica) Origin() uint64 { return r.store.origin }

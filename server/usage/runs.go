@@ -16,7 +16,7 @@ const maxSilence = day
 // minOutage is the shortest outage of a peer that is recorded. It exceeds the time for which a restarting node has a lease but no recorder.
 const minOutage = 30 * time.Second
 
-// A run is the time in which one process of a node has recorded.
+// A run is the period in which one process of a node has recorded usage. The type also describes a peer's outage.
 type run struct {
 	source
 	start, end time.Time
@@ -66,7 +66,8 @@ type coverage struct {
 	now    time.Time
 }
 
-// coverage returns the runs and silences that overlap a range. The file lacks the latest records of the nodes in failed.
+// coverage returns when each node was recording within a time range, and for which periods its records are missing. The file lacks the
+// latest records of the nodes in failed.
 func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 	now := r.cfg.Now()
 	runs := t.runs(kindRun)
@@ -114,7 +115,7 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 
 func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
 
-// without returns the parts of an outage that no run of its node covers. The runs must be sorted.
+// without returns the parts of a node's outage during which that node was not recording, according to runs, which must be sorted.
 func (r run) without(runs []run) (parts []run) {
 	for _, u := range runs {
 		if u.node == r.node && u.end.After(r.start) {
@@ -125,7 +126,7 @@ func (r run) without(runs []run) (parts []run) {
 	return append(parts, r)
 }
 
-// silencesOf joins the overlapping gaps of each node, and drops the empty ones.
+// silencesOf turns the gaps in the nodes' records into a sorted list of silences. It joins a node's overlapping gaps, and drops empty ones.
 func silencesOf(gaps []run) []admin.Silence {
 	slices.SortFunc(gaps, func(a, b run) int { return cmp.Or(a.start.Compare(b.start), cmp.Compare(a.node, b.node)) })
 	silent := []admin.Silence{}

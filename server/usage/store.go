@@ -21,8 +21,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// kind is the type of a record. It determines the meaning of record.At and record.Data. For a chunk, At also encodes the class (see
-// budgetOf). For a period, it also encodes the clock's era (see period.at).
+// kind says what a usage record holds, such as events, totals or a deletion, and so what its At and Data mean. For a chunk of events, At
+// also encodes the class (see budgetOf). For totals, it also counts the clock's backward jumps (see period.at).
 type kind byte
 
 const (
@@ -127,7 +127,8 @@ func (s *store) open() (err error) {
 	defer s.recoverDamage(debug.SetPanicOnFault(true), &err)
 	s.db, err = bbolt.Open(s.path, 0o600, &bbolt.Options{
 		Timeout: time.Minute, // an earlier recorder of the file may still wait for a slow disk
-		// Of bbolt's freelists, the array reuses the lowest pages first. The map scatters them, until a full file has no room for a large record.
+		// Use bbolt's array freelist, which reuses the lowest pages first. The map freelist scatters them, until a full file has no
+		// room for a large record.
 		FreelistType: bbolt.FreelistArrayType,
 		OpenFile:     func(name string, flag int, _ os.FileMode) (*os.File, error) { return osfile.OpenPrivate(name, flag) },
 	})
@@ -167,8 +168,8 @@ func (s *store) recoverDamage(panicOnFault bool, err *error) {
 	}
 }
 
-// update runs f in a write transaction, possibly twice. An open view keeps bbolt from reusing freed pages, so the file counts as
-// full only if f also fails without views.
+// update runs f in a write transaction. If the file is full, it waits for all read transactions to end, and runs f once more, because an
+// open read transaction keeps bbolt from reusing freed pages.
 func (s *store) update(f func(tx) error) error {
 	if err := s.transact(s.db.Update, f); !errors.Is(err, bolterrors.ErrMaxSizeReached) {
 		return err
@@ -199,7 +200,8 @@ func (s *store) transact(begin func(func(*bbolt.Tx) error) error, f func(tx) err
 // batchBytes limits the size of a transaction, which needs free pages for all that it changes.
 func (s *store) batchBytes() int64 { return min(s.maxBytes/64, 2<<20) }
 
-// write stores records in their order, and then enforces the rules and the size limit. It numbers the records without an origin.
+// write stores records in batches, in their order. After each batch, it applies deletions, the daily budgets and the file's size limit. A
+// record without an origin gets this node's origin and next sequence number.
 func (s *store) write(records []record) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -229,7 +231,8 @@ func (s *store) write(records []record) error {
 	return nil
 }
 
-// accept stores a record unless this node has seen it before.
+// accept stores a record without its deleted or thinned-out parts, and ignores one that this node has seen before. If the record is a
+// deletion or a halving, accept also queues it to be applied to the older records.
 func (s *store) accept(t tx, r record) error {
 	if r.Origin == 0 {
 		r.Origin, r.Seq = s.origin, t.seen(s.origin)+1
@@ -329,7 +332,7 @@ func (t tx) apps(only wire.AppID) (apps []wire.AppID) {
 	return slices.Compact(apps)
 }
 
-// since returns the records of an origin after seq, in their order. It stops when *budget is spent.
+// since returns the records that one start of a node has written after the sequence number seq, in order, until *budget bytes are spent.
 func (t tx) since(origin, seq uint64, budget *int) (records []record) {
 	prefix := keyOf(nil, origin)
 	c := t.Bucket(bucketBySeq).Cursor()

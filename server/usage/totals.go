@@ -29,8 +29,8 @@ var (
 	steps      = []step{minuteStep, hourStep, dayStep}
 )
 
-// slotOf returns the interval between the samples of a gauge. That is at most a minute, except for the series by backend, which are too
-// many.
+// slotOf returns the interval between the stored samples of a gauge: the step's own interval, but at most a minute. The series by backend
+// are too many for that, and always use the step's interval.
 func (s step) slotOf(key seriesKey) time.Duration {
 	if key.by != "backend" {
 		return min(s.slot, time.Minute)
@@ -86,7 +86,8 @@ func (c *cells) merge(metric string, other cells) {
 	}
 }
 
-// The buckets start at 10 µs, and four of them make a factor of two. A bucket's middle is within 9.1 % of its durations.
+// The buckets of a histogram of durations start at 10 µs, and four of them make a factor of two. A bucket's middle is within 9.1 % of its
+// durations.
 const (
 	shortest         = 10 * time.Microsecond
 	bucketsPerOctave = 4
@@ -167,7 +168,8 @@ func (t *totals) of(key seriesKey) *cells {
 	return t.series[key]
 }
 
-// update calls f for the whole metric, and for each pair of by and label. It skips empty labels.
+// update calls f with the numbers of a metric's overall series, and again with those of each labeled series, such as transport "quic".
+// labels alternate between names and values, and an empty value is skipped.
 func (t *totals) update(metric string, f func(*cells), labels ...string) {
 	f(t.of(seriesKey{metric: metric}))
 	for pair := range slices.Chunk(labels, 2) {

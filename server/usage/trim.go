@@ -48,7 +48,8 @@ func (s *store) trim(target int64) error {
 			return errors.Join(t.putAll(oldest), t.Bucket(bucketTrimmed).Put(groupOf(app, k), keyOf(nil, at)))
 		})
 
-		// bbolt copies the remaining records of a changed page, and needs adjacent free pages for large ones.
+		// If the deletion fails because the file is full, retry with twice as many bytes of records. bbolt copies the remaining
+		// records of a changed page, and needs adjacent free pages for large ones.
 		switch {
 		case err == nil:
 			atOnce = s.batchBytes() / 2
@@ -65,7 +66,7 @@ func (t tx) trimmedUntil(app wire.AppID, k kind) uint64 {
 	return numberOf(t.Bucket(bucketTrimmed).Get(groupOf(app, k)))
 }
 
-// allTrimmed returns, for each group in hexadecimal, the At of the newest record that was deleted to save space.
+// allTrimmed returns the time of the newest record that was deleted to save space, for each app and kind, which the key has in hexadecimal.
 func (t tx) allTrimmed() map[string]uint64 {
 	trimmed := map[string]uint64{}
 	_ = t.Bucket(bucketTrimmed).ForEach(func(group, at []byte) error { // the function returns no error

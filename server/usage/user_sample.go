@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// sampleSize gives a count of users a standard error of 1.6 %. Smaller counts are exact.
+// sampleSize is the most users that a sample keeps. Counts up to it are exact, and larger ones have a standard error of 1.6 %.
 const sampleSize = 4096
 
 // A userSample has the hashes of all users whose hash is below a limit. Hashes are uniform, so the sample estimates the number of

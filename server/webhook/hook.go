@@ -83,7 +83,7 @@ func (h Hook) key() []byte {
 	return key
 }
 
-// message keeps its ID and its body in all attempts, so that a receiver can recognize a repetition.
+// message is one request to a webhook. Its ID and body stay the same in all attempts, so that a receiver can recognize a repetition.
 type message struct {
 	id   string
 	body []byte

@@ -52,7 +52,8 @@ func (q *queue) remove(n int) {
 	}
 }
 
-// work sends one message at a time, which keeps the events in order.
+// work delivers an app's queued events to its webhook in batches, until the sender stops or ctx ends. It sends one batch at a time, which
+// keeps the events in order.
 func (s *Sender) work(ctx context.Context, q *queue) {
 	for last := false; !last; {
 		select {
@@ -102,7 +103,8 @@ func (s *Sender) take(q *queue) (data admin.WebhookData, more bool) {
 	return data, len(q.events) > 0
 }
 
-// deliver retries a message until the receiver accepts it or retryFor has passed. It reports whether the worker should continue.
+// deliver posts a batch of events, and retries with backoff until the receiver accepts it. After retryFor, it drops the batch. If the
+// sender stops and a last attempt fails, or ctx ends, it drops the whole queue and returns false, which ends the worker.
 func (s *Sender) deliver(ctx context.Context, q *queue, data admin.WebhookData) bool {
 	m := newMessage("events", data)
 	started := time.Now()

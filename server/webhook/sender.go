@@ -142,7 +142,7 @@ func (s *Sender) Test(ctx context.Context, app string, h Hook) error {
 	return s.post(ctx, h, newMessage("test", admin.WebhookData{App: app, NodeID: s.cfg.NodeID, Events: []admin.Event{}}))
 }
 
-// Counts returns the deliveries of an app's webhook.
+// Counts returns how many events this node has delivered, dropped and queued for an app's webhook, and its failed attempts.
 func (s *Sender) Counts(app string) (counts admin.WebhookNode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
