@@ -13,7 +13,7 @@ import (
 type Attachment struct {
 	*connMux
 
-	// The node's reply to the registration has set these, and they never change.
+	// The node's reply to the registration sets the backend's ID and generation, the features, the region and the app, for good.
 	backend    wire.BackendID
 	gen        wire.Gen
 	features   wire.Features     // those that both ends have offered
@@ -21,7 +21,8 @@ type Attachment struct {
 	nodeRegion string            // empty without wire.FeatureNodeRegion
 	app        wire.AppID        // zero without wire.FeaturePosts
 
-	// These callbacks are set before Run, which calls them in its reading goroutine.
+	// Run's reading goroutine passes lists of nodes, searches for stored rooms and changes of the grace period to these callbacks.
+	// They are set before Run.
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
 	findRooms  func([]StoredRoom)     // nil without OnFindRooms
 	onGrace    func(GraceChange)      // nil without FitGrace
@@ -54,7 +55,7 @@ func (a *Attachment) SupportsOutcomes() bool { return a.features&wire.FeatureOut
 // SupportsTraces reports whether the node supports wire.FeatureTrace.
 func (a *Attachment) SupportsTraces() bool { return a.features&wire.FeatureTrace != 0 }
 
-// AllowsGrownWindows reports whether the node takes a response whose window has grown.
+// AllowsGrownWindows reports whether the node lets the backend enlarge the flow control window of an HTTP response.
 func (a *Attachment) AllowsGrownWindows() bool {
 	return a.features&(wire.FeatureProxy|wire.FeatureWindows) != 0
 }
@@ -110,8 +111,8 @@ func (a *Attachment) AnnounceShutdown() {
 	a.Flush()
 }
 
-// ReportStall queues a Stall frame. It does nothing if the node does not know the frame. The frame bypasses the rooms'
-// queues, which may be the cause of the stall.
+// ReportStall tells the node why a room makes no progress, in a Stall frame. It does nothing if the node does not know the frame. The
+// frame bypasses the rooms' queues, which may be the cause of the stall.
 func (a *Attachment) ReportStall(room wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string) {
 	if a.features&wire.FeatureStalls != 0 {
 		a.sendControl(&wire.Frame{Type: wire.Stall, Room: room, Epoch: epoch, Size: uint32(reason), Payload: []byte(detail)})

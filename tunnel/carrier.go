@@ -43,16 +43,17 @@ func (c *carrierTransport) Write(b []byte) (int, error) {
 // Close does nothing. The Carrier's owner is responsible for closing the Carrier.
 func (c *carrierTransport) Close() error { return nil }
 
-// wouldBeStale implements transport. Only the Carrier's owner knows the connection, so it drops stale messages itself.
+// wouldBeStale implements transport, and always returns false. Only the Carrier's owner knows the connection, so it drops stale
+// messages itself.
 func (c *carrierTransport) wouldBeStale(int) bool { return false }
 
 // Full reports whether the Carrier is congested, which makes pipe.Writer delay its batch. This keeps Carriers that share a
 // link from overflowing the link by all sending at once.
 func (c *carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
-// flushWhenWritable implements transport. A full Carrier needs no action, because its owner calls Flush when the congestion
-// ends. If the Carrier has space, another goroutine is about to send the batch, so flushWhenWritable waits for its
-// current write, which does not block, and yields before the caller retries.
+// flushWhenWritable implements transport. It returns true if the Carrier is full, because its owner then calls Flush when the congestion
+// ends. If the Carrier has space, another goroutine is about to send the batch. flushWhenWritable then waits for that write, which does
+// not block, yields, and returns false so that the caller retries.
 func (c *carrierTransport) flushWhenWritable() bool {
 	if c.Full() || c.isFullAfterWrite() {
 		return true
@@ -87,8 +88,8 @@ func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) e
 	return err
 }
 
-// FlushUrgent writes the buffered frames. If they are all acknowledgements from AckSoon, it postpones the write and returns
-// true. The caller must then call Flush soon.
+// FlushUrgent writes the buffered frames and returns false. If they are all acknowledgements from AckSoon, it postpones the write and
+// returns true. The caller must then call Flush soon.
 func (c *carrierMux) FlushUrgent() (later bool) {
 	if c.needsSchedule.Load() || c.urgent.Load() {
 		c.Flush()
@@ -186,7 +187,8 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 	return nil
 }
 
-// handlePacing passes a session's Pause or Ack to sink.
+// handlePacing tells sink that a session must pause, may resume, or has had its messages acknowledged. An Ack with sequence number 0
+// means resume. It ignores a closed channel.
 func (n *Near) handlePacing(f *wire.Frame, sink NearSink) {
 	live := n.checkChannel(f.Channel)
 	if !live {

@@ -64,8 +64,8 @@ func (t *channelTable) nextUnreliable(id uint32) uint64 {
 	return ch.unreliableSeq
 }
 
-// recordData counts a Data message, or returns false if this end may not send on its channel. The caller holds the write lock,
-// so no frame can follow the channel's CLOSE.
+// recordData reports whether this end may still send a Data message on its channel. For an HTTP request's channel, it also counts a
+// reliable message's bytes as unacknowledged. The caller holds the write lock, so no frame can follow the channel's CLOSE.
 func (t *channelTable) recordData(f *wire.Frame) (isOpen bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -76,7 +76,7 @@ type conn struct {
 	handling  atomic.Bool   // the reader is busy with its last input, so it cannot hear the peer
 	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
-	// stale decides on unreliable messages, under its own lock.
+	// stale decides, under its own lock, whether to drop an unreliable message because the connection would deliver it too late.
 	stale struct {
 		sync.Mutex
 		pipe.StaleFilter
@@ -149,7 +149,8 @@ func (c *conn) readError(err error) *Error {
 	return newError(ReasonPeer, err)
 }
 
-// run calls read and timers concurrently. After both have returned, it returns the error that ended the tunnel.
+// run calls the tunnel's read loop and its timer loop concurrently, and closes the tunnel when the read loop or ctx ends, or either loop
+// panics. After both have returned, it returns the error that ended the tunnel.
 func (c *conn) run(ctx context.Context, read func() error, timers func()) error {
 	stop := context.AfterFunc(ctx, func() { c.closeWithError(newError(ReasonContext, context.Cause(ctx))) })
 	var wg sync.WaitGroup

@@ -12,7 +12,8 @@ type Counters struct {
 	byKind [Native + 1]metrics.TunnelsOfKind // indexed by Kind
 }
 
-// uncounted absorbs the rare events of tunnels without Counters. Frames are not counted in it, because all tunnels would contend for it.
+// uncounted is a dummy that takes the counts of rare events from tunnels without Counters. Frames are not counted in it, because all
+// tunnels would contend for it.
 var uncounted Counters
 
 func (c *Counters) total() *metrics.Tunnels { return &cmp.Or(c, &uncounted).all }

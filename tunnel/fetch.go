@@ -14,7 +14,7 @@ import (
 // ErrFetchLost means that the tunnel has ended during a fetch.
 var ErrFetchLost = errors.New("the tunnel has ended")
 
-// FetchPart is one frame of a fetch.
+// FetchPart is one frame of a room's HTTP request to another room, or of the response: its start, a further fragment, or an abort.
 type FetchPart struct {
 	ID   uint64 // unique on the tunnel
 	Kind uint64 // wire.FetchBegin, wire.FetchMore or wire.FetchAbort
@@ -26,7 +26,8 @@ func (p FetchPart) frame() *wire.Frame {
 	return &wire.Frame{Type: wire.Fetch, Seq: p.ID, Index: p.Kind, Size: uint32(p.Size), Payload: p.Data}
 }
 
-// handleFetch passes a valid frame to receive.
+// handleFetch passes a Fetch frame to receive as a FetchPart. It returns a protocol error if the frame's kind is unknown, or its size
+// too large.
 func handleFetch(f *wire.Frame, receive func(FetchPart)) error {
 	if f.Index > wire.FetchAbort || f.Size > wire.MaxFetchMessage {
 		return newError(ReasonFrame, wire.ErrField)
@@ -48,7 +49,7 @@ func (m *FetchMessage) Add(part FetchPart) (message []byte, complete bool) {
 	return m.buffer, len(m.buffer) == cap(m.buffer)
 }
 
-// sendFetch writes a message as fast as the tunnel takes it, until ctx ends.
+// sendFetch sends the request or response of a fetch in fragments, and waits for space in the queue before each. It gives up when ctx ends.
 func (m *mux) sendFetch(ctx context.Context, id uint64, message []byte) {
 	defer m.Flush()
 	part := FetchPart{ID: id, Kind: wire.FetchBegin, Size: len(message)}

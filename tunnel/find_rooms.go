@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has both ends of wire.FeatureFindRooms. The question and its answer both travel in a Hold frame.
-// During a registration, that frame has another meaning: it lists each KeptRoom.
+// This file lets a node ask a backend which rooms its store has, and the backend answer (wire.FeatureFindRooms). Both travel in a Hold
+// frame. During a registration, that frame has another meaning: it lists each KeptRoom.
 
 // StoredRoom is a room that the node looks for in a backend's store.
 type StoredRoom struct {
@@ -21,7 +21,8 @@ type StoredRoom struct {
 // probeRoom is the room for which ProbeStore asks. It is almost certainly missing, so the answer costs one call of the store.
 const probeRoom wire.RoomID = math.MaxUint64
 
-// roomSearch passes a backend's answers to the node's calls that wait for them. After init, it is safe for concurrent use.
+// roomSearch passes a backend's answers about the rooms in its store to the node's calls that wait for them. After init, it is safe for
+// concurrent use.
 type roomSearch struct {
 	supported     bool              // both ends have wire.FeatureFindRooms; constant
 	found         chan []StoredRoom // keeps one answer that the node has not taken yet

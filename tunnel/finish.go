@@ -19,7 +19,7 @@ const (
 	MaxFinishTime = time.Hour
 )
 
-// ErrBusy means that the end of the tunnel would cut a request.
+// ErrBusy means that a backend should not change its tunnel now, because that would cut an open HTTP request or stream.
 var ErrBusy = errors.New("requests or streams are open")
 
 func (t *native) handleFinish(f *wire.Frame, sink StopSink) {
@@ -54,15 +54,16 @@ type requestWait struct {
 	pauseAnswer atomic.Pointer[chan bool] // receives whether requests are paused; nil unless the node owes that answer
 }
 
-// beginPause returns the channel for the answer to a new wire.FinishPause. It fails while the node owes an earlier answer, even to
-// an abandoned call, because the earlier answer must not be taken for the new one.
+// beginPause returns the channel that receives whether the node has paused the backend's requests. It returns false while the node owes
+// an earlier answer, even to an abandoned call, because the earlier answer must not be taken for the new one.
 func (w *requestWait) beginPause() (paused <-chan bool, began bool) {
 	answer := make(chan bool, 1)
 	began = w.pauseAnswer.CompareAndSwap(nil, &answer)
 	return answer, began
 }
 
-// handleAnswer passes the node's answer, the index of a Finish frame, to the call that waits for it. It ignores an unrequested answer.
+// handleAnswer handles the node's Finish frame. It either records that the open requests have finished, or tells the waiting call whether
+// requests are paused. It ignores an answer to a pause that nobody has asked for.
 func (w *requestWait) handleAnswer(index uint64) {
 	if index == wire.FinishDone {
 		w.finished.Store(true)
@@ -81,7 +82,8 @@ func (a *Attachment) SetFinishTime(d time.Duration) {
 	}
 }
 
-// PrepareStop waits until the node has let the requests finish, or until ctx or the tunnel ends. It does nothing if the node is too old.
+// PrepareStop tells the node that the backend is about to stop, and waits until the node reports that the open requests have finished, or
+// until ctx or the tunnel ends. It does nothing if the node is too old.
 func (a *Attachment) PrepareStop(ctx context.Context) {
 	if a.features&wire.FeatureFinish == 0 {
 		return
@@ -96,8 +98,8 @@ func (a *Attachment) PrepareStop(ctx context.Context) {
 // CanPause reports whether the node supports PauseRequests.
 func (a *Attachment) CanPause() bool { return a.features&wire.FeaturePause != 0 }
 
-// PauseRequests returns nil once no request is open and the node holds back new ones. It returns ErrBusy if an open request does not end
-// soon.
+// PauseRequests asks the node to hold back new HTTP requests, and returns nil once the node does so and no request is open. It returns
+// ErrBusy if an open request does not end soon, or the node has yet to answer an earlier call.
 func (a *Attachment) PauseRequests(ctx context.Context) error {
 	answer, began := a.requests.beginPause()
 	if !began {

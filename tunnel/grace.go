@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has both ends of wire.FeatureGrace, with which a backend asks for a short grace period, and of wire.FeatureGraceChanges.
+// This file lets a backend ask its node for a short grace period (wire.FeatureGrace), and change that period while its tunnel is open
+// (wire.FeatureGraceChanges).
 
 // MinGrace is the shortest grace period that a backend can get.
 const MinGrace = 200 * time.Millisecond
@@ -19,7 +20,7 @@ func LeaseWithin(grace time.Duration) time.Duration { return grace / 10 * 9 }
 // graceMs converts a grace period to the milliseconds of wire.Extras.GraceMs.
 func graceMs(grace time.Duration) uint32 { return uint32(min(grace.Milliseconds(), math.MaxUint32)) }
 
-// graceOf reverses graceMs, and raises a period below MinGrace to that minimum.
+// graceOf converts a frame's milliseconds to a grace period of at least MinGrace. 0 stays 0, which means that the node's period applies.
 func graceOf(ms uint32) time.Duration {
 	if ms == 0 {
 		return 0
@@ -27,9 +28,10 @@ func graceOf(ms uint32) time.Duration {
 	return max(time.Duration(ms)*time.Millisecond, MinGrace)
 }
 
-// leaseLimit returns the longest lease that fits the grace period for which the backend asks.
+// leaseLimit returns the longest lease that fits the grace period for which the backend asks, or lease.Forever if it asks for none.
 //
-// Both ends apply it. A node of an older release grants more, and that lease would outlast the grace period at the backend's next node.
+// Both ends apply the limit. A node of an older release grants more, and that lease would outlast the grace period at the backend's next
+// node.
 func leaseLimit(grace time.Duration) time.Duration {
 	if grace == 0 {
 		return lease.Forever
@@ -37,7 +39,7 @@ func leaseLimit(grace time.Duration) time.Duration {
 	return LeaseWithin(grace.Truncate(time.Millisecond))
 }
 
-// handleGrace tells sink of the backend's new grace period, before any grant is based on that period.
+// handleGrace reads a backend's new grace period from a frame, tells sink, and only then bases the backend's further leases on it.
 func (g *leaseGranter) handleGrace(f *wire.Frame, sink Sink) {
 	grace := graceOf(f.Size)
 	sink.GraceAsked(grace)
@@ -62,7 +64,8 @@ func (a *Attachment) FitGrace(least time.Duration, changed func(GraceChange)) {
 	a.onGrace = changed
 }
 
-// announceGrace reports a change to the caller of FitGrace. It also sends a new grace period to a node that supports changes.
+// announceGrace sends a changed grace period to the node, and reports the change to the callback of FitGrace. If the node is too old for
+// that frame, the report says whether the backend must register again to get a longer period.
 func (a *Attachment) announceGrace(change GraceChange) {
 	if a.features&wire.FeatureGraceChanges == 0 {
 		change.NeedsRegistration = change.To > change.From && a.SupportsGrace()

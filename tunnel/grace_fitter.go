@@ -21,12 +21,12 @@ type graceFitter struct {
 	longestGrant time.Duration // among all renewals that have counted
 	gaveUp       bool          // it has reported that the node's period is too short
 
-	// These describe the current measurement.
+	// These fields describe the round-trip measurement in progress, which takes the shortest round trip of several lease renewals.
 	renewals  int           // the number of its renewals; 0 between two measurements, when startedAt and roundTrip mean nothing
 	startedAt time.Duration // when its first renewal was answered
 	roundTrip time.Duration // the shortest among its renewals
 
-	// These describe the last measurements that allow a shorter period.
+	// These fields track the latest consecutive round-trip measurements that would allow a shorter grace period.
 	shortOnes    int           // their number in a row
 	slowestShort time.Duration // their longest round trip, or 0
 }
@@ -74,7 +74,8 @@ func (g *graceFitter) decide(roundTrip, now time.Duration) (GraceChange, bool) {
 	return GraceChange{}, false
 }
 
-// needed returns the grace period for a round trip. Two round trips suffice, and the third leaves space for growth.
+// needed returns the grace period for a round trip: the backend's minimum if two round trips fit into it, and otherwise three round trips,
+// rounded up to graceStep. Two suffice, and the third leaves space for growth.
 func (g *graceFitter) needed(roundTrip time.Duration) time.Duration {
 	if 2*roundTrip <= g.least {
 		return g.least

@@ -2,7 +2,7 @@ package tunnel
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// This file declares what a node sends: to a backend's Handler, and to the FarHandler of the backend's node.
+// This file declares the callbacks for what a node sends towards a backend: Handler in the backend, and FarHandler on its owner node.
 
 // Handler handles what a node sends to a backend. [Attachment.Run] calls it from one goroutine, in frame order. Its methods
 // must not block or retain slices.
@@ -19,7 +19,7 @@ type Handler interface {
 	ReminderPinned(room wire.RoomID, epoch wire.Epoch)
 	// AlarmRefused answers Uplink.PinReminder when the cluster cannot keep a reminder.
 	AlarmRefused(room wire.RoomID, epoch wire.Epoch, reason string)
-	// PostAnswered answers Uplink.Post.
+	// PostAnswered is called with the result of a room's attempt to send a post to another room with Uplink.Post.
 	PostAnswered(try PostTry, result wire.PostResult)
 	// GoAway is called when the node asks the backend to reconnect to another node.
 	GoAway()
@@ -30,7 +30,7 @@ type Handler interface {
 // FarHandler handles what a Far receives from the clients' node.
 type FarHandler interface {
 	commonHandler
-	// RoomDrained answers Far.DrainRoom. It follows the room's last message.
+	// RoomDrained is called when the clients' node has sent its last message for a room, as Far.DrainRoom has asked it to.
 	RoomDrained(room wire.RoomID, epoch wire.Epoch)
 }
 

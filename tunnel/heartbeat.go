@@ -18,7 +18,7 @@ type connMux struct {
 	rtt            atomic.Int64 // the round trip of that heartbeat, or 0
 	granter        leaseGranter // inactive at the backend's end, and for a backend without wire.FeatureLease
 
-	// These are constant once Run has begun.
+	// The load callback and the settings for detecting a silent peer are constant once Run has begun.
 	load         func() Load   // supplies the load report for heartbeats; nil at the node's end
 	tick         time.Duration // interval between the checks for silence, which also send the heartbeats
 	idleTimeout  time.Duration // the peer's silence after which the tunnel ends
@@ -124,8 +124,9 @@ func (m *connMux) heartbeatDue(heard bool) bool {
 	if !m.granter.isActive() {
 		return true
 	}
-	// The grants show the backend that the node is alive, so the node adds heartbeats only while its reader is busy, and to
-	// measure the round trip. A node without a lease stays silent, so that the backend tries another node.
+	// For a backend with a lease, send a heartbeat only if nothing was read since the last tick, as when the reader is busy, or once
+	// per Config.Heartbeat to measure the round trip. Otherwise the lease's grants show that the node is alive. A node without a lease of
+	// its own stays silent, so that the backend tries another node.
 	return m.cfg.NodeLease.Held() && (!heard || m.c.age()-time.Duration(m.lastHeartbeat.Load()) >= m.cfg.Heartbeat)
 }
 
@@ -141,7 +142,7 @@ func (m *connMux) IsQuiet() bool {
 // blockedAfter is how long the node's reader must have worked on one read to count as blocked.
 const blockedAfter = time.Second
 
-// IsBlocked implements [Tunnel].
+// IsBlocked implements [Tunnel]. It reports whether the reader has been handling one read for longer than blockedAfter.
 func (m *connMux) IsBlocked() bool {
 	return m.c.handling.Load() && m.c.age()-time.Duration(m.c.lastRead.Load()) > blockedAfter
 }
