@@ -33,7 +33,7 @@ func (c *client) DeliverShared(m *memory.Shared, unreliable bool) {
 	c.deliver(m.Bytes(), m, unreliable)
 }
 
-// deliver queues one message. If m is not nil, payload is m.Bytes() and is queued by reference.
+// deliver queues one message for the client, unless the client is closed. A shared buffer m, if given, holds payload and avoids a copy.
 func (c *client) deliver(payload []byte, m *memory.Shared, unreliable bool) {
 	c.measureSoon()
 	b := c.w.Acquire()
@@ -47,8 +47,8 @@ func (c *client) deliver(payload []byte, m *memory.Shared, unreliable bool) {
 	c.w.Release(b)
 }
 
-// offerUnreliable sends an unreliable message as a datagram, drops it, or returns true if it should go on the stream. queued is the size
-// of the Writer's buffer. The caller holds the Writer's lock.
+// offerUnreliable sends an unreliable message as a datagram if it can. Otherwise it returns true, so that the message goes on the stream,
+// or drops the message if the client lags behind. queued is the size of the Writer's buffer. The caller holds the Writer's lock.
 func (c *client) offerUnreliable(payload []byte, queued int) (usesStream bool) {
 	sent := c.transport.sendDatagram(payload)
 	if sent {
@@ -219,8 +219,8 @@ func (n *native) queueControl(f wire.Frame) {
 	n.c.queue(func(b []byte) []byte { return n.appendControl(b, f) })
 }
 
-// requestRepeat asks the client to resend its messages from next on, and makes the reader expect that number. It does the latter even if
-// the client is closed, because the reader may still have later messages.
+// requestRepeat asks the client to resend its messages, starting at sequence number next, and makes the connection's reader expect that
+// number. The reader expects it even if the client is closed, because the reader may still have later messages.
 func (n *native) requestRepeat(next uint64) {
 	n.repeatFrom.Store(next)
 	n.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})
@@ -239,7 +239,8 @@ func (n *native) reportWait(reason wire.WaitReason) (queued bool) {
 	return true
 }
 
-// appendControl appends a control frame. For a Heartbeat frame, it also fills in the sequence number.
+// appendControl appends a control frame to a write buffer, and updates the sequence numbers that an Ack, Lost or Gap frame changes.
+// It fills in a Heartbeat's sequence number and wait reason, and puts any update of the list of nodes before a GoAway.
 func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 	switch f.Type {
 	case wire.Ack:
