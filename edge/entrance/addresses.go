@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/forwarded"
 )
 
-// proxyWarningInterval is long, because any client can trigger the warning by sending a forwarding header.
+// proxyWarningInterval is the least time between warnings about an untrusted forwarding header. It is long, as any client can send one.
 const proxyWarningInterval = 10 * time.Minute
 
 // AddressConfig has the rules for the addresses of clients.
@@ -39,7 +39,7 @@ func NewAddresses(cfg AddressConfig, log *slog.Logger) *Addresses {
 // IsProxy reports whether addr is trusted to report the addresses of clients.
 func (a *Addresses) IsProxy(addr netip.Addr) bool { return ratelimit.Contains(a.cfg.ProxyFrom, addr) }
 
-// IsExempt reports whether the limits of an address do not apply to addr.
+// IsExempt reports whether addr is free of the per-address limits: it is invalid, or a loopback address while ExemptLoopback is set.
 func (a *Addresses) IsExempt(addr netip.Addr) bool {
 	return !addr.IsValid() || a.cfg.ExemptLoopback && addr.IsLoopback()
 }
@@ -61,8 +61,8 @@ func (a *Addresses) Limit() int { return a.cfg.ConnsPerIP }
 // Len returns the number of addresses and subnets that have a counted connection or request.
 func (a *Addresses) Len() int { return a.places.Len() }
 
-// Client returns the address that a trusted proxy reports in these headers, or else source. If an untrusted peer sends the headers,
-// Client logs a warning. The warning omits their values, because that peer controls them.
+// Client returns a client's address: the one in X-Forwarded-For or Forwarded if source is a trusted proxy, and otherwise source itself.
+// If an untrusted peer sends these headers, Client logs a warning. The warning omits their values, because that peer controls them.
 func (a *Addresses) Client(source netip.Addr, xForwardedFor, forwardedLines []string) netip.Addr {
 	if len(xForwardedFor)+len(forwardedLines) > 0 && !a.IsProxy(source) {
 		a.proxyWarning.Warn("ignoring X-Forwarded-For or Forwarded from a peer outside --proxy-from, so its users share the limits of one address; "+

@@ -144,15 +144,15 @@ func (a *Admitter) authenticate(token []byte) (Claims, error) {
 // TokenCache has a connection's last valid token. The zero value is empty, and it is safe for concurrent use.
 type TokenCache struct{ last atomic.Pointer[validToken] }
 
-// validToken never changes once it is in a TokenCache.
+// validToken is a verified token with its claims, and the time until which they may be reused. It never changes in a TokenCache.
 type validToken struct {
 	token  []byte
 	claims Claims
 	until  time.Time // before claims.Expires
 }
 
-// VerifyCached is like Verify, for a connection that sends a token with each request. It checks the same token again after a second,
-// in case its key was removed.
+// VerifyCached is like Verify, but reuses the cached claims if a connection sends the same token with its next request. After a second it
+// verifies the token again, in case its key was removed.
 func (a *Admitter) VerifyCached(cache *TokenCache, token string) (Claims, error) {
 	now := time.Now()
 	if last := cache.last.Load(); last != nil && now.Before(last.until) && subtle.ConstantTimeCompare([]byte(token), last.token) == 1 {
@@ -233,7 +233,7 @@ type Admission struct {
 	admitter *Admitter // nil only in the zero value
 }
 
-// CheckPolicy refuses an app that the node does not serve. In either case it returns the app's size limit for a message, in bytes.
+// CheckPolicy returns an app's size limit for a message, in bytes, together with a refusal if the node does not serve the app.
 func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal) {
 	allowed, maxMessage := a.Policy(app)
 	if !allowed {
@@ -246,8 +246,8 @@ func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal
 // for all rooms if the app's routes require tokens for a single room.
 func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) { return a.AdmitAt(nil, claims) }
 
-// AdmitAt is like Admit for a client that has come by a route, which may be nil. If one route of an app needs tokens for a single room,
-// that requirement does not extend to the app's other routes.
+// AdmitAt is like Admit for a client that has come by a route of an app's own host, or by none if route is nil. On a route, it refuses a
+// token for all rooms only if that very route requires tokens for a single room, whatever the app's other routes require.
 func (a *Admitter) AdmitAt(route *hostroute.Route, claims Claims) (Admission, *Refusal) {
 	maxMessage, refusal := a.CheckPolicy(claims.App)
 	if refusal != nil {
@@ -289,7 +289,7 @@ func (a *Admission) CheckCreate() *Refusal {
 	return nil
 }
 
-// Join returns the request to enter a room, unless the token is for another room. The entrance then adds the connection's details.
+// Join builds an admitted client's JoinRequest, or refuses a token for another room. The entrance then adds the connection's details.
 func (a *Admission) Join(room Room, from netip.Addr, transport string) (JoinRequest, *Refusal) {
 	if !a.allowsRoom(room.id) {
 		return JoinRequest{}, &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}

@@ -17,7 +17,7 @@ type AppLimits struct {
 	unlisted ratelimit.Places[struct{}]   // whatever is counted here is also counted in perApp
 }
 
-// AppPlaces is the share of AppLimits that one session or request holds. The zero value holds nothing.
+// AppPlaces records what AppLimits.Acquire has counted for one session or request, so that Release can undo it. The zero value is empty.
 type AppPlaces struct{ ofApp, ofUnlisted ratelimit.Place }
 
 // ConsumerOf returns the consumer that a session or a request counts against in all shared budgets.
@@ -26,7 +26,8 @@ func (l *AppLimits) ConsumerOf(q *JoinRequest) ratelimit.Consumer {
 	return ratelimit.AppConsumer(q.App, isListed).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
 }
 
-// Acquire counts a session or a request against its app's limit, and that of all unlisted apps. At a limit, it returns the refusal's text.
+// Acquire counts a session or a request against its app's limit and, for an app that no operator has created, against the joint limit of
+// all such apps. If either limit is reached, it counts nothing and returns the text of the refusal.
 func (l *AppLimits) Acquire(app wire.AppID, consumer ratelimit.Consumer) (places AppPlaces, refusal string) {
 	places.ofApp = l.perApp.Acquire(app, l.PerApp, consumer.Within(ratelimit.App))
 	if !places.ofApp.Taken() {

@@ -22,7 +22,7 @@ func ParseRoom(app wire.AppID, text string) (Room, error) {
 	return Room{id: id, name: text}, nil
 }
 
-// RoomByID returns the room of a caller whose protocol has only IDs.
+// RoomByID returns a Room with the given ID and no name, for a caller whose protocol has only IDs.
 func RoomByID(id wire.RoomID) Room { return Room{id: id} }
 
 // ID returns the room's ID.

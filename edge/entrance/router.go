@@ -16,7 +16,8 @@ type Router interface {
 	// Join adds a client to a room, and may wait for a backend. It may call methods of r.Out before returning. On success
 	// the caller must eventually call Session.Leave.
 	Join(ctx context.Context, r JoinRequest) (Session, *Refusal)
-	// Request is like Join for an HTTP request, which has no Out. On success the caller must eventually call Attempt.Cancel.
+	// Request is like Join for an HTTP request, whose response goes to the Responder instead of an Out. On success the caller must
+	// eventually call Attempt.Cancel.
 	Request(ctx context.Context, r *JoinRequest, to Responder) (Attempt, *Refusal)
 	// Create creates a room and returns its ID.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
@@ -57,7 +58,7 @@ type JoinRequest struct {
 	// Fate is the state machine that decides whether a failed request is repeated, and is set together with Request. The router uses it
 	// until Attempt.Cancel or Session.Leave, or until an upgrade is answered.
 	Fate *delivery.Request
-	// RoomRules is the value of wire.JoinBody.RoomRules. It is read-only.
+	// RoomRules has the rules of the app's routes for the backend, if the token is for one room (see wire.JoinBody). It is read-only.
 	RoomRules []byte
 }
 
@@ -86,18 +87,18 @@ type Session interface {
 	Down(payload []byte) error
 	// Flush writes the messages passed to Down.
 	Flush()
-	// TakeUnflushed is like Flush, but the caller must flush the result unless it is nil. The server calls it once it has handled all
-	// buffered input.
+	// TakeUnflushed returns the connection on which the messages passed to Down are queued, or nil. The caller must flush that connection.
+	// The server calls it instead of Flush once it has handled all buffered input.
 	TakeUnflushed() Flusher
-	// QueueDatagram queues an unreliable message on a best-effort basis, and the caller must flush the result unless it is nil. It must not
-	// block or retain payload. Any goroutine may call it, even during Down or after Leave.
+	// QueueDatagram queues an unreliable message for the backend, and returns the connection that the caller must flush, or nil. It may drop
+	// the message, and must not block or retain payload. Any goroutine may call it, even during Down or after Leave.
 	QueueDatagram(payload []byte) Flusher
-	// Received is called when a native client confirms that it has received the messages up to seq. Like Down, it needs a flush.
+	// Received passes on to the backend a native client's confirmation of the messages up to seq. Like Down, it needs a flush.
 	Received(seq uint64)
-	// RoundTripChanged is called with the first measured round trip of the client, and then with each notable change or
-	// with wire.RoundTripSilent. The calls come one at a time, from any goroutine, and may follow Leave.
+	// RoundTripChanged passes the client's round trip to the backend: the first measurement, and then each notable change or
+	// wire.RoundTripSilent. The calls come one at a time, from any goroutine, and may follow Leave.
 	RoundTripChanged(micros uint32)
-	// AckNow is called when a native client waits for the acknowledgement of message seq.
+	// AckNow asks the backend to acknowledge message seq promptly, because a native client waits for that acknowledgement.
 	AckNow(seq uint64)
 	// RoomID returns the ID of the session's room.
 	RoomID() wire.RoomID
@@ -109,14 +110,15 @@ type Session interface {
 	// PassClose queues the payload of a plain WebSocket client's close frame for the server behind an agent, after the client's
 	// messages. It reports whether the payload was queued, and does not block. Only the client's reader may call it.
 	PassClose(payload []byte) bool
-	// Sweep is called once per ping interval unless the node is busy, from another goroutine. It must not block.
+	// Sweep gets the messages to a quiet client acknowledged, so that the backend can free them. Another goroutine calls it once per ping
+	// interval unless the node is busy. It must not block.
 	Sweep()
 	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended. mayResume
 	// reports whether the client is expected to reconnect.
 	Leave(mayResume bool)
 }
 
-// ErrConnectionLost is returned by Session.Down if a heartbeat to an SDK client fails during a hold.
+// ErrConnectionLost is returned by Session.Down if a heartbeat to an SDK client fails while Down blocks.
 var ErrConnectionLost = errors.New("the client's connection is lost")
 
 // Flusher is a connection with queued messages.
@@ -132,8 +134,8 @@ type Out interface {
 	Deliver(payload []byte, unreliable bool)
 	// DeliverShared is like Deliver but keeps a reference to m instead of a copy.
 	DeliverShared(m *memory.Shared, unreliable bool)
-	// Acked notifies a native client that the backend has handled the client's messages up to seq. Unless it returns true, it
-	// needs no Flush, and the frame leaves with the next message or after a short time.
+	// Acked notifies a native client that the backend has handled the client's messages up to seq. If it returns true, the caller must
+	// call Flush. Otherwise the frame leaves by itself, with the next message or after a short time.
 	Acked(seq uint64) (mustFlush bool)
 	// Lost notifies a native client that its messages in the range [from, to) were lost. It also acknowledges all earlier
 	// messages.
@@ -148,8 +150,8 @@ type Out interface {
 	// RepeatPending reports whether the client has yet to act on a Repeat call. If so, Session.Down may drop its current
 	// message, because the client will resend that message.
 	RepeatPending() bool
-	// Waiting makes the server answer the client's pings and heartbeats until Router.Join or Session.Down returns, and frees the client's
-	// loop or slot. Call it only from those methods, before they block and every second while Down blocks.
+	// Waiting makes the server answer the client's pings and heartbeats until Router.Join or Session.Down returns, and frees the reader's
+	// event loop or overload slot for other clients. Call it only from those methods, before they block and every second while Down blocks.
 	Waiting()
 	// ReportWait queues the reason why the room waits, for a client that has offered wire.FeatureWaiting. It reports whether the
 	// caller must flush.
@@ -201,7 +203,7 @@ type Attempt interface {
 type Responder interface {
 	// Deliver queues a copy of the response's next message.
 	Deliver(message []byte)
-	// Flush passes the queued messages on.
+	// Flush passes the queued messages of the response on towards the HTTP client.
 	Flush()
 	// Acked is called when the backend has read the messages of a streamed body up to seq.
 	Acked(seq uint64)

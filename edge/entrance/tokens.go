@@ -19,7 +19,8 @@ type TokenVerifier struct {
 	CheckKeys func() error // fails while the node may lack a new signing key; never nil
 }
 
-// Verify implements Authenticator.
+// Verify returns the claims of a signed token, or the reason for its rejection. If the token's key is unknown while the node may lack a new
+// key, it returns ErrKeysOutdated.
 func (v TokenVerifier) Verify(token []byte) (Claims, error) {
 	got, err := v.Tokens.Verify(token)
 	if errors.Is(err, auth.RefusedKey) && v.CheckKeys() != nil {
@@ -35,8 +36,8 @@ func (v TokenVerifier) Verify(token []byte) (Claims, error) {
 	return Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server}, nil
 }
 
-// explainRejectedToken adds the next step to an error of [auth.Tokens.Verify]. An unknown key and a wrong signature share
-// one text, so that the text does not reveal which apps exist.
+// explainRejectedToken turns an error of [auth.Tokens.Verify] into a TokenError that tells the client what to do, or else returns it as is.
+// An unknown key and a wrong signature share one text, so that the text does not reveal which apps exist.
 func explainRejectedToken(err error) error {
 	switch {
 	case errors.Is(err, auth.RefusedTime):
