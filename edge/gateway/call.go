@@ -23,7 +23,7 @@ var LongVersion = &Problem{Status: http.StatusBadRequest, Code: "bad_backend_ver
 
 // Sites finds the requests that are meant for rooms.
 type Sites struct {
-	// Route returns the route of an app's own host, or nil for the shared host. It may be nil.
+	// Route returns the route that a request to an app's own host matches, or nil for the shared host. The function itself may be nil.
 	Route func(host, path, query string) *hostroute.Route
 	// Prefix is the escaped path under which a proxy serves the shared host. Requests may have or lack it.
 	Prefix string
@@ -142,7 +142,8 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	return c, p
 }
 
-// takeRoom returns the room's name. On the shared host, it removes the name from the path.
+// takeRoom returns the name of the room that a request is for. On the shared host, it takes the name out of the path after /room/.
+// Elsewhere the name comes from the room's own host name, or from the route's rules.
 func (c *Call) takeRoom() (name string, p *Problem) {
 	if c.Route == nil {
 		rest := c.sites.withoutPrefix(c.path)[len(roomPath):]
@@ -178,8 +179,8 @@ func (c *Call) takeRoom() (name string, p *Problem) {
 	return name, nil
 }
 
-// isPlainPath reports whether all servers would agree on the leading segments of a path. It checks the decoded path, because some servers
-// decode a slash before they resolve "..".
+// isPlainPath reports whether a path has only valid escapes and, unless allowDots is set, no dot segment, so that all servers agree on its
+// leading segments. It checks the decoded path, because some servers decode a slash before they resolve "..".
 func isPlainPath(path string, allowDots bool) bool {
 	if !strings.ContainsAny(path, "%.") {
 		return true

@@ -17,7 +17,7 @@ import (
 // maxHost is the length of the longest host name, with a final dot and a port.
 const maxHost = 253 + len(".:65535")
 
-// These are the responses to a head above the limits.
+// These are the error responses to a request whose URL (414) or headers (431) exceed the size limits.
 var (
 	LongURL   = &Problem{Status: http.StatusRequestURITooLong, Code: "bad_request", Message: "The URL exceeds the limit of 16 KiB."}
 	LargeHead = &Problem{Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The headers exceed the limit of 16 KiB or 100 lines."}
@@ -31,7 +31,7 @@ var (
 	}
 )
 
-// These match the lines of a head in HTTP/1.1 with which a browser asks for a page, and sends cookies.
+// These expressions find two lines in a raw HTTP/1.1 request head: an Accept header that asks for HTML, and the Cookie header.
 var (
 	acceptsPageLine = regexp.MustCompile(`(?im)^Accept:.*text/html`)
 	cookieLine      = regexp.MustCompile(`(?im)^Cookie:.*`)
@@ -74,7 +74,7 @@ func CheckSize(r *http.Request) *Problem {
 	return nil
 }
 
-// checkTarget rejects a host or a target that two servers could read differently.
+// checkTarget returns a 400 response for an invalid method, host or target, which two servers could read differently.
 func checkTarget(r *http.Request, path string) *Problem {
 	switch {
 	case !wire.IsHTTPToken([]byte(r.Method)): // net/http checks that only in HTTP/1.1

@@ -18,7 +18,7 @@ const (
 
 var wildcard = []string{"*"}
 
-// allow permits the pages of origin with their credentials, or all pages without credentials if origin is empty.
+// allow sets the CORS headers that let origin's pages read a response with credentials, or all pages without them if origin is empty.
 func allow(header http.Header, origin string) {
 	if origin == "" {
 		header[allowOrigin] = wildcard
@@ -34,18 +34,18 @@ func IsPreflight(r *http.Request) bool {
 	return r.Method == http.MethodOptions && r.Header["Origin"] != nil && r.Header["Access-Control-Request-Method"] != nil
 }
 
-// AnswersPreflight reports whether a server's response is a real answer to a preflight. Access-Control-Allow-Origin alone does not show
-// that, because many servers add it to every response without handling preflights.
+// AnswersPreflight reports whether a server's response really answers a CORS preflight: it succeeds, and allows an origin and also methods
+// or headers. The origin alone is not enough, because many servers allow one in every response without handling preflights.
 func AnswersPreflight(head *wire.ResponseHead) bool {
 	isSpecific := head.Headers.Get(allowMethods) != nil || head.Headers.Get(allowHeaders) != nil
 	return head.Status < http.StatusMultipleChoices && head.Headers.Get(allowOrigin) != nil && isSpecific
 }
 
-// HasCookies reports whether a cookie can identify the caller to the backend, by itself or through a proxy's login.
+// HasCookies reports whether a cookie can identify the caller to the backend: on an app's own host, or through a trusted proxy's login.
 func (s Site) HasCookies(from Peer) bool { return s.Route != nil || from.ViaProxy }
 
-// AllowPreflight sets the headers of the node's own answer to the preflight r. Even if it allows credentials, the page can read the
-// later response only if that response allows credentials too.
+// AllowPreflight sets the headers of the node's own answer to a CORS preflight, which allow the method and headers that it asks for.
+// Even if the answer allows credentials, the page can read the later response only if that response allows credentials too.
 func AllowPreflight(header http.Header, r *http.Request, credentials bool) {
 	header.Set("Access-Control-Max-Age", "600")
 	header.Set("Vary", "Access-Control-Request-Method, Access-Control-Request-Headers")

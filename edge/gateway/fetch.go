@@ -42,7 +42,7 @@ func ResponseToFetch(head *wire.ResponseHead, body []byte) []byte {
 	return append(whole.Append(nil), body...)
 }
 
-// ResponseToFetch encodes p as the response for the backend that sent the fetch.
+// ResponseToFetch encodes the Problem as an HTTP response for the backend whose room has sent a fetch.
 func (p *Problem) ResponseToFetch() []byte {
 	header := http.Header{}
 	body := p.Encode(header, "")

@@ -24,14 +24,14 @@ func (v visit) opensFrame() bool {
 	return v.Method == http.MethodGet && v.navigates() && isFrame && v.Header["Sec-Purpose"] == nil
 }
 
-// comesFrom reports whether a page from one of the origins started the navigation. A page can hide its Referer, but cannot forge it.
+// comesFrom reports whether the request's Referer is a page of one of the given origins. A page can hide its Referer, but cannot forge it.
 func (v visit) comesFrom(origins []string) bool {
 	referer := v.Header.Get("Referer")
 	return slices.ContainsFunc(origins, func(origin string) bool { return strings.HasPrefix(referer, origin+"/") })
 }
 
-// redirectPolicy returns the Referrer-Policy of a redirect. A frame's next request must still have the parent page as its Referer, but a
-// room must not be able to pass that Referer on to a request for another room.
+// redirectPolicy returns the Referrer-Policy of a redirect: "origin" if a frame's next request must keep the parent page as Referer, and
+// otherwise "no-referrer", so that a room cannot pass that Referer on to a request for another room.
 func redirectPolicy(keepsParent bool) string {
 	if keepsParent {
 		return "origin"
@@ -39,8 +39,8 @@ func redirectPolicy(keepsParent bool) string {
 	return "no-referrer"
 }
 
-// framingPolicy returns the node's Content-Security-Policy for a response. The policy restates the server's X-Frame-Options, because
-// browsers ignore that header if any policy has frame-ancestors.
+// framingPolicy returns the Content-Security-Policy that lets only the host's own pages and the given origins show a response in a frame.
+// The policy restates a stricter X-Frame-Options of the server, because browsers ignore that header if any policy has frame-ancestors.
 func framingPolicy(header http.Header, origins []string) string {
 	const ownPages = "frame-ancestors 'self'"
 

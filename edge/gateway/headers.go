@@ -15,7 +15,7 @@ import (
 // consoleCookie is the name of the console's login cookie. Browsers send it to every port of the console's host.
 const consoleCookie = "trunkline_console"
 
-// nameBuffer holds a folded header name. It is longer than every name that this file compares with.
+// nameBuffer holds a header name that fold has normalized. It is longer than every name that this file compares with.
 type nameBuffer [40]byte
 
 // fold returns a header's name in lower case, with hyphens for all punctuation, because CGI and its successors conflate such names.
@@ -73,7 +73,8 @@ func (c *Call) AppendTrailers(dst wire.Headers) wire.Headers {
 	return c.appendFromClient(dst, c.request.Trailer, false)
 }
 
-// appendFromClient appends the fields that a client may set. If byProxy is true, it also appends those that a trusted proxy may set.
+// appendFromClient appends those of a request's headers or trailers that the backend may see, without the node's logins. It includes
+// X-Forwarded headers only if byProxy is true, which means that a trusted proxy has sent the request.
 func (c *Call) appendFromClient(dst wire.Headers, fields http.Header, byProxy bool) wire.Headers {
 	var buffer nameBuffer
 	for name, values := range fields {
@@ -81,7 +82,8 @@ func (c *Call) appendFromClient(dst wire.Headers, fields http.Header, byProxy bo
 		if c.isWithheld(folded) || isInConnection(fields, name) {
 			continue
 		}
-		// A proxy overwrites its client's header only if that has the usual spelling, so any other spelling may be forged.
+		// Drop an X-Forwarded header unless a trusted proxy has sent it in the usual spelling. A proxy overwrites its client's header only in
+		// that spelling, so any other may be forged.
 		if bytes.HasPrefix(folded, []byte("x-forwarded-")) && !(byProxy && strings.EqualFold(name[:len(folded)], string(folded))) {
 			continue
 		}
@@ -113,7 +115,8 @@ func (c *Call) isWithheld(folded []byte) bool {
 	return bytes.HasPrefix(folded, []byte("trunkline-")) || isOfConnection(folded)
 }
 
-// isAmbiguous reports whether the backend could find another value in a header than the node does.
+// isAmbiguous reports whether the backend could find another value in a header than the node does, because the header is repeated, has a
+// look-alike spelling, or is named in Connection.
 func isAmbiguous(header http.Header, name string) bool {
 	var wanted, buffer nameBuffer
 	folded := wanted.fold(name)
@@ -185,7 +188,7 @@ func isConsoleCookie(pair string) bool {
 	return strings.TrimSpace(name) == consoleCookie
 }
 
-// HasIdempotencyKey reports whether the backend gets a key by which it can find a duplicate of r.
+// HasIdempotencyKey reports whether a request has an Idempotency-Key header that reaches the backend, which can then detect a duplicate.
 func HasIdempotencyKey(r *http.Request) bool {
 	return r.Header.Get("Idempotency-Key") != "" && !isInConnection(r.Header, "Idempotency-Key")
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 )
 
-// host returns the Host that the backend gets. Servers build links from it, so it is trusted only if it leads to the app or the
-// cluster. local is the node's address on the client's connection.
+// host returns the Host header that the backend gets, and whether it is trusted. Servers build links from it, so it is trusted only if it
+// leads to the app or the cluster. local is the node's address on the client's connection.
 func (c *Call) host(local netip.Addr) (host string, trusted bool) {
 	host = c.request.Host
 	name := hostroute.HostOf(host)

@@ -11,7 +11,8 @@ import (
 // This file isolates the responses of a room's host from other rooms. Browsers treat the hosts of all rooms as one site, and a room's
 // server may run its user's code.
 
-// confineField returns the value that a room's host may send for a header or a trailer. ok is false if the field must be dropped.
+// confineField removes from a response header or trailer of a room's host whatever could affect other rooms, such as a cookie's Domain.
+// It returns the remaining value. ok is false if the whole field must be dropped.
 func confineField(folded []byte, value string) (_ string, ok bool) {
 	switch string(folded) {
 	case "set-cookie":
@@ -50,9 +51,11 @@ func withoutClearingCookies(types string) string {
 	return strings.Join(kept, ", ")
 }
 
-// isolate adds the node's headers to a final response of a room's host.
+// isolate sets the headers that protect a final response of a room's host: they limit which pages may frame it, keep it out of shared
+// caches, and hide it from other origins if the login has come from the cookie.
 func (c *Call) isolate(header http.Header, status uint16) {
-	// A header in a 304 response replaces the cached header, so sending only the node's value would erase the server's value.
+	// Add to a 304 response only the headers that it already has. They replace the cached ones, so the node's value alone would erase the
+	// server's value.
 	mayAdd := func(name string) bool { return status != http.StatusNotModified || header[name] != nil }
 	if mayAdd("Content-Security-Policy") {
 		header.Add("Content-Security-Policy", framingPolicy(header, c.Route.FrameAncestors)) // browsers enforce each policy by itself
@@ -74,7 +77,7 @@ func (c *Call) isolate(header http.Header, status uint16) {
 	}
 }
 
-// fieldNames matches the argument with which private and no-cache apply only to some headers.
+// fieldNames matches a quoted list of header names in Cache-Control, as in private="Set-Cookie", which limits a directive to those headers.
 var fieldNames = regexp.MustCompile(`="[^"]*[^"\d][^"]*"`)
 
 // privately rewrites a Cache-Control value so that only the browser may store the response.

@@ -165,9 +165,9 @@ func (l *LoginURL) Exchange(lifetime time.Duration) *Problem {
 	return &Problem{Status: http.StatusSeeOther, Code: "logged_in", Message: "You are logged in.", Header: header}
 }
 
-// cookies returns the values of Set-Cookie. In a frame on another site, a browser accepts only the partitioned cookie, and sends it only
-// under that site. Elsewhere it accepts both cookies, so they never differ. The ordinary cookie comes last, so that it replaces the
-// partitioned one in a browser that does not support partitions.
+// cookies returns the Set-Cookie values of a login: the ordinary cookie, preceded by a partitioned copy if isPartitioned is set. In a frame
+// on another site, a browser accepts only the partitioned cookie, and sends it only under that site. Elsewhere it accepts both cookies, so
+// they never differ. The ordinary cookie comes last, so that it replaces the other in a browser that does not support partitions.
 func (l *LoginURL) cookies(lifetime time.Duration) []string {
 	ordinary := http.Cookie{
 		Name: loginCookie, Value: l.token, Path: "/", MaxAge: max(1, int(lifetime/time.Second)), Secure: true, HttpOnly: true,

@@ -16,7 +16,7 @@ import (
 // UnknownLength is the length of a response body that is still being produced.
 const UnknownLength = -1
 
-// changesOrigin reports whether a response header has an effect on the responses of other paths.
+// changesOrigin reports whether a response header, such as Set-Cookie or Alt-Svc, affects the whole origin and not only this response.
 func changesOrigin(folded []byte) bool {
 	switch string(folded) {
 	case "set-cookie", "set-cookie2", "set-login", "service-worker-allowed", "clear-site-data", "strict-transport-security", "alt-svc",
@@ -27,7 +27,8 @@ func changesOrigin(folded []byte) bool {
 	return false
 }
 
-// CopyFields adds the headers or trailers that the client may see to dst, except those of the framing. The lines must be valid.
+// CopyFields copies to dst those of a backend's response headers or trailers that the client may see, except those that describe the
+// body's framing. The header lines must be valid.
 func (s Site) CopyFields(dst http.Header, lines wire.Headers) { s.filter(lines, dst.Add) }
 
 // AppendFields is like CopyFields, but keeps the spelling of the names, on which some WebSocket libraries depend.
@@ -67,7 +68,8 @@ func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 	}
 }
 
-// SetResponseHeaders is like CopyFields for a final response, and adds the node's own headers.
+// SetResponseHeaders copies the headers of a backend's final response that the client may see, and adds the node's own headers for CORS
+// and isolation. If the request had its token in the URL, a redirect to the same site gets that token too.
 func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 	c.CopyFields(dst, head.Headers)
 	if head.Status == http.StatusUpgradeRequired && c.request.ProtoMajor == 1 {
@@ -124,7 +126,8 @@ func (c *Call) withToken(location string, status uint16) string {
 	return target + separator + "token=" + c.Token + location[len(target):]
 }
 
-// staysOnSite reports whether every client resolves reference to a URL at which the node checks and removes the token.
+// staysOnSite reports whether every client resolves a redirect's location to a URL of the same host at which the node checks and removes
+// the token.
 func (c *Call) staysOnSite(reference string) bool {
 	reference, _, _ = strings.Cut(strings.TrimLeft(reference, " "), "?")
 	u, err := url.Parse(reference)
@@ -145,7 +148,7 @@ func (c *Call) staysOnSite(reference string) bool {
 	return c.Route != nil || isPlainPath(path, false) && strings.HasPrefix(c.sites.withoutPrefix(path), roomPath)
 }
 
-// LengthOf returns the length that a backend has announced, or UnknownLength if it has announced none, an invalid one or several.
+// LengthOf returns the Content-Length in a backend's response headers, or UnknownLength if they have none, an invalid one or several.
 func LengthOf(lines wire.Headers) int64 {
 	length := int64(UnknownLength)
 	for name, value := range lines.All() {

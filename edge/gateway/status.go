@@ -22,7 +22,7 @@ type Problem struct {
 	asText bool // the body is only the message
 }
 
-// ForCaller returns p as plain text if a person has opened a room's host in a browser.
+// ForCaller returns a plain-text copy of a Problem if a person has opened a room's host in a browser, and otherwise the Problem itself.
 func (c *Call) ForCaller(p *Problem) *Problem {
 	if !c.isRoomHost() || !strings.Contains(c.request.Header.Get("Accept"), "text/html") {
 		return p
@@ -32,8 +32,8 @@ func (c *Call) ForCaller(p *Problem) *Problem {
 	return &plain
 }
 
-// Encode sets the headers of the response, and returns its body. origin is the request's Origin, or empty. Any page may read the
-// response, because a cross-origin request never gets a Problem that depends on a cookie.
+// Encode sets the response headers for a Problem, and returns its body as JSON or plain text. origin is the request's Origin, or empty.
+// The CORS headers let any page read the response, because a cross-origin request never gets a Problem that depends on a cookie.
 func (p Problem) Encode(header http.Header, origin string) (body []byte) {
 	p.Message = cmp.Or(p.Message, http.StatusText(p.Status)+".")
 	body, _ = json.Marshal(p) // strings cannot fail
@@ -59,12 +59,12 @@ func BadRequest(message string) *Problem {
 	return &Problem{Status: http.StatusBadRequest, Code: "bad_request", Message: message}
 }
 
-// TooLarge returns the response to a body above a limit. setting says where that limit comes from.
+// TooLarge returns the 413 response to a request body above a limit. Its message names the limit, and the setting that it comes from.
 func TooLarge(limit int64, setting string) *Problem {
 	return ProblemOf(wire.CodeTooBig, fmt.Sprintf("The request body exceeds the limit of %d bytes (%s).", limit, setting))
 }
 
-// Unauthorized returns the response to a missing or invalid token.
+// Unauthorized returns the 401 response to a missing or invalid token.
 func Unauthorized(message string) *Problem {
 	return &Problem{Status: http.StatusUnauthorized, Code: "invalid_token", Message: message, Header: http.Header{"Www-Authenticate": {"Bearer"}}}
 }
@@ -74,17 +74,17 @@ func Forbidden(message string) *Problem {
 	return &Problem{Status: http.StatusForbidden, Code: "forbidden", Message: message}
 }
 
-// TooMany returns the response to a client that has reached a limit of its own.
+// TooMany returns the 429 response, with Retry-After, to a client that has reached a limit of its own.
 func TooMany(message string) *Problem {
 	return &Problem{Status: http.StatusTooManyRequests, Code: "too_many_requests", Message: message, Header: retrySoon}
 }
 
-// Unavailable returns the response to a request that no handler has seen, and that may succeed later.
+// Unavailable returns the 503 response, with Retry-After, to a request that no handler has seen, and that may succeed later.
 func Unavailable(code, message string) *Problem {
 	return &Problem{Status: http.StatusServiceUnavailable, Code: code, Message: message, Header: retrySoon}
 }
 
-// ProblemOf returns the response to a request whose last attempt has ended with a close code, and without a response from the backend.
+// ProblemOf maps a close code to an HTTP error (502 by default), for a request whose last attempt has ended without a backend's response.
 func ProblemOf(code wire.Code, reason string) *Problem {
 	p := &Problem{Status: http.StatusBadGateway, Code: "bad_gateway", Message: cmp.Or(reason, code.Reason())}
 	switch code {
@@ -115,7 +115,8 @@ func ProblemOf(code wire.Code, reason string) *Problem {
 	return p
 }
 
-// AfterHandler adapts p for a request that may have taken effect. The statuses 503 and 429 promise that it has not, so they become 502.
+// AfterHandler returns the Problem for a request that may have taken effect. The statuses 503 and 429 promise that it has not, so they
+// become 502. Any other Problem is returned unchanged.
 func (p *Problem) AfterHandler() *Problem {
 	if p.Status != http.StatusServiceUnavailable && p.Status != http.StatusTooManyRequests {
 		return p

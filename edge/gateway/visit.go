@@ -14,8 +14,9 @@ type visit struct {
 	secure bool // the node knows that the client uses TLS
 }
 
-// followsLink reports whether a token in the URL should be exchanged for the login cookie. A page that loads the URL as an image or from a
-// script must not silently replace the user's login. A client without Sec-Fetch headers may be an old browser, unless it sends an Origin.
+// followsLink reports whether a browser opens the URL in a tab, so that a token in it should be exchanged for the login cookie. A page that
+// loads the URL as an image or from a script must not silently replace the user's login. A GET with neither Sec-Fetch headers nor an Origin
+// also counts, because it may come from an old browser.
 func (v visit) followsLink() bool {
 	if v.Method != http.MethodGet || IsUpgrade(v.Request) {
 		return false
