@@ -54,8 +54,8 @@ func HeadEnd(b []byte, from int) int {
 	}
 }
 
-// ParseUpgrade fills in r from a complete head, and reports whether the head is well-formed and asks for a WebSocket. It tolerates
-// what old WebSocket libraries send.
+// ParseUpgrade parses a complete HTTP request head into the Request, and reports whether the head is well-formed and asks for a WebSocket.
+// It tolerates what old WebSocket libraries send.
 func (r *Request) ParseUpgrade(b []byte) (isUpgrade bool) {
 	*r = Request{}
 	line, b := nextLine(b)
@@ -147,7 +147,7 @@ func nextLine(b []byte) (line, rest []byte) {
 	return bytes.TrimSuffix(line, []byte("\r")), rest
 }
 
-// trim removes spaces and tabs. It keeps other kinds of white space, because a proxy would not ignore them either.
+// trim removes spaces and tabs from both ends of b. It keeps other kinds of white space, because a proxy would not ignore them either.
 func trim(b []byte) []byte {
 	for len(b) > 0 && (b[0] == ' ' || b[0] == '\t') {
 		b = b[1:]

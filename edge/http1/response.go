@@ -17,7 +17,7 @@ func AppendSwitch(dst []byte, key string) []byte {
 	return append(base64.StdEncoding.AppendEncode(dst, sum[:]), "\r\n"...)
 }
 
-// AppendRefusal appends a whole response, after which the connection closes.
+// AppendRefusal appends a whole HTTP/1.1 response with the given status, headers and body, which announces that the connection closes.
 func AppendRefusal(dst []byte, status int, header http.Header, body []byte) []byte {
 	if header["Date"] == nil {
 		header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
