@@ -45,7 +45,7 @@ type Node struct {
 	Router *Router
 	Log    *testenv.Buffer
 
-	// Set by Start.
+	// Start sets these fields: the server's two addresses, and the means to stop it and to wait for it.
 	HTTP, TCP net.Addr
 	Stop      context.CancelFunc
 	Stopped   chan error // gets a result from each of the server's three goroutines
@@ -71,7 +71,7 @@ func (n *Node) Loops() *loop.Group {
 	return loops
 }
 
-// Policy serves every app, with messages of up to 1 MiB.
+// Policy is an entrance.AppPolicy for tests that allows every app, with messages of up to 1 MiB.
 func Policy(app wire.AppID) (allowed bool, maxMessage int) { return !app.IsZero(), 1 << 20 }
 
 // EchoBody answers an ordinary request with its body.
@@ -176,7 +176,7 @@ func (c *RawHTTP) Response(method string) *http.Response {
 	return response
 }
 
-// Expect reads a whole response, whose body must contain text.
+// Expect reads a whole response, and fails the test unless it has the given status and its body contains text.
 func (c *RawHTTP) Expect(status int, text string) *http.Response {
 	c.T.Helper()
 	response := c.Response("GET")
@@ -195,7 +195,7 @@ func (c *RawHTTP) ExpectEnd() {
 	}
 }
 
-// Request sends an ordinary request on c, and returns the body of the response.
+// Request sends POST /status with extra headers on a connection, and returns the response's body. The connection must stay reusable.
 func (n *Node) Request(c net.Conn, headers ...string) string {
 	n.T.Helper()
 	_, _ = fmt.Fprintf(c, "POST /status HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n%s\r\n{}", strings.Join(headers, ""))

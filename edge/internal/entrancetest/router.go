@@ -107,7 +107,8 @@ func (s *Session) Leave(bool) {
 	}
 }
 
-// Router accepts all clients unless Refusal is set. Tests must set the hooks before the first client connects.
+// Router is a fake entrance.Router that accepts all clients, or refuses them with Refusal if that is set. Tests must set the hooks before
+// the first client connects.
 type Router struct {
 	Sessions   chan *Session
 	Refusal    *entrance.Refusal
@@ -211,7 +212,7 @@ func (f *Router) Request(ctx context.Context, r *entrance.JoinRequest, to entran
 	return attempt{s.(*Session)}, nil
 }
 
-// NewAttempt returns an attempt without sending its Session to f.Sessions.
+// NewAttempt returns a fake attempt for a request. Unlike Request, it does not report the attempt to the test on Router.Sessions.
 func (f *Router) NewAttempt(r *entrance.JoinRequest, to entrance.Responder) entrance.Attempt {
 	return attempt{&Session{Join: *r, Out: responderOut{to: to}, rt: f, Gone: make(chan struct{})}}
 }

@@ -32,7 +32,7 @@ type Config struct {
 	FollowAfter time.Duration
 	// AcceptWait is how long the node waits for a native backend to accept a new room.
 	AcceptWait time.Duration
-	// TentativeTTL is how long a tentative row stays in the table after the room's last session ends.
+	// TentativeTTL is how long a row that no backend has confirmed stays in the table after the room's last session ends.
 	TentativeTTL time.Duration
 	// DeniedTTL is how long the node rejects joins to a room after the backend has reported that the room does not exist.
 	DeniedTTL time.Duration

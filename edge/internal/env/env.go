@@ -92,7 +92,8 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
 
-// Permit returns this node's right to pass the frames of an app. Code that passes frames checks a permit instead of e.Lease.
+// Permit returns this node's right to pass the frames of an app, which holds while the node has its lease or the app serves without a
+// quorum. Code that passes frames checks a permit instead of e.Lease.
 func (e *Env) Permit(app wire.AppID) lease.Permit {
 	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.ServesWithoutQuorum(app) }}
 }
@@ -127,7 +128,7 @@ func (e *Env) CallWithRecover(f func()) {
 	f()
 }
 
-// MayLog reports whether the caller may write a log line, so that untrusted peers cannot flood the log.
+// MayLog reports whether the rate limit allows another log line of this kind and key, so that untrusted peers cannot flood the log.
 func (e *Env) MayLog(kind, key string) bool { return e.logged.Allow(kind, key) }
 
 // LiveBackend returns the table entry of a backend, and reports whether the backend exists and is not gone.
@@ -136,7 +137,7 @@ func (e *Env) LiveBackend(id wire.BackendID) (placement.Backend, bool) {
 	return entry, ok && !entry.Gone
 }
 
-// TakesTunnel reports whether the node takes new tunnels.
+// TakesTunnel reports whether the node accepts new tunnels, which it does unless it is draining or its Gate refuses them.
 func (e *Env) TakesTunnel() bool { return !e.Draining.Load() && e.Gate.TakesTunnel() }
 
 // Gate turns clients and backends away from a node that has dropped out of its cluster. Its methods must not block.
@@ -144,9 +145,9 @@ type Gate interface {
 	// TakesClient reports whether the node takes a client. ownerNode is the owner node of the client's room, or 0 if this
 	// node cannot pass the room's messages.
 	TakesClient(ownerNode wire.LeaseID) bool
-	// TakesTunnel reports whether the node takes a registration.
+	// TakesTunnel reports whether the node lets a backend register a new tunnel.
 	TakesTunnel() bool
-	// HearsLeader reports whether a registration is likely to commit at once.
+	// HearsLeader reports whether the node is in contact with a leader, so that a backend's registration is likely to commit at once.
 	HearsLeader() bool
 }
 

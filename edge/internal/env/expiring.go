@@ -23,7 +23,7 @@ type Expiring[K comparable, V any] struct {
 	perApp  ratelimit.Quota[wire.AppID] // counts the entries of each app, if apps share the map
 }
 
-// ShareBy gives each app a [ratelimit.Share] of the map. It must be called before the map is used.
+// ShareBy limits the entries of each app to a [ratelimit.Share] of the map. appOf returns a key's app. Call it before the map is used.
 func (e *Expiring[K, V]) ShareBy(env *Env, appOf func(K) wire.AppID) {
 	e.env = env
 	e.appOf = appOf

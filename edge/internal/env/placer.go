@@ -33,7 +33,7 @@ type Placer interface {
 	SetHomes(ctx context.Context, changes []placement.SetHome) error
 	// RequireVersion records that a client requires the version of the room's backend.
 	RequireVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
-	// ReserveVersion keeps a room's version across its release, for players who wait until the given time.
+	// ReserveVersion makes a room keep its backend version after its release, until the given time, for the players who wait for it.
 	ReserveVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, until time.Time) error
 	// ReleaseAttached is like Release, but fails if the room's backend has reattached since generation gen.
 	ReleaseAttached(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen) error

@@ -31,7 +31,8 @@ func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ..
 	}
 }
 
-// CountFailedProposal counts err in Stats.ProposalsFailed, unless a healthy cluster has such errors too. It reports whether it did.
+// CountFailedProposal counts a proposal's error in Stats.ProposalsFailed, and returns true. It counts nothing and returns false if the
+// router has stopped, or if a healthy cluster has such errors too.
 func (e *Env) CountFailedProposal(err error) bool {
 	if e.Stopped() || isOrdinary(err) {
 		return false

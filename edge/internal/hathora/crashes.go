@@ -62,8 +62,8 @@ func (c *crashLog) RoomsEnd(id wire.AppID) bool {
 	return app.Settings.RoomsEndWithBackend || crashes >= maxCrashes
 }
 
-// rulesOut reports whether an unknown room would probably crash the app's backend again. A backend that has loaded a room
-// is judged only by the crashes of this room.
+// rulesOut reports whether a room that the backend may not have would probably crash it: either the room was removed for recent crashes,
+// or the app has had maxCrashes of them. The app's count does not apply to a backend that has already loaded a room.
 func (c *crashLog) rulesOut(key room.Key, hasLoaded bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *crashLog) rulesOut(key room.Key, hasLoaded bool) bool {
 	return appKeepsCrashing || roomWasRemoved
 }
 
-// add counts a crash, and returns the app's count.
+// add counts a crash of one of the app's backends, and returns the number of the app's recent crashes.
 func (c *crashLog) add(app wire.AppID) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +83,7 @@ func (c *crashLog) add(app wire.AppID) int {
 	return crashes
 }
 
-// noteLoaded records that the app's backends can load rooms.
+// noteLoaded resets the app's count of crashes to zero, because one of its backends has loaded a room.
 func (c *crashLog) noteLoaded(app wire.AppID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +93,7 @@ func (c *crashLog) noteLoaded(app wire.AppID) {
 	}
 }
 
-// forget lets the app's next backend try all rooms again.
+// forget deletes the app's count of crashes, so that its next backend is offered all rooms again.
 func (c *crashLog) forget(app wire.AppID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -62,11 +62,11 @@ func New(e *env.Env, rooms *room.Registry, leaves *owner.Leaves, peers Peers) *P
 	return p
 }
 
-// Traits implements owner.Protocol.
+// Traits implements owner.Protocol. It gives legacy backends Config.LegacyGrace as the time to reconnect before they lose their rooms.
 func (p *Protocol) Traits() owner.Traits { return owner.Traits{Grace: p.env.Config.LegacyGrace} }
 
-// RefusesTakeover implements owner.Protocol. Two processes may share a name, so a tunnel is replaced only if it fails a probe.
-// The refusal is delayed with exponential backoff, because the SDKs reconnect forever.
+// RefusesTakeover reports whether a new tunnel is refused because the existing tunnel of the same name still answers a probe. Two
+// processes may share a name. It sleeps with exponential backoff before a refusal, because the SDKs reconnect forever.
 func (p *Protocol) RefusesTakeover(ctx context.Context, process owner.Process, isAlive func() bool) bool {
 	alive := isAlive()
 	if !alive {

@@ -66,8 +66,8 @@ type notices struct {
 	early  atomic.Int64                    // number of notices that wait for their backend to appear in the table
 }
 
-// SendSynced tells a backend's owner node that this node has reopened its sessions after the backend reconnected. While the
-// flow to that node is being replaced it does nothing, because the router calls it again afterwards.
+// SendSynced tells a legacy backend's owner node that this node has reopened its sessions after the backend reconnected. While the
+// flow to that node is being replaced it sends nothing, because the router calls SendSynced again afterwards.
 func (n *notices) SendSynced(entry *placement.Backend) {
 	if entry.Native || entry.Gen == 1 || !n.peers.IsPeer(entry.Node) {
 		return
@@ -94,7 +94,8 @@ func (n *notices) Relay(entry *placement.Backend, sessions []tunnel.Session) {
 	}
 }
 
-// HandleNotice handles a notice from a peer without blocking.
+// HandleNotice handles a peer's notice without blocking. It records that the peer has reopened its sessions, or queues leave
+// notifications for the users that the notice lists. It counts and drops a malformed notice.
 func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
 	if to, ok := decodeSynced(notice); ok {
 		n.synced.Add(syncKey{from, to}, struct{}{}, 2*syncTimeout)
@@ -124,8 +125,8 @@ func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
 	})
 }
 
-// importLeaves records the ended sessions that a peer reported. It returns false if the backend is not in this node's table
-// yet.
+// importLeaves queues leave notifications to a legacy backend for the ended sessions that a peer has reported. It returns false if the
+// backend is not in this node's table yet.
 func (n *notices) importLeaves(id wire.BackendID, sessions []tunnel.Session) bool {
 	entry, known := n.env.Table.Backend(id)
 	if known && !entry.Native {

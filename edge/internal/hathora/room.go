@@ -18,7 +18,7 @@ import (
 // backends stay silent until a client sends a message.
 const loadTimeout = time.Second
 
-// isolationTimeout is how long a room waits for its turn to load alone, after a backend has died while loading it.
+// isolationTimeout is how long a room waits for its turn to load alone, after a backend has died while loading it. Then it loads anyway.
 const isolationTimeout = 3 * time.Second
 
 // roomLoad tracks a room that the backend is loading. The room's lock guards all fields.
@@ -37,7 +37,8 @@ func (l *roomLoad) finish() {
 	}
 }
 
-// roomDriver implements owner.RoomDriver. The room's lock guards load and unknown.
+// roomDriver implements owner.RoomDriver for one room on a legacy backend. It announces the first user alone, and the others once the
+// room has loaded. The room's lock guards load and unknown.
 type roomDriver struct {
 	// These fields are constant.
 	d        *driver

@@ -16,7 +16,7 @@ const (
 	maxSenders = 100_000
 	// senderTTL is how long the node remembers a client after its last session has ended.
 	senderTTL = time.Minute
-	// whileConnected is the time to live of a client with a session. It exceeds the duration of any session.
+	// whileConnected is how long the node remembers a client that still has a session. It exceeds the duration of any session.
 	whileConnected = 10 * 365 * 24 * time.Hour
 )
 
@@ -34,14 +34,15 @@ type sender struct {
 	sessions  int    // the number of sessions that have not been released
 }
 
-// filter implements owner.Filter for one session of a sender. Its own fields are constant.
+// filter implements owner.Filter for one session: it detects the resent messages that the backend already has. Its own fields are constant.
 type filter struct {
 	*sender
 	key senderKey
 	all *senders
 }
 
-// NewFilter implements owner.Protocol. It links the session to the earlier sessions of its client.
+// NewFilter returns the filter that detects a session's duplicate messages. A resumed session continues from the last message that its
+// client's earlier sessions have forwarded, and any other starts afresh.
 func (p *Protocol) NewFilter(backend wire.BackendID, s *tunnel.Session) owner.Filter {
 	f := &filter{key: senderKey{s.Room, s.User, s.Client}, all: &p.backend(backend).senders}
 	f.sender = f.all.Take(f.key)
@@ -53,7 +54,8 @@ func (p *Protocol) NewFilter(backend wire.BackendID, s *tunnel.Session) owner.Fi
 	return f
 }
 
-// Release ends one session of the sender. After the last session, the node remembers the sender for senderTTL.
+// Release records that one of a client's sessions has ended. After the last, the node remembers the client's last forwarded message for
+// senderTTL.
 func (f *filter) Release() {
 	f.sessions--
 	if current, _ := f.all.Get(f.key); current == f.sender && f.sessions == 0 {

@@ -15,11 +15,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// greetingPause separates the greeting from the next frame. The server SDK 0.5.0 crashes if both arrive in one TCP segment.
+// greetingPause is the sleep after the node's greeting to a new tunnel. The server SDK 0.5.0 crashes if the greeting and the next frame
+// arrive in one TCP segment.
 const greetingPause = 50 * time.Millisecond
 
-// driver implements owner.Driver. It tracks the rooms that the backend of one tunnel has: it has created them, or sent a
-// message for them.
+// driver implements owner.Driver for the tunnel of one legacy backend. It tracks which rooms the backend is known to have, because the
+// backend has created them or sent a message for them.
 type driver struct {
 	// These fields are constant.
 	tunnel  *owner.Tunnel
@@ -43,13 +44,14 @@ type driver struct {
 	loading     map[*roomDriver]struct{} // the rooms whose load is not nil
 }
 
-// An unknownFrame records a frame sent for a room that is not in driver.known.
+// An unknownFrame records the room and time of a frame that was sent for a room that the backend may not have, and so may crash on.
 type unknownFrame struct {
 	room wire.RoomID
 	sent time.Time
 }
 
-// Drive implements owner.Protocol.
+// Drive returns the driver for a legacy backend's new tunnel. If the backend has come from another node, the tunnel's leave notifications
+// are held back until the peers have reopened their sessions.
 func (p *Protocol) Drive(t *owner.Tunnel, process owner.Process, moved bool) owner.Driver {
 	p.duplicates.Take(process)
 	d := &driver{
@@ -140,7 +142,7 @@ func (d *driver) addKnown(id wire.RoomID) {
 	d.known[id] = struct{}{}
 }
 
-// swapLastUnknown records the latest frame for an unknown room, and returns the previous record.
+// swapLastUnknown records the latest frame that was sent for a room that the backend may not have, and returns the previous record.
 func (d *driver) swapLastUnknown(f unknownFrame) unknownFrame {
 	d.mu.Lock()
 	defer d.mu.Unlock()

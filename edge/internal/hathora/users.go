@@ -58,7 +58,8 @@ func (u *users) Forget(p owner.Process, s *tunnel.Session) {
 	u.sessions.Release(userKey{p, s.Room, s.User})
 }
 
-// importLeave queues a notification that another node has relayed, unless the user still has a session.
+// importLeave queues the notification that a user has left a room, which another node has relayed. It drops the notification if the user
+// still has a session in that room.
 func (u *users) importLeave(p owner.Process, s *tunnel.Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
