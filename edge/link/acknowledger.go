@@ -14,8 +14,8 @@ type acknowledger struct {
 	timer    *time.Timer   // runs from the first byte beyond sent; never nil after init
 }
 
-// init prepares the acknowledger. The timer calls onDue when a byte has been unacknowledged for delay. The call may be spurious, because
-// an acknowledgement may have been sent in the meantime.
+// init sets up the acknowledger's timer, which calls onDue when a received byte has been unacknowledged for delay. The call may be
+// spurious, because an acknowledgement may have been sent in the meantime.
 func (a *acknowledger) init(delay time.Duration, onDue func()) {
 	a.delay = delay
 	a.timer = time.AfterFunc(time.Hour, onDue)

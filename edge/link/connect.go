@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// errAbandoned is a failure that is not counted as a failed dial. Either an extra lane has stopped dialing, because it has ended or its
-// main lane has lost its connection, or a connection has ended without delivering a record.
+// errAbandoned is a failure to connect that is not counted as a failed dial. Either an extra stream of a link has stopped dialing, because
+// it has ended or the main stream has lost its connection, or a connection has ended without delivering a record.
 var errAbandoned = errors.New("dial abandoned")
 
 // dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. The backoff
@@ -54,7 +54,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 	}
 }
 
-// replaceConn resumes a stalled link's main lane on the new connection nc, after it has dropped the link's silent connections.
+// replaceConn resumes a stalled link's main stream on a newly dialed connection, after closing the link's silent connections.
 func (s *stream) replaceConn(ctx context.Context, nc net.Conn) error {
 	s.link.dropSilentConnections()
 	err := s.dial(ctx, func(context.Context, wire.LeaseID) (net.Conn, error) { return nc, nil })
@@ -93,8 +93,8 @@ func (s *stream) connect(ctx context.Context) error {
 	return err
 }
 
-// awaitMainLane returns the main lane's connection once it has one, so that only one stream searches for a path to the peer. The result
-// is nil if the stream or ctx ends first.
+// awaitMainLane waits until the link's main stream has a connection, and returns it. Extra streams wait here, so that only one stream
+// searches for a network path to the peer. The result is nil if the waiting stream or ctx ends first.
 func (s *stream) awaitMainLane(ctx context.Context) *connection {
 	main := s.link.s
 	for {
@@ -112,7 +112,7 @@ func (s *stream) awaitMainLane(ctx context.Context) *connection {
 	}
 }
 
-// dialBeside waits until an extra lane may dial, and connects it on the same network path as the main lane's connection.
+// dialBeside waits for its turn among the dials to the peer, and connects an extra stream on the same network path as the main stream.
 func (s *stream) dialBeside(ctx context.Context, main *connection) error {
 	entered := s.counts.laneDials.enter(ctx, s.links.dialLimit())
 	if !entered {
@@ -229,9 +229,9 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	return nil
 }
 
-// findOrCreateStream returns the stream with the ID in h, and reports whether the stream is new. A new stream replaces the
-// link's previous stream. The result is nil if h tries to resume an unknown stream or add a lane to an unknown or full
-// link, and after shutdown.
+// findOrCreateStream returns the stream that an incoming hello names, creating it if necessary, and reports whether it is new. A new stream
+// replaces the link's previous stream. The result is nil if the hello tries to resume an unknown stream or to add an extra stream to an
+// unknown or full link, and after shutdown.
 //
 // A new stream's reader starts immediately, because the first handshake may fail and a retry reuses the stream.
 func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {

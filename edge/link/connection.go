@@ -26,8 +26,8 @@ type connection struct {
 	dropped       chan struct{} // closed when the stream drops the connection
 }
 
-// takeData appends as much of data to buf as fits, and consumes those bytes. data is the buffered part of the current record. If buf is
-// nil, takeData uses a pooled buffer.
+// takeData moves the buffered bytes of the current data record from the connection to the end of buf, as many as fit, and returns buf and
+// their number. If buf is nil, takeData uses a pooled buffer.
 func (c *connection) takeData(buf, data []byte) (_ []byte, n int) {
 	if buf == nil {
 		buf = memory.TakeBuffer(itemBufferSize)
@@ -54,7 +54,7 @@ type connState struct {
 // everConnected reports whether the stream has ever had a connection. If so, its next hello asks the peer to resume it.
 func (cs *connState) everConnected() bool { return !cs.upSince.IsZero() }
 
-// install makes c the current connection. The caller signals changed once it has released the lock.
+// install makes c the stream's current connection, and notes the time. The caller broadcasts connState.changed after releasing the lock.
 func (cs *connState) install(c *connection) {
 	cs.current = c
 	cs.upSince = time.Now()

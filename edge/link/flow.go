@@ -25,7 +25,7 @@ var (
 // MaxNotice is the size limit of a notice, in bytes.
 const MaxNotice = 1 << 10
 
-// Receiver handles the events of a flow. The readers of a link take turns to call its receivers, so the methods must not block.
+// Receiver handles the events of a flow. A link's reader goroutines call its receivers one at a time, so the methods must not block.
 type Receiver interface {
 	// Receive handles a batch of complete frames. It must not retain the slice. Returning an error closes the flow.
 	Receive(batch []byte) error
@@ -49,7 +49,7 @@ type Flow struct {
 	id      uint32         // unique within the link
 	backend wire.BackendID // constant, like link and id
 
-	// The lock of the link's lanes guards these fields.
+	// These fields keep the flow's frames in order across the link's streams. link.lanes.mu guards them.
 	strands map[uint32]*strand // by number; only the strands that have sent while the link was spreading
 	floor   uint64             // the offset on the main lane that the flow's next frames must follow
 
@@ -96,7 +96,7 @@ func (f *Flow) Close() {
 	f.sendClosed(closedDone)
 }
 
-// Item kinds.
+// These are the kinds of item, which is the unit that a link sends on its streams. The package comment gives their formats.
 const (
 	itemOpen byte = iota + 1
 	itemFrames
@@ -108,7 +108,7 @@ const (
 	itemRetire
 )
 
-// Close reasons, sent as the payload of an itemClosed.
+// These are the reasons for closing a flow, which the peer gets as the payload of an itemClosed.
 const (
 	closedDone byte = iota
 	closedRefused
@@ -126,7 +126,7 @@ const (
 	pauseThreshold = 64 << 10 // backlog at which senders must pause, in bytes
 )
 
-// link multiplexes flows on one or more streams. Only the node that dialed them may open flows.
+// link multiplexes the flows between two nodes on one or more streams. Only the node that dialed the streams may open flows.
 type link struct {
 	s            *stream     // the main lane
 	knowsLanes   bool        // both ends know extra lanes and quiet links; constant once the link is registered
@@ -197,7 +197,7 @@ func (l *link) remove(f *Flow) bool {
 	return true
 }
 
-// sendItem sends an item about the flow, in order with all its frames.
+// sendItem sends the peer a control item about the flow, such as its opening or closing, in order with all the flow's frames.
 func (f *Flow) sendItem(kind byte, body []byte) error {
 	ls := &f.link.lanes
 	defer f.link.s.itemQueued()

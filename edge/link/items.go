@@ -11,10 +11,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file parses the bytes of a link's streams into items, keeps their order across lanes, and passes them to the flows' receivers.
-// Each function with a stream s runs on the reader of s.
+// This file parses the bytes of a link's streams into items, keeps their order across the streams, and passes them to the flows' receivers.
+// A function that takes a stream runs on that stream's reader goroutine.
 
-// progress tells the readers of a link's other lanes how many bytes of one lane have been handled. It is safe for concurrent use.
+// progress counts the handled bytes of one stream, so that the readers of the link's other streams can wait for a position in it. It is
+// safe for concurrent use.
 type progress struct {
 	bytes   atomic.Uint64 // always at the end of an item; only the lane's reader raises it
 	changed chans.Signal  // signaled after each call of add
@@ -25,7 +26,8 @@ func (p *progress) add(n int) {
 	p.changed.Broadcast()
 }
 
-// readLoop dispatches items to flows until the stream ends. The reader of the main lane then ends the flows.
+// readLoop passes a stream's items to their flows until the stream ends. The end of the main stream then ends all flows of the link, and
+// the end of an extra stream that is in use makes later sends fail.
 func (l *link) readLoop(s *stream) {
 	err := l.readItems(s)
 	switch {
@@ -61,7 +63,8 @@ func (l *link) readItems(s *stream) (err error) {
 	}
 }
 
-// handleInOrder handles the complete items in b and returns their total size. At each itemAfter, it waits for the lane that is named.
+// handleInOrder handles the complete items in a stream's buffer, and returns their total size. At each itemAfter, it waits until another
+// stream has been handled up to the position in that item. A malformed item ends the link.
 func (l *link) handleInOrder(s *stream, b []byte) (used int, err error) {
 	for {
 		n, after, err := l.handleItems(s, b[used:])
@@ -84,8 +87,8 @@ func (l *link) handleInOrder(s *stream, b []byte) (used int, err error) {
 	}
 }
 
-// await blocks until another lane's reader has handled position p, and returns false if s ends first. Lanes cannot deadlock, because
-// the peer queued the bytes before p earlier than the item that refers to p.
+// await blocks a stream's reader until another stream of the link has been handled up to position p. It returns false if the waiting stream
+// ends first. Readers cannot deadlock, because the peer queued the bytes before p earlier than the item that refers to p.
 func (l *link) await(s *stream, p position) bool {
 	other := l.findLane(p.lane)
 	if other == nil {
@@ -107,11 +110,11 @@ func (l *link) await(s *stream, p position) bool {
 	return true
 }
 
-// isEnding reports whether the link has ended or the node shuts down. A closed lane may then have left items undelivered.
+// isEnding reports whether the link has ended or the node shuts down. A closed stream of the link may then have left items undelivered.
 func (l *link) isEnding() bool { return l.s.links.ctx.Err() != nil || l.s.endError() != nil }
 
-// handleItems handles the complete items in b and returns their total size. It stops after an itemAfter, and returns the position in
-// that item. It converts a panic to an error.
+// handleItems dispatches the complete items in a stream's buffer, and returns their total size. It stops after an itemAfter, and returns
+// the position in another stream for which the caller must wait. It converts a panic to an error.
 func (l *link) handleItems(s *stream, b []byte) (used int, after position, err error) {
 	l.handling.take()
 	defer l.handling.release()
@@ -152,7 +155,8 @@ func parseItemHeader(b []byte) (kind byte, n int, err error) {
 	return 0, 0, fmt.Errorf("%w: invalid item header (kind %d, length %d)", errProtocol, kind, n)
 }
 
-// mayReceive reports whether the peer may send an item of the given kind on s. That depends on the lane, and on which end has dialed.
+// mayReceive reports whether the peer may send an item of the given kind on a stream. That depends on whether the stream is the link's main
+// one, and on which end has dialed.
 func mayReceive(s *stream, kind byte) bool {
 	switch {
 	case kind == itemFrames:
@@ -214,7 +218,7 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 		return
 	}
 
-	// The batch was malformed or the receiver failed, which ends only this flow.
+	// The batch was malformed or the receiver failed, so close only this flow, and tell the peer and the receiver.
 	removed := l.remove(f)
 	if !removed {
 		return

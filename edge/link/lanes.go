@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// This file chooses the lane for each frame, and keeps the order of a strand that changes its lane.
+// This file chooses the lane for each frame, which is one of a link's parallel streams. It also keeps the frames of a room (a strand) in
+// order when they move to another lane.
 
 // laneID identifies a stream within its link. The dialer chooses it at random.
 type laneID uint64
@@ -15,17 +16,17 @@ type laneID uint64
 // mainLane is the stream with which a link begins. It carries all items that concern a whole flow.
 const mainLane laneID = 0
 
-// lane is a stream on which this end may send frames.
+// lane is one of a link's parallel streams on which this end may send frames, with the load of the rooms that use it.
 type lane struct {
 	s       *stream
 	load    int    // total weight of its active strands
 	awaited uint64 // the offset on the main lane that its next frames are known to follow
 }
 
-// lanes spreads a link's outgoing frames over its streams, and keeps each strand in order. Each end does so for its own direction.
+// lanes spreads a link's outgoing frames over its streams, and keeps each room's frames in order. Each end does so for its own direction.
 type lanes struct {
 	link *link
-	// several is set while frames are spread over more than one lane.
+	// several is set while the link spreads its frames over more than one connected stream.
 	several atomic.Bool
 
 	mu        sync.Mutex    // guards the fields below, and all lanes and strands
@@ -39,7 +40,8 @@ type lanes struct {
 	pool      pool          // decides the length of list
 }
 
-// queueFrames queues complete frames that fit in one item. It adds the streams that need a flush to touched.
+// queueFrames queues complete frames that fit in one item: on the main stream, or, while the link spreads its frames, on the stream chosen
+// for each room. In that case it adds the streams that need a flush to touched.
 func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []*stream) (_ []*stream, err error) {
 	if !ls.spreading {
 		return touched, ls.link.s.queueFrames(f.id, frames, unreliable)
@@ -65,7 +67,8 @@ func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []
 	return touched, err
 }
 
-// queueOnStrand queues a strand's frames on the lane to. It first queues markers for the positions on other lanes that they must follow.
+// queueOnStrand queues the frames of one room on the chosen stream. It first queues markers that make the peer wait for what these frames
+// must follow on other streams: the room's earlier frames, and the items for the whole flow.
 func (ls *lanes) queueOnStrand(f *Flow, st *strand, to *lane, frames []byte, unreliable bool) error {
 	if floor := max(f.floor, ls.floor); floor > to.awaited {
 		to.s.queueAfter(position{mainLane, floor})
@@ -77,7 +80,7 @@ func (ls *lanes) queueOnStrand(f *Flow, st *strand, to *lane, frames []byte, unr
 	return err
 }
 
-// queueInOrder queues an item on the main lane. The peer handles it after all earlier frames of f, and before all later ones.
+// queueInOrder queues an item on the link's main stream. The peer handles it after all earlier frames of the flow, and before later ones.
 func (ls *lanes) queueInOrder(f *Flow, kind byte, body []byte) error {
 	ls.gather(f)
 	err := ls.link.s.queueItem(kind, f.id, body)
@@ -85,8 +88,8 @@ func (ls *lanes) queueInOrder(f *Flow, kind byte, body []byte) error {
 	return err
 }
 
-// gather makes the peer handle the main lane's next items only after the frames that f has sent on other lanes. The caller must then
-// raise f.floor or ls.floor, so that later frames on those lanes wait for the main lane.
+// gather queues markers on the main stream, which make the peer handle that stream's next items only after a flow's frames on the other
+// streams. The caller must then raise Flow.floor or lanes.floor, so that later frames on those streams wait for the main stream.
 func (ls *lanes) gather(f *Flow) {
 	ends := map[laneID]uint64{}
 	for _, st := range f.strands {
@@ -98,7 +101,8 @@ func (ls *lanes) gather(f *Flow) {
 	}
 }
 
-// use returns the flow's strand with the given number, which it activates if necessary, and counts a write of n bytes for it.
+// use counts a write of n bytes for a strand, which is usually one room of a flow, and returns the strand. It assigns the strand a stream
+// if it has none, and raises its weight if its traffic has grown.
 func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	st := f.strands[number]
 	if st == nil {
@@ -118,7 +122,8 @@ func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	return st
 }
 
-// raiseWeight marks an active strand as busy or heavy, and asks for the lane that it then needs. Only lanes.review lowers a weight.
+// raiseWeight marks a room's strand as busy or heavy, and asks for the additional stream that it then needs. For a heavy strand it also
+// moves other rooms off its stream. Only lanes.review lowers a weight.
 func (ls *lanes) raiseWeight(st *strand, weight int) {
 	if st.weight == quietWeight {
 		ls.pool.busy++
@@ -130,8 +135,8 @@ func (ls *lanes) raiseWeight(st *strand, weight int) {
 	ls.demandChanged()
 }
 
-// activate assigns the least used lane to a strand. A strand with unacknowledged frames keeps its former lane instead, because the new
-// lane would have to wait for those frames.
+// activate assigns the link's least used stream to a room's strand that starts to send. A strand with unacknowledged frames keeps its
+// former stream instead, because the new one would have to wait for those frames.
 func (ls *lanes) activate(st *strand) {
 	to := ls.leastUsed()
 	for _, former := range ls.list {
@@ -146,7 +151,7 @@ func (ls *lanes) activate(st *strand) {
 	ls.demandChanged()
 }
 
-// leastUsed returns the connected lane with the lowest load, or else the main lane. It prefers older lanes.
+// leastUsed returns the link's connected stream with the lowest load, or the main stream if none is connected. It prefers older streams.
 func (ls *lanes) leastUsed() *lane {
 	best := ls.list[0]
 	for _, l := range ls.list[1:] {
@@ -157,8 +162,8 @@ func (ls *lanes) leastUsed() *lane {
 	return best
 }
 
-// balance moves strands to the least used lane where they would share it with less load. Light strands move first, so that a heavy one
-// can stay. A strand does not leave a disconnected lane, because the new lane would have to wait for the disconnected one.
+// balance moves rooms to the link's least used stream if they would share it with less load. Light rooms move first, so that a heavy one
+// can stay. A room does not leave a disconnected stream, because the new stream would have to wait for the disconnected one.
 func (ls *lanes) balance() {
 	best := ls.leastUsed()
 	for _, weight := range [...]int{quietWeight, busyWeight, heavyWeight} {
@@ -171,7 +176,8 @@ func (ls *lanes) balance() {
 	}
 }
 
-// setSpreading starts or stops the use of extra lanes. The peer handles all frames queued before the change ahead of any later one.
+// setSpreading starts or stops the spreading of frames over the link's extra streams, and clears each room's choice of a stream. The peer
+// handles all frames queued before the change ahead of any later one.
 func (ls *lanes) setSpreading(on bool) {
 	if on == ls.spreading {
 		return
@@ -192,7 +198,8 @@ func (ls *lanes) setSpreading(on bool) {
 	ls.lanesChanged()
 }
 
-// lanesChanged adapts the strands and the link's backlog to the lanes that are connected.
+// lanesChanged redistributes the rooms over the link's streams after these have changed, records whether several streams are in use, and
+// wakes the writer so that paused flows can resume.
 func (ls *lanes) lanesChanged() {
 	ls.balance()
 	ls.fillStripes()

@@ -26,18 +26,18 @@ const (
 type Config struct {
 	// Links is how many links this node opens to each other node, at most 255.
 	Links int
-	// Ring is the maximum number of unacknowledged bytes per stream. A stream that exceeds Ring ends its link with
-	// ErrOverflow. It must fit the largest record.
+	// Ring is the maximum number of unacknowledged bytes per stream, and must be at least the size of the largest record. A stream that
+	// exceeds it ends its link with ErrOverflow.
 	Ring int
 	// AckDelay is the longest time that a link waits before it acknowledges input.
 	AckDelay time.Duration
 	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout, at least twice as long.
 	Heartbeat, Silence time.Duration
-	// Quiet replaces Heartbeat while a link has no flows. Pings may be up to twice that far apart, which a relay must tolerate.
+	// Quiet is the ping interval of a link without flows. Pings may be up to twice that far apart, which a relay must tolerate.
 	Quiet time.Duration
-	// LongLine is the round trip from which a link spreads its rooms over several lanes.
+	// LongLine is the round-trip time from which a link spreads its rooms over several parallel connections.
 	LongLine time.Duration
-	// Review is the interval at which a link on a long line checks which lanes it needs.
+	// Review is the interval at which a link with a long round trip checks how many parallel connections it needs.
 	Review time.Duration
 	// Redial and MaxRedial are the initial and maximum reconnect backoff.
 	Redial, MaxRedial time.Duration
@@ -61,7 +61,7 @@ type Deps struct {
 	// Dial connects to the link port of another node and verifies the node's identity. A layered connection, such as a
 	// *tls.Conn, should wrap a pipe.Conn.
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
-	// DialBeside, if set, replaces Dial for extra lanes. It uses the same network path as main, the connection of the link's main lane.
+	// DialBeside, if set, replaces Dial for a link's extra connections. It dials on the same network path as the link's main connection.
 	DialBeside func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Accept returns the Receiver for a peer's new flow, or nil to reject the flow. It runs on the link's reader and must
 	// not block.
@@ -69,13 +69,14 @@ type Deps struct {
 	// OnNotice, if set, handles a notice that a peer sent with Links.Notify. It runs on the link's reader goroutine, in
 	// order with the frames, and must not retain body.
 	OnNotice func(from wire.LeaseID, body []byte)
-	// KnowsLanes, if set, reports whether a peer accepts extra lanes and quiet links. A node of release 0.4.0 does not.
+	// KnowsLanes, if set, reports whether a peer accepts extra connections per link, and rarer pings on a link without flows. A node of
+	// release 0.4.0 does not.
 	KnowsLanes func(peer wire.LeaseID) bool
 	// SharesRegion, if set, reports whether a peer is in this node's region.
 	SharesRegion func(peer wire.LeaseID) bool
 	// OnStale, if set, is called for each unreliable frame that a link drops. It must not block.
 	OnStale func()
-	// Memory is the budget for the rings. A link that it evicts ends with ErrOverflow. A nil budget is unlimited.
+	// Memory is the budget for the buffers of unacknowledged bytes. A link that it evicts ends with ErrOverflow. A nil budget is unlimited.
 	Memory *memory.Budget
 	// Log, if set, records errors and broken connections.
 	Log *slog.Logger
@@ -184,7 +185,7 @@ func (l *Links) OpenAhead(to wire.LeaseID, backend wire.BackendID) {
 	l.outgoingStream(to, l.linkIndex(backend))
 }
 
-// findLane returns a stream of the link, or nil for an extra lane that has ended.
+// findLane returns the link's stream with the given ID, or nil for an extra stream that has ended.
 func (l *link) findLane(id laneID) *stream {
 	if id == mainLane {
 		return l.s

@@ -7,10 +7,11 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
-// scarceAllowance is the most that a link leaves unacknowledged while half of the memory budget is in use.
+// scarceAllowance is how many bytes a link may leave unacknowledged before senders pause, while half of the memory budget is in use.
 const scarceAllowance = 1 << 20
 
-// ringMemory counts the rings of one link against the node's budget, and says when its senders must pause. It is safe for concurrent use.
+// ringMemory counts one link's buffers of unacknowledged bytes against the node's memory budget, and says when the link's senders must
+// pause. It is safe for concurrent use.
 type ringMemory struct {
 	budget    *memory.Budget            // nil means unlimited; constant after open, like account and ample
 	account   *memory.StandaloneAccount // charged with the sum of sender.charged
@@ -19,7 +20,8 @@ type ringMemory struct {
 	unacked   atomic.Int64              // sum over the lanes
 }
 
-// open prepares m. The budget calls evict if it must end the link.
+// open opens the link's account in the memory budget, and allows half of a ring's size in unacknowledged bytes. The budget calls evict if
+// it must end the link.
 func (m *ringMemory) open(budget *memory.Budget, ring int, evict func()) {
 	m.budget = budget
 	m.account = budget.Account(evict)
@@ -30,7 +32,7 @@ func (m *ringMemory) open(budget *memory.Budget, ring int, evict func()) {
 
 func (m *ringMemory) close() { _ = m.account.Close() }
 
-// excess returns by how much the unacknowledged bytes exceed the allowance.
+// excess returns by how much the link's unacknowledged bytes exceed the number that it may have without pausing a sender.
 func (m *ringMemory) excess() int { return int(m.unacked.Load() - m.allowance.Load()) }
 
 // review lowers the limit on the link's unacknowledged bytes to scarceAllowance while half of the budget is in use, and otherwise

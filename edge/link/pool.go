@@ -9,18 +9,18 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
-// This file opens and retires the extra lanes of a link. Only the dialer does so, and the accepting end tells it how many lanes it needs.
+// This file opens and closes a link's extra streams (lanes). Only the dialer does so, and the accepting end tells it how many it needs.
 
 const (
-	// spareLanes is the number of unused lanes that a busy link keeps open, so that the next room or download finds an empty one.
+	// spareLanes is the number of unused streams that a busy link keeps open, so that the next room or download finds an empty one.
 	spareLanes = 2
-	// surplusReviews is the number of reviews for which a link keeps lanes that it does not need.
+	// surplusReviews is the number of periodic checks (Config.Review) for which a link keeps streams that it does not need.
 	surplusReviews = 15
-	// maxUnsent limits the unsent bytes in the kernel on a long line. They are outside the memory budget.
+	// maxUnsent limits the unsent bytes in the kernel for a connection with a long round trip. They are outside the memory budget.
 	maxUnsent = 128 << 10
 )
 
-// pool holds the counts that decide how many lanes a link has. lanes.mu guards it.
+// pool holds the counts that decide how many parallel streams a link has. lanes.mu guards it.
 type pool struct {
 	busy      int         // the active strands that are busy or heavy
 	stripes   int         // the additional lanes that strands want for striping
@@ -31,13 +31,14 @@ type pool struct {
 
 func (ls *lanes) limit() int { return ls.link.s.links.laneLimit() }
 
-// strandLanes returns the number of lanes that the active strands need, without their stripes. Quiet strands share lanes.
+// strandLanes returns the number of streams that the link's active rooms need: one for each busy room, and one for every busyWeight quiet
+// ones. It omits the further streams over which a heavy room is striped.
 func (ls *lanes) strandLanes() int {
 	quiet := len(ls.active) - ls.pool.busy
 	return ls.pool.busy + (quiet+busyWeight-1)/busyWeight
 }
 
-// ownDemand returns the number of lanes that this end needs for its direction.
+// ownDemand returns the number of streams that this end of the link needs for sending, including spare ones, from 1 to the link's limit.
 func (ls *lanes) ownDemand() int {
 	n := ls.strandLanes() + ls.pool.stripes
 	if ls.pool.busy > 0 {
@@ -53,7 +54,8 @@ func (ls *lanes) needed() int {
 	return max(ls.ownDemand(), min(ls.pool.demand, ls.limit()))
 }
 
-// demandChanged opens the missing lanes in the background, or asks the dialer for them.
+// demandChanged starts to dial the streams that the link lacks or, at the accepting end, tells the dialer how many it needs. It also
+// schedules the next review.
 func (ls *lanes) demandChanged() {
 	main := ls.link.s
 	if main.outgoing {
@@ -72,7 +74,7 @@ func (ls *lanes) demandChanged() {
 	}
 }
 
-// open starts to dial another lane. The lane's ID has the same prefix as the main lane's, from which the peer identifies the link.
+// open starts to dial another stream for the link. Its ID has the same prefix as the main stream's, by which the peer finds the link.
 func (ls *lanes) open() {
 	main := ls.link.s
 	id := main.id
@@ -95,7 +97,8 @@ func (ls *lanes) log(message string) {
 	main.links.deps.Log.Info(message, "peer", uint64(main.peer), "link", main.number, "rtt", ls.roundTrip.Round(time.Millisecond))
 }
 
-// review runs periodically. It deactivates idle strands, divides the lanes anew, and retires those that have been unneeded for a while.
+// review runs periodically. It takes idle rooms off the link's streams, redistributes the other rooms, and closes the extra streams that
+// have been unneeded for a while.
 func (ls *lanes) review() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -145,7 +148,8 @@ func (ls *lanes) retireSurplus() {
 	}
 }
 
-// retire stops sending on an extra lane, and tells the peer so. The dialer closes the lane when the peer has done the same.
+// retire stops sending on an extra stream, moves its rooms to other streams, and tells the peer. The dialer closes the stream when the
+// peer has done the same.
 func (ls *lanes) retire(s *stream) {
 	ls.list = slices.DeleteFunc(ls.list, func(l *lane) bool { return l.s == s })
 	for _, st := range ls.active {
@@ -159,7 +163,8 @@ func (ls *lanes) retire(s *stream) {
 	s.wakeWriter()
 }
 
-// handleRetire handles the peer's last item on an extra lane.
+// handleRetire handles the peer's announcement that it sends no more on an extra stream. The accepting end then stops using the stream
+// too, and the dialer closes it.
 func (ls *lanes) handleRetire(s *stream) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -178,17 +183,18 @@ func (ls *lanes) handleDemand(n int) {
 	ls.demandChanged()
 }
 
-// refuseFrames makes later frames fail with err.
+// refuseFrames makes later attempts to spread frames over the link's streams fail with err, after one of those streams has ended.
 func (ls *lanes) refuseFrames(err error) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	ls.err = err
 }
 
-// connected starts to use a stream that has just got a connection. Only the dialer knows roundTrip, which it measures in the handshake.
+// connected starts to use a stream that has just got a connection, and redistributes the link's rooms. The dialer also updates the link's
+// round trip with the one that it has measured in the handshake.
 //
-// Within a region, a slow handshake means a busy machine, which the handshakes of more lanes would overwhelm. So within a region, only
-// noticeLongLine may classify the line as long.
+// Within a region, a slow handshake means a busy machine, which the handshakes of more streams would overwhelm. So within a region, only
+// noticeLongLine may classify the round trip as long.
 func (ls *lanes) connected(s *stream, roundTrip time.Duration) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -205,14 +211,15 @@ func (ls *lanes) connected(s *stream, roundTrip time.Duration) {
 	ls.lanesChanged()
 }
 
-// lowerRoundTrip adopts a sample that is much shorter than the recorded round trip, which a busy machine may have inflated.
+// lowerRoundTrip replaces the link's recorded round trip with a sample below three quarters of it. A busy machine may have inflated it.
 func (ls *lanes) lowerRoundTrip(sample time.Duration) {
 	if sample > 0 && sample < ls.roundTrip*3/4 {
 		ls.setRoundTrip(sample)
 	}
 }
 
-// noticeLongLine detects that the round trip of a short line has become long without a reconnect.
+// noticeLongLine raises the link's recorded round trip if even its fastest recent acknowledgement took Config.LongLine. The link thus
+// starts to use extra streams when its round trip has become long without a reconnect.
 func (ls *lanes) noticeLongLine() {
 	main := ls.link.s
 	ls.mu.Lock()
@@ -235,8 +242,8 @@ func (ls *lanes) handleRoundTrip(roundTrip time.Duration) {
 	ls.setRoundTrip(roundTrip)
 }
 
-// setRoundTrip records the round trip, and starts or stops the use of extra lanes accordingly. The dialer sends the value to the peer,
-// unless extra lanes are used neither before nor after the change.
+// setRoundTrip records the link's round trip, and spreads frames over extra streams only while it is long. The dialer sends the value to
+// the peer, unless extra streams are used neither before nor after the change.
 func (ls *lanes) setRoundTrip(roundTrip time.Duration) {
 	main := ls.link.s
 	ls.roundTrip = roundTrip
@@ -258,7 +265,8 @@ func (ls *lanes) limitUnsent(s *stream) {
 	}
 }
 
-// stopSpreading makes the main lane wait for the frames on all other lanes, so that the link's end cannot overtake them.
+// stopSpreading sends all later frames on the main stream, behind the frames on the other streams, so that the link's end cannot overtake
+// any frame.
 func (ls *lanes) stopSpreading() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

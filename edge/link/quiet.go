@@ -19,7 +19,7 @@ type readDeadline struct {
 	silence atomic.Int64 // the timeout in force, or 0 before the first read; written under mu
 }
 
-// extend restarts the timeout. To save work, it does nothing if it set the same timeout less than slack ago.
+// extend restarts a connection's read timeout. To save work, it does nothing if it set the same timeout less than slack ago.
 func (d *readDeadline) extend(nc net.Conn, slack time.Duration, silence func() time.Duration) {
 	now := time.Now()
 	if now.Sub(d.extended) < slack && d.silence.Load() == int64(silence()) {
@@ -31,7 +31,7 @@ func (d *readDeadline) extend(nc net.Conn, slack time.Duration, silence func() t
 	d.setLocked(nc, silence())
 }
 
-// shorten restarts the timeout if a shorter one applies by now.
+// shorten restarts a connection's read timeout with the duration that applies now, but only if that is shorter than the one in force.
 func (d *readDeadline) shorten(nc net.Conn, silence func() time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,8 +58,8 @@ func (s *stream) heartbeatInterval() time.Duration {
 
 func (c *Config) quietSilence() time.Duration { return 3 * c.Quiet }
 
-// silence returns the stream's read timeout. The longer timeout of a link without flows applies only while all bytes are acknowledged,
-// because the peer must acknowledge a notice soon.
+// silence returns the stream's read timeout: Config.Silence, or three times Config.Quiet for a link without flows. The longer timeout
+// applies only while all bytes are acknowledged, because the peer must acknowledge a notice soon.
 func (s *stream) silence() time.Duration {
 	if s.isQuiet() && s.out.unacked.Load() == 0 {
 		return s.links.cfg.quietSilence()
@@ -67,7 +67,7 @@ func (s *stream) silence() time.Duration {
 	return s.links.cfg.Silence
 }
 
-// itemQueued wakes the writer for a new item. The item may have ended the link's quiet state, so it also shortens the read timeout.
+// itemQueued wakes the stream's writer for a new item. It also shortens the read timeout, in case the longer one of an idle link applied.
 func (s *stream) itemQueued() {
 	s.wakeWriter()
 	if c := s.currentConn(); c != nil {

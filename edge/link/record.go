@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Record kinds.
+// These are the kinds of record on a link's connection: data, an acknowledgement, a ping, and the end of the stream.
 const (
 	kindData byte = iota + 1
 	kindAck
@@ -25,7 +25,7 @@ const (
 	maxRecord        = 256 << 10 // largest payload of a data record
 )
 
-// Flags of a hello.
+// These are the flags in the hello with which the dialer opens a link's connection.
 const (
 	flagFresh      = 1 << iota // the stream has never connected
 	flagKnowsLanes             // both ends know extra lanes and quiet links
@@ -42,7 +42,7 @@ const (
 var errProtocol = errors.New("protocol violation")
 
 // streamID identifies a stream. The dialer chooses it at random. The streams of one link share the first linkIDSize
-// bytes, and the rest is the laneID of an extra lane.
+// bytes, and the rest is the laneID that tells the link's extra streams apart.
 type streamID [16]byte
 
 const linkIDSize = 8

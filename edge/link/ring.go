@@ -41,7 +41,7 @@ const (
 
 func (r *ring) len() int { return int(r.end - r.acked) }
 
-// write appends p. The caller enforces the size limit.
+// write appends bytes to the ring, which grows as needed, and now and then starts a latency sample. The caller enforces the size limit.
 func (r *ring) write(p []byte) {
 	if len(p) == 0 {
 		return
@@ -82,8 +82,8 @@ func (r *ring) forgetSamples() {
 	r.fastestSince = time.Now()
 }
 
-// takeFastest returns the shortest latency sample and resets the samples. It returns 0 until they are numerous and old enough that a
-// short period of load cannot have inflated them all.
+// takeFastest returns the shortest sampled time from a write to its acknowledgement, and resets the samples. It returns 0 until it has
+// eight samples and 30 seconds have passed, so that a short period of load cannot have inflated them all.
 func (r *ring) takeFastest() time.Duration {
 	if r.samples < 8 || time.Since(r.fastestSince) < 30*time.Second {
 		return 0

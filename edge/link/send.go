@@ -33,7 +33,8 @@ func (f *Flow) Send(batch []byte) error {
 	return err
 }
 
-// queue splits a batch into items and copies them to the rings. If the link spreads its frames, queue adds the lanes to touched.
+// queue splits a batch of frames into items, and copies them to the send buffers of the link's streams. If the link spreads its frames
+// over several streams, queue adds those that it has used to touched, for the caller to flush.
 func (f *Flow) queue(batch []byte, touched []*stream) (_ []*stream, err error) {
 	ls := &f.link.lanes
 	ls.mu.Lock()
@@ -81,7 +82,7 @@ func measureLeadingFrames(batch []byte) (n, frames int, unreliable bool) {
 	return n, frames, unreliable
 }
 
-// frameSize returns the size of the first of some frames that measureLeadingFrames has checked.
+// frameSize returns the size of the first frame in a buffer, with its length prefix. measureLeadingFrames must have checked the buffer.
 func frameSize(frames []byte) int { return 4 + int(binary.BigEndian.Uint32(frames)) }
 
 func (s *stream) queueItem(kind byte, flow uint32, body []byte) error {
@@ -90,7 +91,8 @@ func (s *stream) queueItem(kind byte, flow uint32, body []byte) error {
 	return s.queue(head[:], body)
 }
 
-// queueAfter makes the peer handle the stream's next items only after it has handled p.
+// queueAfter queues a marker that makes the peer handle this stream's next items only after it has handled another stream up to position
+// p. It does nothing if p is on this stream, or at the start of one.
 func (s *stream) queueAfter(p position) {
 	if p.lane == s.lane || p.offset == 0 {
 		return
@@ -124,8 +126,9 @@ func (f *Flow) Pending() int {
 	return n
 }
 
-// backlog returns the byte count by which Flow.Pending pauses senders. With several lanes, it counts only the bytes above the link's
-// memory allowance: one lane's unsent bytes must not pause the rooms on other lanes, and each room's credit already limits its own.
+// backlog returns the byte count by which Flow.Pending pauses senders. With one stream, that is mainly its unsent bytes. With several, it
+// is only the unacknowledged bytes above the link's memory allowance: one stream's unsent bytes must not pause the rooms on the others,
+// and each room's credit already limits its own.
 func (l *link) backlog() int {
 	if l.lanes.several.Load() {
 		return max(l.memory.excess(), 0)
@@ -155,7 +158,8 @@ func (l *link) wakeFlows() {
 // lease expires before the link reconnects.
 func (f *Flow) Connected() bool { return f.link.s.conn.isUp.Load() }
 
-// queue copies a header and its payload to the ring. The caller must then call flush or wakeWriter.
+// queue copies a header and its payload to the stream's send buffer, or ends the stream with ErrOverflow if they do not fit. The caller
+// must then call flush or wakeWriter.
 func (s *stream) queue(head, p []byte) error {
 	s.mu.Lock()
 	if err := s.err; err != nil {

@@ -18,14 +18,14 @@ type sender struct {
 	unacked atomic.Int64 // queued bytes that are not acknowledged yet; 0 once closed
 }
 
-// offsets are the positions of a sender at one moment, with acked <= sent <= end.
+// offsets is a snapshot of how many of a stream's outgoing bytes are acknowledged, sent and queued, with acked <= sent <= end.
 type offsets struct{ acked, sent, end uint64 }
 
 func (s *sender) offsets() offsets { return offsets{s.ring.acked, s.sent, s.ring.end} }
 
 func (s *sender) unsent() uint64 { return s.ring.end - s.sent }
 
-// hasQueued reports whether the sender has ever had a byte.
+// hasQueued reports whether any byte has ever been queued on the stream.
 func (s *sender) hasQueued() bool { return s.ring.end > 0 }
 
 // queue copies a header and its payload to the ring. The caller enforces the size limit.
@@ -63,7 +63,8 @@ func (s *sender) ack(to uint64) error {
 	return nil
 }
 
-// resume goes back to the first byte that the peer has not received, for a new connection.
+// resume prepares a new connection: it frees the bytes that the peer has received, and resends from the next one. It returns ErrLost if
+// the peer's position is outside the buffered bytes.
 func (s *sender) resume(peerReceived uint64) error {
 	if peerReceived < s.ring.acked || peerReceived > s.ring.end {
 		return fmt.Errorf("%w: peer is at position %d, outside the buffered range [%d, %d]", ErrLost, peerReceived, s.ring.acked, s.ring.end)
@@ -87,8 +88,8 @@ func (s *sender) close() {
 	s.publish()
 }
 
-// publish updates the atomic fields and the link's memory account, and must be called after each change of the ring. As for other
-// buffers, the minimum size is not charged.
+// publish updates the atomic counts of unsent and unacknowledged bytes, and charges the ring's size to the link's memory account. It must
+// be called after each change of the ring. As for other buffers, the minimum size is not charged.
 func (s *sender) publish() {
 	unacked := int64(s.ring.len())
 	size := max(len(s.ring.buf)-minRingSize, 0)

@@ -8,37 +8,37 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// This file bounds the lanes and dials of a whole node, by dividing them equally among its peers. All nodes compute the same share, so
-// the limit on the lanes that a node opens also bounds the lanes that all its peers open to it.
+// This file bounds the link streams (lanes) and dials of a whole node, by dividing them equally among its peers. All nodes compute the
+// same share, so the limit on the streams that a node opens also bounds the streams that all its peers open to it.
 
 const (
-	// maxNodeLanes is the most lanes that a node opens, and the most that it accepts. Main lanes count, but are never refused.
+	// maxNodeLanes is the most link streams that a node opens, and the most that it accepts. Main streams count, but are never refused.
 	maxNodeLanes = 512
-	// maxLanes is the most lanes of one link. Two links, Raft and calls then need fewer than 128 connections to one peer.
+	// maxLanes is the most parallel streams of one link. Two links, Raft and calls then need fewer than 128 connections to one peer.
 	maxLanes = 56
-	// maxNodeDials is the most extra lanes that a node dials at once, and in one second.
+	// maxNodeDials is the most extra link streams that a node dials at once, and in one second.
 	maxNodeDials = 128
-	// maxPeerDials is the most extra lanes dialed to one peer at once, and in one second. The peer's port allows 64 handshakes per address.
+	// maxPeerDials is the most extra streams dialed to one peer at once, and in one second. Its port allows 64 handshakes per address.
 	maxPeerDials = 48
 )
 
-// SetPeers sets the number of other nodes in the cluster. Links that then exceed their share retire some lanes.
+// SetPeers sets the number of other nodes, among which this node divides its streams. Links that then exceed their share close some.
 func (l *Links) SetPeers(n int) { l.peers.Store(int64(n)) }
 
-// shareOf returns one peer's part of a node's total, from 1 to limit.
+// shareOf divides a total equally among the node's peers, and returns one peer's part, but at least 1 and at most limit.
 func (l *Links) shareOf(total, limit int) int {
 	peers := max(int(l.peers.Load()), 1)
 	return min(max(total/peers, 1), limit)
 }
 
-// laneLimit returns the most lanes of one link, including the main one.
+// laneLimit returns the most parallel streams of one link, including the main one.
 func (l *Links) laneLimit() int { return l.shareOf(maxNodeLanes/l.cfg.Links, maxLanes) }
 
-// dialLimit returns the most extra lanes to one peer that are dialed at once, and in one second.
+// dialLimit returns the most extra streams to one peer that are dialed at once, and in one second.
 func (l *Links) dialLimit() int { return l.shareOf(maxNodeDials, maxPeerDials) }
 
-// hasRoomLocked reports whether the peer may add a lane to the link of an accepted main lane. Nodes of release 0.5.0 do not limit
-// themselves to a share, and ask for more lanes.
+// hasRoomLocked reports whether an incoming link is below its limit of streams, so that the peer may add another. Nodes of release 0.5.0
+// do not limit themselves to a share, and ask for more streams.
 func (l *Links) hasRoomLocked(main *stream) bool {
 	n := 0
 	for _, s := range l.accepted {
@@ -49,8 +49,8 @@ func (l *Links) hasRoomLocked(main *stream) bool {
 	return n < l.laneLimit()
 }
 
-// dialQueue lets the extra lanes to one peer dial in turn. It spaces the dials, so that their handshakes cause no burst of CPU load on
-// either node. It is safe for concurrent use.
+// dialQueue lets the extra link streams to one peer dial in turn. It spaces the dials, so that their handshakes cause no burst of CPU load
+// on either node. It is safe for concurrent use.
 type dialQueue struct {
 	head      turn          // held by the lane that dials next
 	lastStart time.Time     // guarded by head

@@ -22,20 +22,21 @@ const (
 	ackExcuse = 8 << 10
 )
 
-// lag decides whether a stream is too far behind to take unreliable frames. It marks two recent positions, and measures how long toSend
-// takes to be sent and how long toAck takes to be acknowledged.
+// lag decides whether a stream is too far behind to take unreliable frames. It marks two recent positions in the stream, and measures how
+// long the one takes to be sent and the other to be acknowledged.
 type lag struct {
 	toSend, toAck landmark // each moves to the stream's end once it is passed in time; zero before the first check
 	received      uint64   // the number of bytes that the stream had received at toAck.at
 }
 
-// landmark is the end position of a stream at a certain time.
+// landmark records how many bytes had been queued on a stream at a certain time, so that their delay can be measured.
 type landmark struct {
 	offset uint64
 	at     time.Time
 }
 
-// checkAck reports whether an acknowledgement takes much longer than usual. received is the number of bytes received so far.
+// checkAck reports whether the acknowledgement of a marked position is more than maxAckWait later than usual. Once it has arrived, or
+// ackExcuse more bytes have been received, checkAck marks the stream's current end instead.
 func (l *lag) checkAck(now time.Time, at offsets, received uint64, usual time.Duration) (isLate bool) {
 	if at.acked < l.toAck.offset && received-l.received < ackExcuse {
 		return now.Sub(l.toAck.at) > usual+maxAckWait
@@ -45,8 +46,8 @@ func (l *lag) checkAck(now time.Time, at offsets, received uint64, usual time.Du
 	return false
 }
 
-// checkSend reports whether bytes have waited for maxSendWait on this machine. buffered returns how many of the sent ones are still in
-// the connection or the kernel. It costs a system call, so checkSend asks only when it must.
+// checkSend reports whether a stream's bytes have waited for maxSendWait on this machine. The callback returns how many sent bytes are
+// still in the connection or the kernel. That costs a system call, so checkSend asks only when it must.
 func (l *lag) checkSend(now time.Time, at offsets, buffered func() int) (isLate bool) {
 	if now.Sub(l.toSend.at) < maxSendWait {
 		return false
@@ -101,7 +102,8 @@ func (s *stream) countStale() {
 	}
 }
 
-// checkLag reports whether a frame would be stale by the time it arrives.
+// checkLag reports whether the stream should drop unreliable frames, because it is disconnected, has a large backlog, or is late in
+// sending bytes or getting them acknowledged.
 func (s *stream) checkLag() bool {
 	s.mu.Lock()
 	c := s.conn.current

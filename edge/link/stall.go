@@ -19,7 +19,7 @@ type stallWatch struct {
 	since time.Time // the link has waited for an acknowledgement since then, without any input; zero otherwise
 }
 
-// awaitPath returns a new connection to the peer after the link has stalled. It returns nil once ctx ends.
+// awaitPath watches the link until it stalls, and then dials and returns a new connection to the peer. It returns nil once ctx ends.
 func (w *stallWatch) awaitPath(ctx context.Context) net.Conn {
 	for chans.Sleep(ctx, stallCheck) {
 		if !w.check() {
@@ -59,8 +59,8 @@ func (w *stallWatch) dialWhileStalled(ctx context.Context) (net.Conn, error) {
 	return main.links.deps.Dial(ctx, main.peer)
 }
 
-// waitsOnALongLine returns the round trip, and reports whether it is long and any lane has unacknowledged bytes. It reports false while
-// such a lane reconnects, because the peer may not read the other lanes until it has that lane's frames.
+// waitsOnALongLine returns the link's round trip, and reports whether it is long and any stream has unacknowledged bytes. It reports false
+// while such a stream reconnects, because the peer may not read the other streams until it has that stream's frames.
 func (ls *lanes) waitsOnALongLine() (roundTrip time.Duration, isWaiting bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -76,8 +76,8 @@ func (ls *lanes) waitsOnALongLine() (roundTrip time.Duration, isWaiting bool) {
 	return ls.roundTrip, isWaiting && ls.isLong()
 }
 
-// dropSilentConnections closes the connections of all lanes, so that they reconnect on the new network path. It does nothing if the peer
-// has been heard on the old path meanwhile.
+// dropSilentConnections closes the connections of all streams of a stalled link, so that they reconnect on a new network path. It does
+// nothing if the peer has sent anything on the old path meanwhile.
 func (l *link) dropSilentConnections() {
 	if l.heard.Load() {
 		return
@@ -97,8 +97,8 @@ func (l *link) dropSilentConnections() {
 	}
 }
 
-// awaitLoss blocks until c is dropped, or the stream or ctx has ended. For the main lane of a link to another region, it also returns
-// when the link has stalled and a replacement for c has been dialed.
+// awaitLoss blocks until the stream's connection is dropped, or the stream or ctx has ended, and then returns nil. For the main stream of a
+// link to another region, it also watches for a stall, and then returns a newly dialed connection as the replacement.
 func (s *stream) awaitLoss(ctx context.Context, c *connection) (replacement net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

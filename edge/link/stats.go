@@ -64,7 +64,7 @@ func (l *Links) Peers() []Peer {
 }
 
 // Unreachable returns the peers that this node has failed to reach for at least d. It ignores accepted links, because only
-// the peer can reconnect them, and extra lanes, whose failure ends their link in time.
+// the peer can reconnect them, and a link's extra streams, whose lasting failure ends the link anyway.
 func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 	var out []wire.LeaseID
 	for _, s := range l.streams() {

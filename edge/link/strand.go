@@ -8,7 +8,7 @@ import (
 // few others whose IDs have the same hash. The low StrandBits bits of each channel number must be [Strand] of the channel's room.
 const StrandBits = 10
 
-// Strand returns the number of a room's strand.
+// Strand hashes a room's ID to a number of StrandBits bits. The frames of rooms with the same number stay in order on a link.
 func Strand(room wire.RoomID) uint32 { return uint32(mix(uint64(room)) >> (64 - StrandBits)) }
 
 func mix(h uint64) uint64 {
@@ -18,11 +18,12 @@ func mix(h uint64) uint64 {
 	return h ^ h>>32
 }
 
-// wholeFlow is the pseudo strand of a frame that names neither a room nor a channel. Such a frame stays in order with all other frames
-// of its flow.
+// wholeFlow takes the place of a room's strand number for a frame that names neither a room nor a channel. Such a frame stays in order
+// with all other frames of its flow.
 const wholeFlow = 1 << StrandBits
 
-// leadingStrand returns the strand of the first of some complete frames, and the size of the leading frames that belong to it.
+// leadingStrand returns the strand number (the room's hash) of the first frame in a buffer, and the size of the leading frames that have
+// the same number.
 func leadingStrand(frames []byte) (number uint32, n int) {
 	for n < len(frames) {
 		size := frameSize(frames[n:])
@@ -51,26 +52,26 @@ func strandOf(body []byte) uint32 {
 }
 
 const (
-	// heavyBytes is the volume in one review interval from which a strand gets a lane to itself.
+	// heavyBytes is how many bytes a room must send in one Config.Review interval to count as heavy, and get a stream to itself.
 	heavyBytes = 64 << 10
-	// busyWrites is the count of recent writes from which a strand is busy, and needs a lane of its own. Each review halves the count,
-	// so that takes about four writes in every interval.
+	// busyWrites is the count of recent writes from which a room is busy, and needs a stream of its own. The count is halved in each
+	// Config.Review interval, so that takes about four writes in every interval.
 	busyWrites = 8
-	// idleReviews is the number of reviews without a write after which a strand is no longer active.
+	// idleReviews is the number of Config.Review intervals without a write after which a room gives up its place on a stream.
 	idleReviews = 3
 )
 
-// A strand adds its weight to its lane's load, by which the sender finds the least used lane.
+// These are the weights that a quiet, busy or heavy room adds to its stream's load, by which the sender finds the least used stream.
 const (
 	quietWeight = 1
-	// busyWeight is also the number of quiet strands that need one lane together.
+	// busyWeight is the weight of a busy room, and also the number of quiet rooms that need one stream together.
 	busyWeight = 16
-	// heavyWeight makes a heavy strand count for more than all the others that a lane is likely to have.
+	// heavyWeight makes a heavy room count for more than all the others that a stream is likely to have.
 	heavyWeight = 1000 * busyWeight
 )
 
-// strand records which lane carries a strand's frames, and how much the strand has sent recently. It is active while it has a lane.
-// The lock of the link's lanes guards it.
+// strand records which of a link's streams carries the frames of one room, or of a few with the same hash, and how much they have sent
+// recently. It is active while it has a stream. link.lanes.mu guards it.
 type strand struct {
 	last   position // the end of its latest frames
 	lane   *lane    // the lane for its next frames
@@ -82,13 +83,13 @@ type strand struct {
 	stripes stripes
 }
 
-// position is a place in one of a link's streams.
+// position is a byte offset in one of a link's streams, together with that stream's ID.
 type position struct {
 	lane   laneID
 	offset uint64
 }
 
-// moveTo chooses the lane for the strand's next frames. With nil, the strand becomes inactive.
+// moveTo assigns a room's strand to the stream for its next frames, and moves its weight there. With nil, the strand becomes inactive.
 func (st *strand) moveTo(to *lane) {
 	if st.lane != nil {
 		st.lane.load -= st.weight
@@ -106,7 +107,7 @@ func (st *strand) setWeight(weight int) {
 	st.weight = weight
 }
 
-// recentWeight returns the weight that the strand's recent writes give it.
+// recentWeight classifies a room's strand as heavy, busy or quiet by its recent bytes and writes, and returns the matching weight.
 func (st *strand) recentWeight() int {
 	switch {
 	case st.bytes >= heavyBytes:
@@ -117,8 +118,8 @@ func (st *strand) recentWeight() int {
 	return quietWeight
 }
 
-// review ends a review interval, and reports whether the strand is still active. A heavy strand stays heavy while its lane has at least
-// heavyBytes unacknowledged.
+// review recomputes the weight of a room's strand at the end of an interval, and reports whether it is still active. One that has been idle
+// for idleReviews gives up its stream. A heavy strand stays heavy while its stream has at least heavyBytes unacknowledged.
 func (st *strand) review() (active bool) {
 	staysHeavy := st.weight == heavyWeight && st.lane.s.out.unacked.Load() >= heavyBytes
 	if !staysHeavy {

@@ -31,7 +31,7 @@ var errPeerClosed = errors.New("peer closed the stream")
 // stream is one end of a reliable byte stream that outlives its connections. Writing never blocks. One goroutine must keep calling
 // read, which also processes acknowledgements. The fields in, out and conn keep the state, and the stream does the I/O for them.
 type stream struct {
-	// These are constant once the stream is registered.
+	// These fields are constant once the stream is registered in Links.
 	links     *Links        // has the configuration
 	id        streamID      // the same at both ends
 	number    int           // index among the links to this peer
@@ -58,7 +58,7 @@ type stream struct {
 	err          error      // why the stream has ended; nil until then, and set only once
 }
 
-// newStream returns the main lane of a new link. The caller holds l.mu.
+// newStream creates a link, and returns its main stream. The caller holds Links.mu.
 func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	shared := &link{handling: make(turn, 1), flows: make(map[uint32]*Flow)}
 	s := l.newBareStream(shared, id, number, peer, l.peerCountersLocked(peer))
@@ -69,7 +69,7 @@ func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	return s
 }
 
-// newLane returns an extra lane for the link.
+// newLane creates an extra stream for the link, which is not connected yet.
 func (l *link) newLane(id streamID) *stream {
 	s := l.s.links.newBareStream(l, id, l.s.number, l.s.peer, l.s.counts)
 	s.lane = id.lane()
@@ -122,7 +122,7 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 	return nil
 }
 
-// dropConn closes c. The stream stays open and waits for a new connection.
+// dropConn closes one connection of the stream. The stream stays open and waits for a new connection.
 func (s *stream) dropConn(c *connection, cause error) {
 	s.mu.Lock()
 	current := s.conn.drop(c)
@@ -148,7 +148,7 @@ func (s *stream) detach(ctx context.Context) error {
 }
 
 // fail ends the stream with err, unless the stream has already ended. It unregisters the stream first, so that a caller that
-// retries gets a new stream. An extra lane that may have lost frames ends its link.
+// retries gets a new stream. If it is an extra stream that may have lost frames, fail ends the whole link too.
 func (s *stream) fail(err error) {
 	if s.lane != mainLane && !s.isSpare() && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 		s.link.s.fail(err)
@@ -244,8 +244,8 @@ func (s *stream) finishedSending() bool {
 	return c == nil || c.endSent && !s.writing && c.base.Pending() == 0
 }
 
-// expireOrphan ends an accepted stream that has been disconnected for Config.Orphan. It also ends an extra lane that fails to reconnect
-// although the main lane works.
+// expireOrphan ends an accepted stream that has been disconnected for Config.Orphan. It also ends an extra stream that fails to reconnect
+// although the link's main stream works.
 func (s *stream) expireOrphan() {
 	connected, since := s.isConnected()
 	if !connected && (!s.outgoing && time.Since(since) > s.links.cfg.Orphan || s.isStranded(since)) {
@@ -253,7 +253,8 @@ func (s *stream) expireOrphan() {
 	}
 }
 
-// isStranded reports whether an extra lane fails to reconnect although the main lane works, as at a relay's limit of connections.
+// isStranded reports whether an extra stream has long failed to reconnect although the link's main stream works, as at a relay's limit of
+// connections.
 func (s *stream) isStranded(since time.Time) bool {
 	main := s.link.s
 	limit := 5 * s.links.cfg.Silence
@@ -265,8 +266,8 @@ func (s *stream) isStranded(since time.Time) bool {
 	return main.conn.current != nil && time.Since(main.conn.upSince) >= limit
 }
 
-// wasRefused reports whether an extra lane has ended without ever connecting. The peer refuses a lane if it counts more nodes than this
-// node does, and so computes a smaller share.
+// wasRefused reports whether an extra stream has ended without ever connecting. The peer refuses such a stream if it counts more nodes than
+// this node does, and so allows each link fewer streams.
 func (s *stream) wasRefused() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -275,8 +276,8 @@ func (s *stream) wasRefused() bool {
 
 func (s *stream) key() streamKey { return streamKey{s.peer, s.number, s.lane} }
 
-// isSpare reports whether the stream's state says nothing about whether its peer is reachable. That holds if the stream was opened ahead
-// and has yet to connect, if it is retired, or if it is an extra lane that has been without a connection only briefly.
+// isSpare reports whether the stream's state says nothing about whether its peer is reachable. That holds if the stream was opened in
+// advance and has yet to connect, or if it is an extra stream that is being closed or has been without a connection only briefly.
 func (s *stream) isSpare() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

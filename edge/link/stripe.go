@@ -7,22 +7,22 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file stripes a heavy strand with several players over several lanes, which it uses in turn. On a lossy line, one connection
-// carries much less than the players' direct connections together. A download stays on one lane, so that it takes no more of a narrow
-// line's bandwidth than a direct connection would.
+// This file stripes the frames of a heavy room with several players over several of a link's streams, which the room uses in turn. On a
+// lossy network, one connection carries much less than the players' direct connections together. A download stays on one stream, so that
+// it takes no more of a narrow line's bandwidth than a direct connection would.
 
 const (
-	// maxStripes is the most lanes of one strand.
+	// maxStripes is the most streams over which a link spreads the frames of one room.
 	maxStripes = 8
-	// stripeBytes is the volume of small frames in one review interval for which a strand gets another lane.
+	// stripeBytes is how many bytes of small frames a room must send in one Config.Review interval for each additional stream.
 	stripeBytes = 32 << 10
-	// turnBytes is the volume after which a strand goes on to its next lane.
+	// turnBytes is how many bytes a room with several streams sends on one of them before it goes on to the next.
 	turnBytes = 2 << 10
 	// largeFrame is the size from which a frame may be part of a bulk transfer.
 	largeFrame = 8 << 10
 )
 
-// stripes tracks the additional lanes of a strand. Each counts with the load of a heavy strand, so that other strands avoid it.
+// stripes tracks the additional streams over which a heavy room sends in turn. Each gets a heavy room's load, so that other rooms avoid it.
 type stripes struct {
 	lanes  []*lane  // at most wanted
 	wanted int      // as the last review has decided; below maxStripes
@@ -30,13 +30,14 @@ type stripes struct {
 	sent   int      // bytes in this turn
 	bulk   position // the end of the latest frames of a bulk transfer
 
-	// These fields measure the strand's traffic since the last review, and only while the strand is heavy.
+	// These fields measure the room's traffic since the last review, and only while the room is heavy.
 	small, large int    // bytes, by the size of their frames
 	channels     uint64 // a bit for each channel with small frames; channels may share a bit
 }
 
-// laneFor returns the lane for some frames of the strand. A bulk transfer keeps the whole strand on its own lane until the transfer is
-// acknowledged, so that it takes no more of a narrow line's bandwidth than a direct connection would.
+// laneFor returns the stream for a room's next frames: the room's own, or for a heavy room each of its streams in turn. A bulk transfer
+// keeps the whole room on its own stream until the transfer is acknowledged, so that it takes no more of a narrow line's bandwidth than a
+// direct connection would.
 func (st *strand) laneFor(frames []byte) *lane {
 	if st.weight < heavyWeight {
 		return st.lane
@@ -79,7 +80,7 @@ func (sp *stripes) count(frames []byte) (hasLarge bool) {
 	return hasLarge
 }
 
-// want sets the wanted number of additional lanes, and releases any lanes beyond that number.
+// want sets how many additional streams a heavy room should have, and releases any streams beyond that number.
 func (sp *stripes) want(n int) {
 	sp.wanted = n
 	for len(sp.lanes) > n {
@@ -94,8 +95,8 @@ func (sp *stripes) release(s *stream) {
 	}
 }
 
-// reviewStripes divides the lanes that no strand needs as its own among the heavy strands. A strand gets no more lanes than its players
-// would have direct connections.
+// reviewStripes decides how many additional streams each heavy room should have, out of those that no room needs as its own. A room gets no
+// more streams than its players would have direct connections.
 func (ls *lanes) reviewStripes() {
 	free := ls.limit() - spareLanes - ls.strandLanes()
 	ls.pool.stripes = 0
@@ -109,7 +110,7 @@ func (ls *lanes) reviewStripes() {
 	}
 }
 
-// fillStripes gives free lanes to the strands that want more. A few quiet strands on such a lane leave it at the next review.
+// fillStripes gives lightly used streams to the heavy rooms that want more. A few quiet rooms on such a stream leave it at the next review.
 func (ls *lanes) fillStripes() {
 	for _, st := range ls.active {
 		for sp := &st.stripes; len(sp.lanes) < sp.wanted; {
