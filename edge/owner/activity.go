@@ -29,12 +29,12 @@ type activityQuestion struct {
 	answer  *wire.Activity // set before ended is closed; nil if the backend was silent or lacks the room
 }
 
-// Activity asks a room's backend for its ticks and errors. It returns nil unless the backend is attached to this node, has the room,
-// and answers in time.
+// Activity asks a room's backend for the room's measured ticks and errors, and returns the answer. It returns nil unless the backend is
+// attached to this node, has the room, and answers in time.
 func (o *Owner) Activity(ctx context.Context, key room.Key) *wire.Activity {
 	row := o.rooms.Row(key)
 	t := o.Tunnel(row.Backend)
-	// A backend that is a proxy cannot measure its rooms, because they run in another server.
+	// Ask only a responsive backend that supports the question. A proxy cannot measure its rooms, because they run in another server.
 	if t == nil || t.Conn.Features()&(wire.FeatureActivity|wire.FeatureProxy) != wire.FeatureActivity || t.Conn.IsQuiet() {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (q *activityQuestions) answered(n tunnel.Measured) {
 	q.end(assignment{q.conn.key(n.Room), n.Epoch}, n.Activity)
 }
 
-// end completes the open question about a room with the given answer. It does nothing if no question is open.
+// end passes a backend's answer about a room's activity, or nil, to the callers that wait for it. It does nothing if no question is open.
 func (q *activityQuestions) end(about assignment, answer *wire.Activity) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file watches the target of a move: it must respond before the room pauses, and it must load the room afterwards.
+// This file watches the backend to which a room moves: it must respond before the room pauses, and it must load the room afterwards.
 
 const (
 	// targetProbeTimeout is how long a move waits for the target's reply to a heartbeat.
@@ -55,8 +55,8 @@ func (mv *mover) ProbeTarget(ctx context.Context, id wire.BackendID) error {
 	return nil
 }
 
-// ProbeStore fails unless a backend of this node can reach its store now. A backend without rooms may not have used its store for a long
-// time.
+// ProbeStore asks a backend of this node to reach its store now, and returns an error if it cannot. A backend without rooms may not have
+// used its store for a long time.
 func (mv *mover) ProbeStore(ctx context.Context, id wire.BackendID) error {
 	t := mv.backends.Tunnel(id)
 	if t == nil {
@@ -68,8 +68,9 @@ func (mv *mover) ProbeStore(ctx context.Context, id wire.BackendID) error {
 	return nil
 }
 
-// AwaitArrival waits until the backend q.To of this node has loaded the room that the move q has assigned to it. This node's
-// table must have reached q.Epoch. It returns at once for a backend without wire.FeatureMoves, which loads a room only for a session.
+// AwaitArrival asks the target backend of a move, which is on this node, to load the room, and waits until it has. It fails if the backend
+// refuses, loses its tunnel or takes too long, or if the room is assigned elsewhere. This node's table must have reached q.Epoch.
+// It returns at once for a backend without wire.FeatureMoves, which loads a room only for a session.
 func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 	outcome, expected := mv.arrivals.outcome(arrivalKey{q.Key, q.To})
 	t := mv.backends.Tunnel(q.To)
@@ -115,7 +116,8 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 	return nil
 }
 
-// requestLoad makes the backend load a room that may have no sessions. Any Handled frame does that, even one without a client.
+// requestLoad makes a move's target load a room that may have no sessions, by sending it the room's Handled frames, or an empty one if
+// there are none. A room that is suspected of crashing its backends counts as arrived without being loaded.
 func (mv *mover) requestLoad(t *Tunnel, key room.Key, epoch wire.Epoch) {
 	mv.rooms.Update(key, func(r *room.Room) { // the room's lock orders the list before the first Open
 		h := hostedRoomOf(r)
@@ -141,7 +143,8 @@ func (mv *mover) requestLoad(t *Tunnel, key room.Key, epoch wire.Epoch) {
 	})
 }
 
-// noteLoaded records that the backend has loaded a room.
+// noteLoaded records that a backend has loaded a room. That completes the wait of a move to this backend, and marks the room's current
+// move, if any, as loaded.
 func (mv *mover) noteLoaded(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 	mv.decideArrival(t, id, epoch, errArrived)
 	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
@@ -153,7 +156,7 @@ func (mv *mover) noteLoaded(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// noteRefused records that the backend has not loaded a room, and describes its answer.
+// noteRefused records that a backend has refused to load a room, which fails the wait of a move to it. It returns the code and reason.
 func (mv *mover) noteRefused(t *Tunnel, id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) *refusal {
 	why := &refusal{code: code, reason: cmp.Or(string(reason), code.Reason())}
 	why.unproven = mv.arrivals.isUnproven(arrivalKey{t.key(id), t.Backend})
@@ -161,7 +164,8 @@ func (mv *mover) noteRefused(t *Tunnel, id wire.RoomID, epoch wire.Epoch, code w
 	return why
 }
 
-// decideArrival records the outcome of a room's arrival at t's backend. It does nothing unless the room has just moved there.
+// decideArrival records whether a tunnel's backend has loaded a room that has just moved there, which ends the wait in AwaitArrival. It
+// does nothing for any other room.
 func (mv *mover) decideArrival(t *Tunnel, id wire.RoomID, epoch wire.Epoch, outcome error) {
 	if a, ok := mv.arrivals.expected.Get(arrivalKey{t.key(id), t.Backend}); ok && t.isAssigned(id, epoch) {
 		a.decide(outcome)
@@ -178,7 +182,7 @@ type arrivalKey struct {
 	to wire.BackendID
 }
 
-// arrival records the target's first response to a room that has moved there. The fields are constant.
+// arrival records whether the target backend of a move has loaded or refused the room, by its first response. The fields are constant.
 type arrival struct {
 	outcome  context.Context         // ends with the response, whose cause is errArrived or the target's refusal
 	decide   context.CancelCauseFunc // ends outcome; only the first call counts
@@ -192,8 +196,8 @@ func newArrivals() *arrivals {
 	return s
 }
 
-// expect registers a room that is about to arrive. It must precede the transfer, because the target may load the room before AwaitArrival
-// is called.
+// expect registers a room that is about to move to a backend of this node, so that the backend's response is recorded. It must precede the
+// transfer, because the backend may load the room before AwaitArrival is called.
 func (s *arrivals) expect(key arrivalKey, unproven bool, returnTo wire.BackendID) {
 	outcome, decide := context.WithCancelCause(context.Background())
 	s.expected.Take(key)

@@ -59,7 +59,8 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 	return ok && entry.Gen == gen
 }
 
-// attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
+// attach makes a new tunnel the backend's current one, in place of any older one, and updates the backend's rooms so that they use it. It
+// returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	b.owner.Leaves.queueOn(t, nil) // must precede reopening the sessions, or a leave could follow the user's new join
 	replaced := b.replaceTunnel(ctx, t)
@@ -123,8 +124,8 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	b.owner.graceKeeper.tunnelEnded(ctx, t, lostRooms)
 }
 
-// graceFor returns the grace period of a tunnel, which the backend can ask to shorten but not to extend. The table does not record that
-// request, so a grace period that starts without a tunnel has the full length.
+// graceFor returns how long a backend keeps its rooms after its tunnel ends: the configured grace period, or a shorter one that it has
+// asked for. The table does not record that request, so a grace period that starts without a tunnel has the full length.
 func (b *backend) graceFor(asked time.Duration) time.Duration {
 	if asked == 0 {
 		return b.Grace

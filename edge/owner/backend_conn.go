@@ -42,7 +42,7 @@ func backendLogger(log *slog.Logger, p Process, id wire.BackendID) *slog.Logger 
 // HasStore reports whether the backend commits its rooms to a store.
 func (c *backendConn) HasStore() bool { return c.store != 0 }
 
-// Disown implements Creator.
+// Disown tells the backend that it does not own a room in this epoch, and fails any pending create of that room with wire.CodeTryLater.
 func (c *backendConn) Disown(id wire.RoomID, epoch wire.Epoch) {
 	c.creates.Finish(id, epoch, wire.CodeTryLater)
 	downlink := c.Conn.Downlink(id, epoch)
@@ -51,5 +51,5 @@ func (c *backendConn) Disown(id wire.RoomID, epoch wire.Epoch) {
 	downlink.End()
 }
 
-// Done implements Creator.
+// Done returns a channel that is closed when the tunnel has ended and the backend's rooms are paused.
 func (c *backendConn) Done() <-chan struct{} { return c.ended }

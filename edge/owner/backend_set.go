@@ -86,7 +86,7 @@ func (s *backendSet) remove(id wire.BackendID) {
 	delete(s.byID, id)
 }
 
-// lookupProcess returns the table's entry of a process, and whether it is live. It may be attached to any node.
+// lookupProcess returns the table's entry for a backend process on any node, and reports whether the entry exists and is not gone.
 func lookupProcess(table *placement.Table, p Process) (placement.Backend, bool) {
 	entry, ok := table.BackendByName(p.App, p.Name, p.Native, p.Incarnation)
 	return entry, ok && !entry.Gone

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// departedTTL is how long the messages of a closed session count as in flight. Their acknowledgements no longer arrive.
+	// departedTTL is how long a closed session's unacknowledged messages count as in flight, since their acknowledgements no longer arrive.
 	departedTTL = 30 * time.Second
 	maxDeparted = 10_000
 )
@@ -45,13 +45,15 @@ type turnWait struct {
 	ready chan struct{} // closed when the message has its turn, or waits no longer
 }
 
-// resumed marks the suspect messages of a resumed session, and forgets the session's wait on an earlier tunnel.
+// resumed marks those messages of a resumed session that may have crashed an earlier backend, so that they are sent one at a time. It also
+// forgets the session's wait for such a turn on an earlier tunnel.
 func (x *byAcks) resumed(info *tunnel.Session, messages *delivery.ToBackend, turn *suspectTurn) {
 	messages.Suspect(x.log.LastSuspect(x.conn.process.App, info))
 	turn.wait = nil
 }
 
-// awaitTurn returns nil if the suspect message seq may be sent now, and otherwise a channel that is closed once it may.
+// awaitTurn lets only one message that may have crashed earlier backends reach the backend at a time. It returns nil if message seq may be
+// sent now, and otherwise a channel that is closed once it may, at the latest after Config.Hold.
 func (x *byAcks) awaitTurn(turn *suspectTurn, seq uint64) <-chan struct{} {
 	if turn.wait == nil || turn.wait.seq != seq {
 		ready := make(chan struct{})
@@ -76,15 +78,16 @@ func (x *byAcks) awaitTurn(turn *suspectTurn, seq uint64) <-chan struct{} {
 	}
 }
 
-// noteDeparture remembers a closing session's unacknowledged range for the tunnel's report, because its client may resend the messages.
+// noteDeparture remembers a closing session's unacknowledged messages, so that they are reported as in flight if the tunnel ends within
+// departedTTL. The session's client may resend them.
 func (x *byAcks) noteDeparture(f room.InFlight) {
 	earlier := x.departed.Take(f.Sender)
 	x.departed.Add(f.Sender, merge(earlier, f), departedTTL)
 }
 
-// report tells all nodes which messages were in flight on a tunnel that has ended. open returns the in-flight messages of the tunnel's
-// open sessions. If the trace has judged the crash, the report is empty. It is still sent, so that the clients' nodes do not count the
-// crash themselves.
+// report tells all nodes which messages were in flight on a tunnel that has ended. The callback returns those of the tunnel's open
+// sessions. If the backend's trace of handler calls has already judged the crash, the report is empty. It is still sent, so that the
+// clients' nodes do not count the crash themselves.
 func (x *byAcks) report(wasTraced bool, open func() []room.InFlight) {
 	c := x.conn
 	var report []room.InFlight
@@ -111,7 +114,8 @@ func (x *byAcks) takeUnacknowledged(open func() []room.InFlight) (report []room.
 	return report
 }
 
-// merge combines the ranges of two sessions of one client. It ignores old if that is zero or from another epoch.
+// merge combines the ranges of unacknowledged messages from two sessions of one client, by taking the higher start and the higher end. It
+// returns the newer range unchanged if the old one is zero or from another epoch.
 func merge(old, f room.InFlight) room.InFlight {
 	if old.Epoch == f.Epoch {
 		f.First = max(f.First, old.First)
