@@ -29,7 +29,7 @@ import (
 // The level may rise during a create. So the row itself says whether it needs a confirmation, and each try to remove the row reads the
 // level again.
 
-// createBackoff is the pause between rounds while a backend is in the table but has no tunnel.
+// createBackoff is how long the creation of a room pauses before it retries, while a backend is in the table but has no tunnel.
 const createBackoff = 100 * time.Millisecond
 
 // roomCreator creates rooms on the backends of any node. It is safe for concurrent use, and its fields never change.
@@ -41,14 +41,14 @@ type roomCreator struct {
 	lobbies *lobbyStore
 }
 
-// newRoom is the row that one try of a create has committed, with the room's app.
+// newRoom is the row that one attempt to create a room has committed to the table, together with the room's app.
 type newRoom struct {
 	placement.Placed
 	app wire.AppID
 }
 
-// Create tries rounds of backends until one accepts the room. While the app has no usable backend, it waits up to
-// Config.BackendWait for one.
+// Create creates a room and returns its ID. It offers the room to the app's backends until one accepts it. While the app has no usable
+// backend, it waits up to Config.BackendWait for one, and then fails.
 func (c *roomCreator) Create(ctx context.Context, q *api.CreateRequest) (wire.RoomID, error) {
 	if q.BackendVersion != "" && c.env.Table.Level() < placement.VersionsLevel {
 		return 0, api.ErrVersionsDisabled
@@ -99,8 +99,8 @@ type backendSignal chan struct{}
 
 func (s backendSignal) BackendsChanged() { chans.Wake(s) }
 
-// tryBackends runs one round. Each of its tries commits a row with a new room ID, and avoids the backend of the previous try
-// and the agents that have refused.
+// tryBackends runs one round of a create: it commits a row with a new room ID and sends the room to the chosen backend, until a backend
+// accepts or createFailures ends the round. Each try avoids the backend of the previous try, and the agents that have refused.
 func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, failures *createFailures) (wire.RoomID, error) {
 	if c.env.Draining.Load() {
 		return 0, api.ErrBusy
@@ -138,8 +138,8 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 	}
 }
 
-// lobbyHome returns a lobby's region if it counts as the room's named home, and otherwise "". Hathora's clients must always send a
-// region, so the region does not count if the cluster has no node there, or if the app's rooms follow their players.
+// lobbyHome returns the region that a Hathora client has sent for a new lobby, for use as the room's home. Such clients must always send a
+// region, so lobbyHome returns "" instead if the cluster has no node there, or if the app's rooms follow their players.
 func (c *roomCreator) lobbyHome(id wire.AppID, region string) string {
 	if region == "" {
 		return ""
@@ -152,7 +152,8 @@ func (c *roomCreator) lobbyHome(id wire.AppID, region string) string {
 	return region
 }
 
-// completeCreate sends a new room to its backend. On failure it makes the backend drop the room, and removes the room's row.
+// completeCreate sends a new room to its backend, confirms the row if it is pending, and stores the room's lobby, if any. On failure it
+// makes the backend drop the room, and removes the room's row.
 func (c *roomCreator) completeCreate(ctx context.Context, n newRoom, q *api.CreateRequest) error {
 	isPending := c.rooms.Row(room.Key{App: n.app, ID: n.Room}).Pending
 	backend := c.connect(n.Backend)
@@ -248,7 +249,8 @@ func (c *roomCreator) removeRow(ctx context.Context, n newRoom) error {
 
 // The rest of this file serves only a cluster below placement.FinalCreateLevel.
 
-// confirmPending makes a pending row firm. If the create has named a version, it first records that the room requires that version.
+// confirmPending confirms a new room's pending row, so that clients can join. If the create has named a backend version, it first records
+// that the room requires that version.
 func (c *roomCreator) confirmPending(ctx context.Context, n newRoom, version string) error {
 	if version != "" {
 		if err := c.env.Placer.RequireVersion(ctx, n.app, n.Room, n.Epoch); err != nil {
@@ -258,8 +260,8 @@ func (c *roomCreator) confirmPending(ctx context.Context, n newRoom, version str
 	return c.env.Placer.Confirm(ctx, n.app, n.Room, n.Epoch)
 }
 
-// removePending does the work of Placer.Abandon with older commands. The row may be firm by now, because a proposal can commit
-// even if it returns an error. Unlike Remove, Rest and Release also delete firm rows.
+// removePending removes the row and reminder of a room whose create has failed, in a cluster that is too old for Placer.Abandon. It uses
+// Rest or Release, which unlike Remove also delete a confirmed row, because a confirmation can commit even if it returns an error.
 func (c *roomCreator) removePending(ctx context.Context, n newRoom) error {
 	_, reminded := c.env.Table.Reminder(n.app, n.Room)
 	if b, known := c.env.Table.Backend(n.Backend); known && reminded {

@@ -24,7 +24,7 @@ const (
 var (
 	errRefused  = api.RefusedError{Code: wire.CodeTryLater}
 	errNoTunnel = errors.New("backend has no tunnel")
-	// errEnded and errSilent are the failures of a try that the backend may have received, but has not answered.
+	// errEnded and errSilent mean that a backend may have received a create, but its tunnel has ended or it has not answered in time.
 	errEnded  = fmt.Errorf("%w any more", errNoTunnel)
 	errSilent = api.RefusedError{Code: wire.CodeTryLater, Reason: "The app's backend has not answered in time. Try again later, or see the backend's log."}
 )
@@ -53,12 +53,12 @@ func errorOfReply(reply owner.CreateReply) error {
 
 // createFailures decides when one create stops trying, and with which error.
 type createFailures struct {
-	// These fields describe all rounds.
+	// These fields record the failures since the create began, across all its rounds of tries.
 	unanswered int              // tries that a backend may have received, and has not answered
 	refusedBy  []wire.BackendID // the agents that have refused; at most placement.MaxRefusedBy
 	cause      error            // the most informative answer; nil until a backend has been reached
 
-	// These fields describe the current round.
+	// These fields record the failures in the current round of tries, and beginRound resets them.
 	tries       int            // the number of failed tries; at most triesPerRound
 	lastBackend wire.BackendID // the backend of the latest try, or 0
 }
@@ -68,8 +68,8 @@ func (f *createFailures) beginRound() {
 	f.lastBackend = 0
 }
 
-// add records a failed try. It returns nil if the create should try again, and otherwise the round's error. Only errNoTunnel leads to
-// another round.
+// add records that a backend has failed to create the room. It returns nil if the create should try again at once, and otherwise the
+// error that ends this round of tries. After errNoTunnel the caller begins another round, and any other error ends the create.
 func (f *createFailures) add(backend wire.BackendID, err error) error {
 	if !errors.Is(err, errNoTunnel) {
 		f.noteAnswer(err)

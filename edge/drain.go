@@ -31,8 +31,8 @@ func (r *Router) AttachedBackends() (list []AttachedBackend) {
 	return list
 }
 
-// RedirectTunnel sends a backend to another node, and waits until its tunnel has ended or ctx is done. Without how.Force,
-// it skips a backend without CanRedirect.
+// RedirectTunnel sends a backend to another node, and waits until its tunnel has ended or ctx is done. Unless how.Force is set, it does
+// nothing for a backend that cannot keep its tunnel until another node has accepted it.
 func (r *Router) RedirectTunnel(ctx context.Context, id wire.BackendID, how owner.Redirection) {
 	if t := r.owner.Tunnel(id); t != nil {
 		t.Redirect(ctx, how)
@@ -56,8 +56,8 @@ func (r *Router) sendAllElsewhere() {
 	}
 }
 
-// DetachBackends sends native backends and clients to other nodes, and waits until the leases from this node have ended. The
-// node must have given up its own lease, which had the given time left.
+// DetachBackends sends native backends and clients to other nodes, and waits until the leases that this node has granted to backends have
+// expired. The node must have given up its own lease, and left is the time that remained of that lease.
 func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
 	r.sendAllElsewhere()
 	if len(r.owner.Backends()) > 0 { // includes backends with a broken tunnel, which may not have noticed yet
