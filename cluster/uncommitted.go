@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// uncommitted records how the batches that still await a quorum will change backends. The leader places more rooms meanwhile, and its
-// table does not show those batches yet. All other effects of the batches are checked when a command is applied.
+// uncommitted counts, for each backend, the new rooms and the drains in the batches that still await a quorum. The leader places more
+// rooms meanwhile, and its table does not show those batches yet. All other effects of the batches are checked when a command is applied.
 type uncommitted struct {
 	mu      sync.Mutex
 	changes map[wire.BackendID]backendChange
@@ -16,7 +16,8 @@ type uncommitted struct {
 
 type backendChange struct{ rooms, drains int }
 
-// add records the effects of a batch's proposals, given the leader's decisions. Call remove when the batch is applied or has failed.
+// add counts the rooms that a batch of proposals assigns to each backend, and the drains that it starts. The returned function subtracts
+// them again, and must be called when the batch is applied or has failed.
 func (u *uncommitted) add(proposals []*proposal, decisions []response) (remove func()) {
 	changes := map[wire.BackendID]backendChange{}
 	for i, p := range proposals {

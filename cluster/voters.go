@@ -46,8 +46,8 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 	return l.changeVoters(ctx, consensus.PlanVoters(l.observePeers(leaving), l.state.get().Server, l.voterRegion(), l.cfg.MaxVoters))
 }
 
-// voterRegion returns the region whose replicas are promoted first. The votes move to the preferred leader region only after the leader
-// is there, since that region may be flapping.
+// voterRegion returns the region whose replicas are promoted first: the preferred leader region if this leader is in it, and otherwise
+// the cluster's region in the table. The votes follow only after the leader, since the preferred region may be flapping.
 func (l *Leader) voterRegion() string {
 	if region := preferredLeaderRegion(l.proposer); region != "" && region == l.cfg.Region {
 		return region
@@ -79,8 +79,8 @@ func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) err
 	return nil
 }
 
-// observePeers returns the health of all replicas and updates l.stableSince. leaving is the ID of a departing node, or
-// empty.
+// observePeers returns for each replica whether it is live and has caught up with the log, and records since when it has been reachable.
+// leaving is the ID of a departing node, or empty.
 func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	r := l.replica()
 	now := l.cfg.Now()
