@@ -47,7 +47,8 @@ type Config struct {
 	// Reconnect closes clients with code 1012 when their server or agent has changed, so that they repeat their handshake.
 	// That is the default at /room/ and at an app's own host.
 	Reconnect bool
-	// Keep leaves clients connected instead. That is the default at /agent/ and for SDK clients.
+	// Keep leaves clients connected when their server or agent has changed, as the opposite of Reconnect. That is the default at /agent/
+	// and for SDK clients.
 	Keep bool
 	// Binary makes all messages from SDK clients binary. By default, valid UTF-8 is sent as text.
 	Binary bool
@@ -59,7 +60,7 @@ type Config struct {
 
 // Agent relays the sessions and requests of one tunnel to one server, or to a process for each room.
 type Agent struct {
-	// These are constant after New.
+	// The agent's configuration, its backend and its servers are constant after New.
 	cfg           Config            // with its defaults; with Config.Process, ServerURL has the port 0
 	backend       *sdk.Backend      // calls the handlers in this file and in request.go
 	servers       servers           // a *shared, or a *perRoom with Config.Process
@@ -68,7 +69,7 @@ type Agent struct {
 	roomParams    []string          // the names of the URL's query parameters that contain the room's name
 	slowHandshake time.Duration     // how long the server may take to answer, before it counts as down
 
-	// These are safe for concurrent use.
+	// The buffers, budgets, loggers and sets that all sessions share are safe for concurrent use.
 	buffers        copyBuffers         // for the bodies of all responses
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions; at most maxQueuedTotal
 	outages        outages             // how long the sessions of departed rooms have waited for a server
@@ -120,7 +121,8 @@ func New(cfg Config) (*Agent, error) {
 	return a, nil
 }
 
-// chooseServers sets a.servers, and adapts a.cfg to them.
+// chooseServers sets a.servers to one shared server, or with Config.Process to a process for each room. For processes, it also makes
+// Reconnect the default, and takes the backend's capacity and load from their limits.
 func (a *Agent) chooseServers() error {
 	cfg := &a.cfg
 	if cfg.Process == nil {
@@ -219,7 +221,8 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	return nil
 }
 
-// refuseJoin returns the result of Join for a session that gets no process.
+// refuseJoin returns the result of Join for a session that is refused a process. That is the refusal, or nil if the room has been
+// released so that another agent takes it, together with the session.
 func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
 	defer useOf(room).endRefused()
 	released := a.servers.sendElsewhere(room, err)
@@ -254,7 +257,8 @@ func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
 	return r, nil
 }
 
-// warnOfFailure is like warn for a failed request or upgrade, but prefers a mismatch of protocols as the reason.
+// warnOfFailure logs a warning about a failed request or upgrade, at a limited rate. If the cause is that the server speaks another
+// protocol than the agent, it logs that mismatch in place of text and err.
 func (a *Agent) warnOfFailure(ctx context.Context, server *upstream, text string, err error) {
 	if mismatch := server.mismatch.explain(ctx, err); mismatch != nil {
 		a.warnings.Log(slog.LevelWarn, "mismatch", mismatch.Error())
@@ -263,14 +267,14 @@ func (a *Agent) warnOfFailure(ctx context.Context, server *upstream, text string
 	a.warn(text, err)
 }
 
-// warnOfStatus logs a mismatch of protocols that has caused a response of the server.
+// warnOfStatus logs a warning if the server has responded with this status because it speaks another protocol than the agent.
 func (a *Agent) warnOfStatus(ctx context.Context, server *upstream, status int) {
 	if mismatch := server.mismatch.explainStatus(ctx, status); mismatch != nil {
 		a.warnings.Log(slog.LevelWarn, "mismatch", mismatch.Error())
 	}
 }
 
-// warn logs at a limited rate, because a server failure affects all sessions at once.
+// warn logs a warning about the server at a limited rate, because a server failure affects all sessions at once.
 func (a *Agent) warn(text string, err error) {
 	a.warnings.Log(slog.LevelWarn, "server", text, "err", err)
 }

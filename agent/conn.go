@@ -84,7 +84,8 @@ func dialServer(ctx context.Context, u *url.URL, options websocket.Options) (*se
 	return c, nil
 }
 
-// acceptExtensions prepares for compressed messages. The agent itself sends none, because its server is nearby.
+// acceptExtensions makes the connection inflate incoming messages if the server has chosen compression, and returns a close error for
+// an extension that was not offered. The agent itself compresses nothing, because its server is nearby.
 func (c *serverConn) acceptExtensions() error {
 	answer := strings.Join(c.response.Header.Values(deflate.Header), ",")
 	if answer == "" {
@@ -105,14 +106,14 @@ func isTemporary(status websocket.StatusError) bool {
 	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || status == http.StatusTooEarly
 }
 
-// writeFrame uses a single Write call, so that concurrent frames cannot interleave.
+// writeFrame writes one WebSocket frame to the server. It uses a single Write call, so that concurrent frames cannot interleave.
 func (c *serverConn) writeFrame(op ws.OpCode, data []byte) error {
 	_ = c.SetWriteDeadline(time.Now().Add(serverTimeout))
 	_, err := c.Write(ws.MustCompileFrame(ws.MaskFrame(ws.NewFrame(op, true, data))))
 	return err
 }
 
-// writeKeepAlive writes a client's ping or pong.
+// writeKeepAlive writes a ping or a pong to the server, and counts a ping as unanswered.
 func (c *serverConn) writeKeepAlive(m message) error {
 	if m.op == ws.OpPing {
 		c.unanswered.Add(1)

@@ -15,7 +15,7 @@ import (
 
 var errRelativeRoom = &sdk.CloseError{Code: wire.CodeBadRoomID, Reason: "The room name is a relative path; choose a name without . or .."}
 
-// serverURL is like roomURL, but rejects a name that would leave the URL's path.
+// serverURL returns the server's URL for a room. It rejects a room name such as "..", which would leave the URL's path.
 func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
 	name := room.Name()
 	if strings.Contains("/"+name+"/", "/../") || name == "." {
@@ -35,7 +35,8 @@ func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
 	return m
 }
 
-// describeCaller adds the headers that the server may trust. The client's node has removed any that the client has sent.
+// describeCaller adds the Trunkline-* headers, which tell the server the room and the user, and X-Forwarded-For if that is missing. The
+// server may trust them, because the client's node has removed any that the client has sent.
 func describeCaller(header http.Header, room *sdk.Room, user string, info sdk.Info, flags wire.RequestFlags) {
 	header["Trunkline-Room"] = []string{url.PathEscape(room.Name())}
 	header["Trunkline-Epoch"] = []string{strconv.FormatUint(uint64(room.Epoch()), 10)}

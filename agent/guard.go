@@ -18,7 +18,8 @@ var errOtherRoom = &sdk.CloseError{
 	Code: wire.CodeBadToken, Reason: "The token is for another room than the one that the app's rules find in the server's URL or headers",
 }
 
-// checkRequest returns errOtherRoom unless the server may receive req. server is the result of serverURL.
+// checkRequest returns errOtherRoom if, by the app's rules, the URL or the headers that the server would receive for req name another
+// room. server is the result of serverURL.
 func (a *Agent) checkRequest(room *sdk.Room, server *url.URL, req *http.Request) error {
 	rules := sdk.RequestRoomRules(req)
 	if len(rules) == 0 {
@@ -27,7 +28,7 @@ func (a *Agent) checkRequest(room *sdk.Room, server *url.URL, req *http.Request)
 	return a.checkRooms(rules, room, a.mapPaths(server, req).toServer(sdk.RequestTarget(req)), clientHeaders(req.Header, req.Host))
 }
 
-// checkUpgrade returns errOtherRoom unless the server may receive the relay's upgrade.
+// checkUpgrade returns errOtherRoom if, by the app's rules, the WebSocket upgrade that the server would receive names another room.
 func (r *relay) checkUpgrade() error {
 	rules := r.session.RoomRules()
 	if len(rules) == 0 {

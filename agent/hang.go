@@ -36,8 +36,8 @@ const (
 	emptyFrameSize = 2
 )
 
-// hangWatch finds a server that accepts connections but does not answer. A slow request or a quiet connection only causes a
-// probe, which decides. A server without clients is never probed.
+// hangWatch detects a server that accepts connections but does not answer, and reports it as degraded or failed. A slow request or a
+// quiet connection only causes a probe request, whose result decides. A server without clients is never probed.
 type hangWatch struct {
 	probe  func(context.Context) bool // reports whether the server has reacted before the context's end
 	report func(sdk.Health)           // gets the result of each failed probe, and of the successful one that ends a series
@@ -104,7 +104,8 @@ func (w *hangWatch) age(at *atomic.Int64) time.Duration {
 	return time.Since(w.start) - time.Duration(at.Load())
 }
 
-// watchedReader reads a WebSocket or a response's body. It counts as an open connection until forget is called.
+// watchedReader reads a WebSocket or a response's body from the server, and tells the hangWatch when bytes arrive. It counts as an open
+// connection until forget is called.
 type watchedReader struct {
 	io.ReadCloser
 	watch      *hangWatch
@@ -146,7 +147,8 @@ func (c watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite is needed because an embedded net.Conn hides that method.
+// CloseWrite closes the sending half of the wrapped connection, or the whole connection if it cannot be half closed. The embedded
+// net.Conn would hide that method.
 func (c watchedConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -180,7 +182,7 @@ func (r *watchedReader) Close() error {
 	return r.ReadCloser.Close()
 }
 
-// run checks the server until ctx ends.
+// run pings a server whose connections have become quiet, and probes one that may hang, at intervals until ctx ends.
 func (w *hangWatch) run(ctx context.Context) {
 	var pings sync.WaitGroup
 	defer pings.Wait()
@@ -199,7 +201,7 @@ func (w *hangWatch) run(ctx context.Context) {
 	}
 }
 
-// ping asks one WebSocket for a pong, which no client receives.
+// ping sends a ping on one of the server's WebSockets that has no unanswered ping. No client receives the pong.
 func (w *hangWatch) ping() {
 	var conn *serverConn
 	w.mu.Lock()

@@ -39,7 +39,8 @@ func (l *hangLimit) beginRequest() (end func()) {
 	}
 }
 
-// noteCanceled learns the nodes' timeout from a request that has timed out. It ignores a request whose client left earlier.
+// noteCanceled records how long a timed-out request has waited, as the estimate of the nodes' request timeout. It ignores a request
+// whose client left earlier.
 func (l *hangLimit) noteCanceled(request context.Context, waited time.Duration) {
 	if !errors.Is(context.Cause(request), context.DeadlineExceeded) {
 		return
@@ -49,7 +50,7 @@ func (l *hangLimit) noteCanceled(request context.Context, waited time.Duration) 
 	l.timeout = max(l.timeout, waited)
 }
 
-// reset forgets the learned timeout. It is called after each answer of the server.
+// reset forgets the nodes' request timeout that noteCanceled has estimated. It is called after each answer of the server.
 func (l *hangLimit) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -95,7 +95,8 @@ func isUnreached(err error) bool {
 	return ok && op.Op == "dial"
 }
 
-// dialed records the result of dialServer. After a success, the caller must call disconnected.
+// dialed updates the server's health from the result of dialServer: an answer makes the server healthy, and most other results mark it
+// as down. After a success, the caller must call disconnected.
 func (h *serverHealth) dialed(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -180,7 +181,8 @@ func (h *serverHealth) takesNoMessages() bool {
 	return h.hang == sdk.Failed || h.health == sdk.Failed && h.open == 0
 }
 
-// run checks the server while it is down, until ctx ends.
+// run checks a server that is down every probeInterval, and marks it healthy again once its port has opened or its failure has expired.
+// It returns when ctx ends.
 func (h *serverHealth) run(ctx context.Context) {
 	for chans.Wait(ctx, h.failed) {
 		for down := true; down && chans.Sleep(ctx, probeInterval); {
@@ -245,7 +247,8 @@ func (h *serverHealth) hangs() bool {
 	return h.hang != sdk.Healthy
 }
 
-// update sets part, which is h.health or h.hang. If the worse of the two has changed, it passes that to h.report. The caller holds h.mu.
+// update stores a new value in part, which is the health that connections show (h.health) or the hang watch's verdict (h.hang). If the
+// worse of the two has changed, it reports that as the server's health. The caller holds h.mu.
 func (h *serverHealth) update(part *sdk.Health, health sdk.Health) {
 	before := max(h.health, h.hang)
 	*part = health

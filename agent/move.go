@@ -22,7 +22,8 @@ const (
 
 var errMovedUndelivered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved before its server received all messages; reconnect"}
 
-// delayJoin blocks Join for as long as the room may have to move for lack of a server. It returns false if it has released the room.
+// delayJoin blocks Join until the shared server has responded to a room's first session, or until the room's own process is ready, so
+// that the room can still move without loss. It returns false if it has released the room for such a move.
 func (a *Agent) delayJoin(room *sdk.Room, r *relay) (stays bool) {
 	if a.servers.delaysFirstJoin() {
 		return len(room.Sessions()) > 1 || a.awaitServer(room, r)
@@ -100,7 +101,8 @@ func (o *outages) suspend(client clientKey, since time.Time) {
 	time.AfterFunc(outageTTL, func() { o.waited.CompareAndDelete(client, waited) })
 }
 
-// resume returns the time from which the client's wait for a server counts.
+// resume returns the time from which a client's wait for a server counts. That is now, or earlier by the wait that was recorded when
+// the client's room left this agent. It deletes that record.
 func (o *outages) resume(client clientKey) time.Time {
 	waited, ok := o.waited.LoadAndDelete(client)
 	if ok {

@@ -57,7 +57,8 @@ func (m *pathMap) toServer(target string) *url.URL {
 	return u
 }
 
-// mergeQuery lets the client's parameters replace the agent's, except those that name the room.
+// mergeQuery returns the query of the agent's URL merged with a client's query. The client's parameters replace those of the same
+// name, but a client's parameter that names the room is dropped.
 func (m *pathMap) mergeQuery(query string) string {
 	if query == "" || m.server.RawQuery == "" {
 		return cmp.Or(query, m.server.RawQuery)
@@ -74,7 +75,8 @@ func (m *pathMap) namesRoom(pair string) bool {
 	return slices.ContainsFunc(m.roomParams, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
 }
 
-// rewriteLocation makes a redirect within the server lead through the node. It changes only the origin and the path's prefix.
+// rewriteLocation rewrites a Location header that points into the server, so that the redirect leads through the node. It changes only
+// the origin and the path's prefix.
 func (m *pathMap) rewriteLocation(header http.Header) {
 	location, u := rawurl.ParseLocation(header.Get("Location"))
 	if u == nil {
@@ -107,5 +109,5 @@ func (m *pathMap) isServer(u *url.URL) bool {
 	return strings.EqualFold(localAliases.Replace(websocket.Addr(theirs)), localAliases.Replace(websocket.Addr(m.server)))
 }
 
-// localAliases unifies the names that a server has for its own machine.
+// localAliases replaces the loopback and unspecified addresses with "localhost", so that a server's names for its machine compare equal.
 var localAliases = strings.NewReplacer("127.0.0.1:", "localhost:", "[::1]:", "localhost:", "0.0.0.0:", "localhost:", "[::]:", "localhost:")

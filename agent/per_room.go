@@ -103,7 +103,7 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 	return &visit{match: m}, nil
 }
 
-// begin runs a new match. The caller holds p.mu.
+// begin makes m its room's current match, and starts the goroutine that runs the match's processes. The caller holds p.mu.
 func (p *perRoom) begin(m *match) {
 	previous := p.matches[m.room.ID()]
 	p.matches[m.room.ID()] = m
@@ -121,8 +121,8 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// takePlace reserves capacity for a room's process that s starts. It fails if the agent is stopping, the room keeps failing, or a limit
-// is reached. The caller holds p.mu.
+// takePlace reserves capacity for a room's process, and counts it against the user and address that start it. It fails if the agent is
+// stopping, the room keeps failing, or a limit is reached. The caller holds p.mu.
 func (p *perRoom) takePlace(room wire.RoomID, s starter) error {
 	switch {
 	case !p.stoppingAt.IsZero():
@@ -162,7 +162,8 @@ func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
 	return room.Release() == nil
 }
 
-// These are always false, because a room's process starts for its first client, and its failure affects no other room.
+// delaysFirstJoin, hangs and takesNoMessages always return false, because a room's process starts for its first client, and its failure
+// affects no other room.
 func (p *perRoom) delaysFirstJoin() bool { return false }
 func (p *perRoom) hangs() bool           { return false }
 func (p *perRoom) takesNoMessages() bool { return false }

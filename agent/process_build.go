@@ -9,7 +9,8 @@ const (
 	// unluckyPause is how long an agent takes no new rooms after a room that failed to start here has started on another agent. It applies
 	// the first time, if the agent's command has worked before.
 	unluckyPause = 10 * time.Second
-	// brokenPause replaces unluckyPause if the agent's command has never worked, or has failed in that way again.
+	// brokenPause is how long the agent takes no new rooms, in place of unluckyPause, if its command has never worked, or has again failed
+	// for a room that another agent could start.
 	brokenPause = time.Minute
 	// While the command counts as broken, the start timeout is trialMargin plus twice the time that a start took on another agent.
 	trialMargin = 2 * time.Second
@@ -26,8 +27,8 @@ type buildHealth struct {
 	trialTime   time.Duration // the start timeout while the command is broken
 }
 
-// beginStart returns how long a process may take to get ready. While the command is broken, the start is a trial. A trial has a short
-// timeout because its clients are waiting, and it renews the pause so that no further rooms arrive meanwhile.
+// beginStart returns how long a process may take to get ready, which is normally the given timeout. While the agent's command counts as
+// broken, it shortens the timeout because clients are waiting, and renews the pause in which the agent takes no new rooms.
 func (b *buildHealth) beginStart(timeout time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()

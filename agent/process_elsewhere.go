@@ -83,8 +83,9 @@ func (m *match) noteStart(took time.Duration) {
 	}
 }
 
-// startElsewhere tries to pass the room to another agent after a failed start. It returns the reason to end the match, which is failure
-// if the room stays. It returns nil if the match should start another process here.
+// startElsewhere tries to pass the room to another agent after a failed start. It returns errRoomLeaves if the room has gone, and the
+// given failure if it stays. Both end the match. If the room stays and only a shortened start timeout has failed it, startElsewhere
+// returns nil, and the match starts another process here.
 func (m *match) startElsewhere(end wire.ProcessEnd, failure error) error {
 	m.env.build.failed()
 	if !m.mustStay && m.use.served.Load() == 0 {

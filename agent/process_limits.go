@@ -27,8 +27,8 @@ type starter struct {
 	isCreator bool // the address may be that of a matchmaker, which creates the rooms of all users
 }
 
-// countedAddr returns the address against which a limit counts the start, or an invalid address if there is none. A create counts only
-// if isSet, which states that the limit was configured explicitly.
+// countedAddr returns the IP address against which a per-address limit counts the start of a room, or an invalid address if there is
+// none. For a create, it returns the address only if isSet, which states that the limit was configured explicitly.
 func (s starter) countedAddr(isSet bool) netip.Addr {
 	if s.isCreator && !isSet {
 		return netip.Addr{}
@@ -96,7 +96,8 @@ func newRoomLimits(cfg ProcessConfig) *roomLimits {
 	}
 }
 
-// takePlace reserves a place for a room that s starts, or returns the limit's error. The place is taken until release.
+// takePlace counts a new room against the limits of the agent, and of the user and address that start it, until release is called. If a
+// limit is reached, it returns that limit's error instead.
 func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -170,8 +171,8 @@ func (l *roomLimits) release(s starter) {
 	}
 }
 
-// load is the BackendConfig.Load. The cluster counts the rooms itself and without delay, so this reports only that the agent is
-// full, and the demand that it has refused.
+// load implements BackendConfig.Load. It returns 0 until the agent is full, because the cluster counts the rooms itself and without delay.
+// A full agent returns the marker wire.LoadNoPlace, or 1 plus its recently refused rooms as a share of MaxRooms if there are any.
 func (l *roomLimits) load() float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -36,7 +36,8 @@ var (
 	errRoomIdle   = fmt.Errorf("%w, because it is idle", errRoomLeaves)
 )
 
-// matchEnv is what all matches of an agent share. Its fields are constant, or safe for concurrent use.
+// matchEnv holds what all rooms' processes of an agent share: the configuration, the limits, the history of failures and the reports to
+// the node. Its fields are constant, or safe for concurrent use.
 type matchEnv struct {
 	cfg       ProcessConfig       // with its defaults
 	serverURL string              // Config.ServerURL, which still has the port's placeholder
@@ -55,7 +56,7 @@ type matchEnv struct {
 // match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
 // Each session and request sees it through a visit.
 type match struct {
-	// These are constant.
+	// The match's room, its log and its other inputs are constant.
 	env    *matchEnv      // the same for all matches of the agent
 	room   *sdk.Room      // it may have left the agent
 	use    *roomUse       // the room's Data, for calls outside its handlers
@@ -67,7 +68,7 @@ type match struct {
 
 	refusal error // why a room from another agent has got no place, or nil; constant once run has begun
 
-	// The goroutine of run owns these.
+	// Only the goroutine of run uses the fields about the starts of the room's processes.
 	startTimeout time.Duration // of the current start
 	mustStay     bool          // no other agent has taken the room since its last start has failed
 	firstReady   time.Time     // when the first process got ready; zero until then
@@ -97,8 +98,8 @@ func newMatch(env *matchEnv, room *sdk.Room, p starter, data []byte) *match {
 	return m
 }
 
-// end stops the process, whose connections stay open until it exits. It first frees the room's place, because a client that
-// learns of the end may return at once.
+// end cancels the match with a cause, which stops the room's process. The process's connections stay open until it exits. end first
+// takes the room out of the agent's limits, because a client that learns of the end may return at once.
 func (m *match) end(cause error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -124,11 +125,11 @@ func (m *match) stop(ctx context.Context) {
 	}
 }
 
-// leave implements roomServer. It ignores its arguments, because the match knows its roomUse, and chooses the TTL itself.
+// leave implements roomServer by calling endUse. It ignores its arguments, because the match knows its roomUse and chooses the TTL.
 func (m *match) leave(*roomUse, time.Duration) { m.endUse() }
 
-// endUse ends a use that roomUse.begin has started, and keeps the room for ProcessConfig.Idle, or only briefly if the match has ended. It
-// does not matter whether the process has accepted the client, because the process costs the same.
+// endUse ends one use of the room, such as a session or a request, and keeps the room for ProcessConfig.Idle, or only briefly if the
+// match has ended. It does not matter whether the process has accepted the client, because the process costs the same.
 func (m *match) endUse() {
 	m.mu.Lock() // orders this with end
 	defer m.mu.Unlock()
@@ -247,7 +248,8 @@ func (m *match) find(ctx context.Context, last *upstream, wasRead bool) (server 
 	return server, err == nil && server != last, err
 }
 
-// explainBreak returns the reason for the end of the match, if that is why a connection to server has ended.
+// explainBreak waits up to exitWait for the exit of a process whose connection has broken. It returns the close error with which the
+// match has ended, or nil if there is none.
 func (m *match) explainBreak(ctx context.Context, server *upstream) (reason *sdk.CloseError) {
 	ctx, cancel := context.WithTimeout(ctx, exitWait)
 	defer cancel()

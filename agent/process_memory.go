@@ -35,7 +35,8 @@ func checkRoomMemory(limit int64) error {
 	return nil
 }
 
-// markOutOfMemory lets the clients of the process that has just ended learn the cause, also if it restarts.
+// markOutOfMemory flags the process that has just ended as out of memory, so that its clients' close reason names that cause, also if
+// the process restarts.
 func (m *match) markOutOfMemory() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

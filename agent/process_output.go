@@ -46,7 +46,7 @@ func newProcessOutput(log *slog.Logger) *processOutput {
 	return &processOutput{log: log, limit: rate.NewLimiter(outputLineRate, outputLineBurst)}
 }
 
-// Write cuts off lines at maxOutputLine.
+// Write splits a process's output into lines, cuts each off at maxOutputLine, and logs the complete ones at a limited rate.
 func (o *processOutput) Write(b []byte) (int, error) {
 	for part := range bytes.Lines(b) {
 		o.line = append(o.line, part[:min(len(part), maxOutputLine-len(o.line))]...)

@@ -16,7 +16,7 @@ import (
 // minEmbeddedSecret is the length from which a secret within a longer text is no coincidence.
 const minEmbeddedSecret = 8
 
-// serviceVariables lead to the credentials and sockets that systemd has given to the agent.
+// serviceVariables names the environment variables that lead to the credentials and sockets that systemd has given to the agent.
 var serviceVariables = []string{"CREDENTIALS_DIRECTORY", "NOTIFY_SOCKET", "LISTEN_FDS", "LISTEN_FDNAMES", "LISTEN_PID"}
 
 func revealsSecret(text, secret string) bool {
@@ -38,14 +38,15 @@ func inheritedEnvironment(environ []string, secret string) []string {
 	})
 }
 
-// programTemplate is what the processes of all rooms have in common.
+// programTemplate holds the command, the environment and the kind of standard input with which every room's process starts.
 type programTemplate struct {
 	command   []string
 	env       []string
 	stdinOpen bool
 }
 
-// fill returns the program for one start.
+// fill returns the program for one start of a room's process. It replaces the command's placeholders, and adds the port, the room and the
+// paths of its files to the environment.
 func (t programTemplate) fill(room *sdk.Room, port string, files processFiles) (p supervisor.Program, err error) {
 	p.Path, err = exec.LookPath(t.command[0])
 	if err != nil {

@@ -33,8 +33,8 @@ type rateError struct {
 
 func (e rateError) Unwrap() error { return e.CloseError }
 
-// refusalOfCreate converts the refusal of a create to a close code that tells the node the cause. A refused join has only the code 1013
-// and the text.
+// refusalOfCreate converts the refusal of a create to a close error whose code tells the node which limit was reached, and whose reason
+// has the seconds to wait. It returns other errors unchanged. A refused join, in contrast, has only the code 1013 and the text.
 func refusalOfCreate(err error) error {
 	refusal, _ := errors.AsType[*sdk.CloseError](err)
 	var code wire.Code

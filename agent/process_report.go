@@ -35,7 +35,7 @@ type processFailure struct {
 
 func (f processFailure) Unwrap() error { return f.error }
 
-// endedBy marks err as the reason for which the agent has killed a process.
+// endedBy wraps the error of a failed process together with the cause of its end that is reported to the node.
 func endedBy(end wire.ProcessEnd, err error) error { return processFailure{err, end} }
 
 // processState is a snapshot of a room's process, from which the agent builds a report to its node.
@@ -112,7 +112,7 @@ func (r *processReports) refusedAsFull(room *sdk.Room) {
 
 // processReport tells the node of the start, readiness, memory and end of each process of one room. It is safe for concurrent use.
 type processReport struct {
-	// These are constant.
+	// The room, its epoch and the destination and options of its reports are constant.
 	all        *processReports
 	room       wire.RoomID
 	epoch      wire.Epoch
@@ -156,7 +156,8 @@ func (r *processReport) measured(bytes int64) {
 	r.all.publish(wire.NewsStatus, *r.current)
 }
 
-// repeat reports the process with its memory until ctx ends. That also informs a node to which the agent has changed.
+// repeat sends the node a report with the process's current memory at growing intervals, until ctx ends. That also informs a new node
+// to which the agent has connected.
 func (r *processReport) repeat(ctx context.Context, memory func() int64) {
 	for wait := firstReportDelay; chans.Sleep(ctx, wait); wait = backoff.Next(wait, firstReportDelay, reportInterval) {
 		r.measured(memory())

@@ -31,7 +31,8 @@ type processRun struct {
 // errExited ends the context of a processRun whose process has ended by itself.
 var errExited = errors.New("the process has exited")
 
-// runProcess returns when one process and its descendants have ended. The error is nil if it was ready and has exited with 0.
+// runProcess starts one process for the room on a free port, offers it to the clients once it is ready, and returns when it and its
+// descendants have ended. The error is nil if it was ready and has exited with 0, or if the end of the match has stopped it.
 func (m *match) runProcess(output *processOutput) (wasReady bool, err error) {
 	reservation, err := reservePort(m.env.hostname) // a crashed process's port may be unusable for a minute
 	if err != nil {
@@ -76,7 +77,8 @@ func (r *processRun) startWatches() {
 	r.watches.Go(func() { r.match.report.repeat(r.ctx, r.tree.Memory) })
 }
 
-// serve offers the process to the clients once it is ready. It returns when r.ctx has ended.
+// serve waits until the process is ready, offers it to the clients, and watches its health until r.ctx ends. If the process does not
+// get ready, serve gives it up and returns false.
 func (r *processRun) serve() (wasReady bool) {
 	m := r.match
 	server := r.newUpstream()
@@ -144,7 +146,8 @@ func (r *processRun) watchBusyFile() {
 	})
 }
 
-// stop is called after r.ctx has ended. It stops the process if that still runs, and returns the result of the run.
+// stop ends the process if it still runs after r.ctx has ended: within StopTimeout if the match is over, and at once if the process was
+// given up. It returns the process's failure, or nil after a clean exit or the end of the match.
 func (r *processRun) stop(wasReady bool) error {
 	cause := context.Cause(r.ctx)
 	switch {

@@ -50,7 +50,7 @@ var (
 
 // relay copies the messages of one session to and from the server.
 type relay struct {
-	// These are constant once run has begun.
+	// The session, and the settings for its connections to the server, are constant once run has begun.
 	agent       *Agent
 	session     *sdk.Session
 	roomServer  roomServer  // the result of servers.enter
@@ -61,14 +61,14 @@ type relay struct {
 	usesMarker  bool        // binary messages end with wire.BinaryMarker
 	usesControl bool        // the client's node understands control messages
 
-	// The goroutine of run owns these.
+	// Only the goroutine of run uses the current server, its URL and the state of the handshake.
 	server      *upstream // what roomServer has last found; nil before that
 	url         *url.URL  // where the relay dials server; it is replaced, never changed
 	upgrade     upgrade   // the client's handshake, and whether it has been answered
 	wasRead     bool      // server may have read an upgrade, and has answered none since
 	connectedAt time.Time // when the server first accepted the client, or zero
 
-	// The room's handlers and the relay's goroutines share these.
+	// The room's handlers and the relay's goroutines share the queue, the connection and the signals below.
 	queue       *queue                     // the client's messages that are not written to the server yet
 	namespaces  namespaces                 // what a Socket.IO client has joined
 	conn        atomic.Pointer[serverConn] // nil while the server is disconnected
@@ -106,7 +106,8 @@ func (r *relay) enqueue(data []byte) {
 	}
 }
 
-// handleControl takes the client's close frame, ping or pong.
+// handleControl handles a client's control frame. A close frame ends the connection to the server with the client's code, and a ping or
+// pong is handed to the goroutine that writes to the server.
 func (r *relay) handleControl(kind wire.AgentControl, payload []byte) {
 	if kind == wire.AgentClose {
 		r.awaitsReply.Store(true)
@@ -176,7 +177,8 @@ func (r *relay) closeSession(cause *sdk.CloseError) {
 	}
 }
 
-// roomTTL returns how long the ended session keeps its room. Many servers accept any upgrade, and check a login afterwards.
+// roomTTL returns how long the room stays loaded after this session has ended. The time is shorter if the server never accepted the
+// client, or if an anonymous client's session ended within loginTime, because many servers check a login only after the upgrade.
 func (r *relay) roomTTL(kicked bool) time.Duration {
 	switch {
 	case r.connectedAt.IsZero():
@@ -264,7 +266,8 @@ func (r *relay) connectLoop() error {
 	}
 }
 
-// findServer sets r.server, and reports whether that is a process which is new to the relay. It may wait for one to listen.
+// findServer sets r.server to the room's current server, and may wait for a process to listen. If that process is new to the relay, it
+// points the relay's URL at the process, and returns true.
 func (r *relay) findServer() (isNew bool, err error) {
 	server, isNew, err := r.roomServer.find(r.ctx, r.server, r.wasRead)
 	if err != nil {
@@ -284,7 +287,8 @@ func (r *relay) findServer() (isNew bool, err error) {
 	return true, nil
 }
 
-// explainEnd decides what follows an established connection. It returns a *sdk.CloseError unless the agent should reconnect.
+// explainEnd takes the error that has ended an established connection to the server. It returns a *sdk.CloseError if the client must be
+// closed, and any other error if the agent should reconnect to the server and keep the client.
 func (r *relay) explainEnd(err error) error {
 	closed, deliberate := errors.AsType[*sdk.CloseError](err)
 	if !deliberate && !chans.IsClosed(r.left) {

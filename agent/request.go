@@ -26,10 +26,10 @@ const (
 	hungServerWait = 2 * probeTimeout
 )
 
-// quietLog replaces the proxy's log, which has a line for each response that breaks off.
+// quietLog discards the reverse proxy's log, which has a line for each response that breaks off.
 var quietLog = log.New(io.Discard, "", 0)
 
-// copyBuffers is an httputil.BufferPool.
+// copyBuffers is the httputil.BufferPool of reusable buffers through which the reverse proxy copies response bodies.
 type copyBuffers struct{ pool sync.Pool }
 
 const copyBufferSize = 32 << 10
@@ -224,7 +224,8 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// handleFailure records a failed attempt of a request that has waited since start. It returns nil if another attempt should follow.
+// handleFailure logs a failed attempt of a request, and updates the server's health. It returns nil if another attempt should follow, and
+// otherwise the request's final error, such as errServerUnreachable once Config.ServerWait has passed since start.
 func (x *exchange) handleFailure(req *http.Request, err error, start time.Time) error {
 	ctx := req.Context()
 	if ctx.Err() != nil { // the server may still handle the request
@@ -292,7 +293,7 @@ func isEndless(req *http.Request, response *http.Response) bool {
 	return req.Method == http.MethodGet && wire.IsEndless(response.Header.Get("Content-Type"))
 }
 
-// attempt sends the request once, under the hang watch.
+// attempt sends the request to the server once, and lets the hang watch observe the wait and the response's body.
 func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 	s := x.server
 	defer s.hang.limit.beginRequest()()
@@ -312,7 +313,8 @@ func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// roundTrip tells the hang watch that the server owes a response, except for a long poll, which a healthy server leaves unanswered.
+// roundTrip sends a request to the server, and tells the hang watch meanwhile that the server owes a response. A long poll is sent
+// without that notice, because a healthy server leaves it unanswered.
 func (s *upstream) roundTrip(req *http.Request) (*http.Response, error) {
 	if isLongPoll(req) && req.URL.Query().Has("sid") { // without a session, it is the handshake, which is answered at once
 		response, err := s.transport.RoundTrip(req)

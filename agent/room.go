@@ -72,7 +72,7 @@ func (u *roomUse) begin() {
 	u.users++
 }
 
-// end ends a use that begin has started, and keeps the room for at least ttl.
+// end ends one use of the room, such as a session or a request. The room stays for at least ttl, and is then released if unused.
 func (u *roomUse) end(ttl time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -85,8 +85,8 @@ func (u *roomUse) end(ttl time.Duration) {
 	}
 }
 
-// endRefused is like end for a client that was refused a process. Only the room's first client extends the room's stay, because retries
-// would otherwise tie the room to an agent that cannot run it.
+// endRefused ends the use of the room by a client that was refused a process. Only the room's first client extends the room's stay, by
+// rejectedRoomTTL, because retries would otherwise tie the room to an agent that cannot run it.
 func (u *roomUse) endRefused() {
 	u.mu.Lock()
 	isFirst := u.keepUntil.IsZero()

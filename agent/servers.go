@@ -31,7 +31,7 @@ type servers interface {
 	// watch tells backend the agent's health until ctx ends.
 	watch(ctx context.Context, backend *sdk.Backend)
 
-	// The last three are the steps of a stop, in this order.
+	// The agent stops by calling finish, stop and close, in this order.
 
 	// finish waits for the work that may delay a stop, at most until ctx ends. It calls stopRetries once, when requests should no
 	// longer wait for their server.
@@ -53,6 +53,7 @@ type roomServer interface {
 	awaitStart(moving, stopping <-chan struct{}) (stays bool)
 	// explainBreak returns the close error for a client whose connection to server has broken, or nil if the break is not final.
 	explainBreak(ctx context.Context, server *upstream) *sdk.CloseError
-	// leave ends a use of the room. ttl is how long to keep the room afterwards, which depends on how the server treated the client.
+	// leave records that a session or request has stopped using the room. ttl is how long to keep the room afterwards, which depends on
+	// how the server treated the client.
 	leave(use *roomUse, ttl time.Duration)
 }

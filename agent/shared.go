@@ -54,11 +54,11 @@ func (s *shared) enter(*sdk.Room, string, string, wire.RequestFlags) (roomServer
 	return s, nil
 }
 
-// takeOver and awaitStart have nothing to start or to wait for.
+// takeOver does nothing, and awaitStart returns true at once, because the agent does not start a shared server.
 func (s *shared) takeOver(*sdk.Room)                   {}
 func (s *shared) awaitStart(_, _ <-chan struct{}) bool { return true }
 
-// sendElsewhere has nothing to decide, because enter refuses nobody.
+// sendElsewhere returns false and keeps the room, because a shared server's enter refuses no client.
 func (s *shared) sendElsewhere(*sdk.Room, error) bool { return false }
 
 func (s *shared) delaysFirstJoin() bool { return true }
@@ -75,7 +75,7 @@ func (s *shared) finish(_ context.Context, backend *sdk.Backend, stopRetries fun
 	backend.FinishRequests()
 }
 
-// stop leaves the server running, because the agent has not started it.
+// stop does nothing and leaves the shared server running, because the agent has not started it.
 func (s *shared) stop() {}
 
 func (s *shared) close() { s.upstream.transport.CloseIdleConnections() }
@@ -84,7 +84,7 @@ func (s *shared) find(context.Context, *upstream, bool) (server *upstream, isNew
 	return s.upstream, false, nil
 }
 
-// explainBreak never considers a break final, because the server may return at any time.
+// explainBreak returns nil, which means that a broken connection is not final, because the shared server may return at any time.
 func (s *shared) explainBreak(context.Context, *upstream) *sdk.CloseError { return nil }
 
 func (s *shared) leave(use *roomUse, ttl time.Duration) { use.end(ttl) }

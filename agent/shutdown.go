@@ -93,7 +93,8 @@ func (r *relay) flush(ctx context.Context, undelivered *sdk.CloseError) (closed 
 	return closed
 }
 
-// awaitReplies lets the server finish its replies on conn. It returns false if the client could miss one without noticing.
+// awaitReplies waits until the server seems to have finished its replies on conn, or ctx ends. It returns false if the client could miss
+// a reply without noticing.
 func (r *relay) awaitReplies(ctx context.Context, conn *serverConn) bool {
 	isSDK := !r.usesMarker
 	switch {
@@ -106,8 +107,8 @@ func (r *relay) awaitReplies(ctx context.Context, conn *serverConn) bool {
 	}
 
 	isBusy := func() bool { return conn.replies.isOwed() || conn.replies.isReplying() }
-	// A message that has counted as a reply may have been a broadcast or a report of progress. A stop can afford to keep listening for
-	// the real reply, unlike each of a drain's many moves.
+	// When the agent stops, also wait until the client's last message is flushTimeout old, because what has counted as its reply may have
+	// been a broadcast or a report of progress. A stop can afford that wait, unlike each of a drain's many moves.
 	listens := !isSDK && chans.IsClosed(r.agent.flushing)
 	for r.conn.Load() == conn && (isBusy() || listens && conn.replies.askedWithin(flushTimeout)) {
 		if !chans.Sleep(ctx, replyCheckInterval) {

@@ -60,8 +60,8 @@ func httpConnOf(conn net.Conn) *httpConn {
 	return conn.(*httpConn)
 }
 
-// Write leaves it to Read to report a broken connection. A server that refuses a body responds and closes, and after a failed
-// write the transport would discard that response.
+// Write writes to the server, but reports success even if the connection has broken, and leaves that error to Read. A server that refuses
+// a body responds and closes, and after a failed write the transport would discard that response.
 func (c *httpConn) Write(p []byte) (int, error) {
 	c.hasDelivered.Store(true)
 	n, err := c.Conn.Write(p)

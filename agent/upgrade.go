@@ -40,7 +40,8 @@ type upgrade struct {
 	refusal    *websocket.Refusal // the result of the last dial, if the client is to get it; or nil
 }
 
-// forwardUpgrade makes the relay's connections repeat the client's request.
+// forwardUpgrade copies the subprotocols and the offer of compression from a client's upgrade request, for the relay's own upgrades at
+// the server. For a client that is not at /agent/, it also copies the path and the headers.
 func (r *relay) forwardUpgrade(req *http.Request) {
 	r.upgrade = upgrade{flags: sdk.RequestFlags(req), isPending: !r.session.Resumed()}
 	for name := range strings.SplitSeq(strings.Join(req.Header[protocolHeader], ","), ",") {
@@ -106,7 +107,8 @@ func (r *relay) acceptUpgrade(conn *websocket.Conn) error {
 	return r.respond(http.StatusSwitchingProtocols, header, conn.Protocol, nil)
 }
 
-// refuseUpgrade responds to a client that is still waiting when its session fails.
+// refuseUpgrade answers a client whose upgrade is still pending when its session fails. The client gets the server's own refusal, or
+// else an HTTP error for the failure. A client at /agent/ gets status 101 instead, because it expects a close code.
 func (r *relay) refuseUpgrade(failure *sdk.CloseError) {
 	switch u := &r.upgrade; {
 	case !u.isPending:

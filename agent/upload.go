@@ -50,7 +50,8 @@ func (u *upload) roundTrip(transport *http.Transport, req *http.Request) (*http.
 	return response, nil
 }
 
-// bind interrupts Read when the connection ends, because the transport reports no failure until Read has returned.
+// bind arranges that the upload's body is closed when its connection to the server ends. That interrupts Read, which is needed because
+// the transport reports no failure until Read has returned.
 func (u *upload) bind(info httptrace.GotConnInfo) {
 	u.unbind = context.AfterFunc(httpConnOf(info.Conn).ctx, func() { u.body.Close() })
 }
@@ -92,7 +93,7 @@ func (u *upload) Read(p []byte) (int, error) {
 // WriteTo copies a chunked body for the transport.
 func (u *upload) WriteTo(w io.Writer) (int64, error) { return copyBody(w, u) }
 
-// Close keeps the body for the next attempt. The SDK ends it with its request.
+// Close does nothing, so that the body stays open for the next attempt. The SDK closes the body when its request ends.
 func (u *upload) Close() error { return nil }
 
 // isOverdue reports whether the upload has waited too long for a silent server.

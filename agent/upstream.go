@@ -34,7 +34,7 @@ func newUpstream(text string, u *url.URL, onHealth, onHang func(sdk.Health)) *up
 	return s
 }
 
-// watch checks the server until ctx ends.
+// watch runs the checks that detect a server that is down or hangs, until ctx ends. It then closes the idle HTTP connections.
 func (s *upstream) watch(ctx context.Context) {
 	defer s.transport.CloseIdleConnections()
 	var watches sync.WaitGroup

@@ -40,7 +40,8 @@ func (w *warmUp) holds(status int) bool {
 	return true
 }
 
-// holdsUpgrade is like holds, for the result of dialServer.
+// holdsUpgrade reports whether a result of dialServer is a 503, after which the client should wait and try again. Any other answer of
+// the server ends the warm-up.
 func (w *warmUp) holdsUpgrade(err error) bool {
 	if status, ok := errors.AsType[websocket.StatusError](err); ok {
 		return w.holds(int(status))

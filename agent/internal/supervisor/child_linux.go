@@ -44,8 +44,8 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 		return nil, errors.Join(err, reports.Close())
 	}
 
-	// The command goes through the pipe. In the supervisor's arguments, it would make the supervisor a target of whoever kills the
-	// program by its name.
+	// Send the command to the supervisor through its standard input. In the supervisor's arguments, the command would make the supervisor
+	// a target of whoever kills the program by its name.
 	if err := gob.NewEncoder(lifeline).Encode(p); err != nil {
 		return nil, errors.Join(err, lifeline.Close(), supervisors.wait(cmd), reports.Close())
 	}

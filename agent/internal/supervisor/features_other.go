@@ -7,7 +7,7 @@ import "context"
 // CanMeasure reports whether Tree.Memory and Program.MemoryLimit work.
 func CanMeasure() bool { return false }
 
-// Shortcomings is empty, because it lists only what one Linux system lacks and others have.
+// Shortcomings returns nil outside Linux, because it lists only the features that one Linux system lacks and others have.
 func Shortcomings(bool) []string { return nil }
 
 // ReapOrphans returns at once, because only Linux runs ordinary programs as PID 1.

@@ -35,7 +35,7 @@ type memoryWatch struct {
 func (c *child) awaitExcess(ctx context.Context, limit int64) int64 {
 	w := memoryWatch{supervisor: c.cmd.Process.Pid, limit: limit}
 
-	// All trees wake at the same instants, so that they share one listing of /proc.
+	// Each sleep ends at a multiple of minCheckInterval, so that all process trees wake together and share one listing of /proc.
 	for wait := minCheckInterval; chans.Sleep(ctx, time.Until(time.Now().Add(wait).Truncate(minCheckInterval))); {
 		pids := machine.descendants(w.supervisor)
 		resident := w.addGrowth(pids)
@@ -55,8 +55,8 @@ func (c *child) awaitExcess(ctx context.Context, limit int64) int64 {
 	return 0
 }
 
-// addGrowth adds the growth since the last check to the estimate, and returns the sum of the resident sizes. It counts page faults too,
-// because a write to a shared page copies that page without changing any resident size.
+// addGrowth adds the growth of the processes' resident sizes since the last check to the memory estimate, and returns the sum of those
+// sizes. It counts page faults too, because a write to a shared page copies that page without changing any resident size.
 func (w *memoryWatch) addGrowth(pids []int) (resident int64) {
 	current := make(map[int]processStat, len(pids))
 	for _, pid := range pids {

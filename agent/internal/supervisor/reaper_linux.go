@@ -21,7 +21,7 @@ const (
 	processName = "room-supervisor"
 	// reportsFD is the pipe on which the supervisor sends a startReport, and at the end the program's Exit.
 	reportsFD = 3
-	// statusCannotRun follows the convention of shells.
+	// statusCannotRun is the supervisor's exit status if it cannot run the program, as in shells.
 	statusCannotRun = 127
 	// killInterval is the longest time between two searches for children to kill. No signal announces an adoption.
 	killInterval = 20 * time.Millisecond
@@ -63,8 +63,8 @@ func supervise() (err error) {
 		return fmt.Errorf("read the command: %w", err)
 	}
 
-	// Without /proc, the supervisor cannot find the orphans that it has adopted. It must still collect them, because a container's
-	// first process may not, and a zombie stays a member of the program's group.
+	// Make the supervisor a subreaper, so that it adopts orphaned descendants. Without /proc, it cannot find those orphans, but must still
+	// collect them, because a container's first process may not, and a zombie stays a member of the program's group.
 	subreaperErr := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 	r.adopts = subreaperErr == nil && hasProc()
 
@@ -104,7 +104,8 @@ func supervise() (err error) {
 	return nil
 }
 
-// openInput returns the descriptor of the program's standard input. The other end of a pipe stays open until the supervisor exits.
+// openInput returns the descriptor of the program's standard input: /dev/null, or with staysOpen a pipe whose other end stays open until
+// the supervisor exits.
 func openInput(staysOpen bool) (fd int, err error) {
 	if !staysOpen {
 		return unix.Open(os.DevNull, unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -134,8 +135,9 @@ type reaper struct {
 	terminated   map[int]bool // the children outside the group that have got SIGTERM
 }
 
-// watch returns when the remaining descendants must be killed, and reports whether abandoned is the cause. After a stop signal, the
-// descendants may outlast the program, because the program may be a script that does not wait for its server.
+// watch reaps children, and passes a stop signal on as SIGTERM. It returns false when the program has ended, and true when abandoned is
+// closed. The caller must then kill the remaining descendants. After a stop signal, watch waits for the descendants too, because the
+// program may be a script that does not wait for its server.
 func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	for isStopping := false; ; {
 		anyRemain := r.reap() || isStopping && r.hasStrays()
@@ -201,7 +203,8 @@ func (r *reaper) terminateAdopted() {
 	}
 }
 
-// killAll kills one generation after another, because the children of a killed process become this process's own.
+// killAll sends SIGKILL to the supervisor's children and reaps them, until no descendant remains. It takes one generation after another,
+// because the children of a killed process become the supervisor's own.
 func (r *reaper) killAll() {
 	if !r.hasExited || !r.adopts { // once the program is reaped, the group's ID may be reused unless a member remains
 		_ = unix.Kill(-r.program, unix.SIGKILL)

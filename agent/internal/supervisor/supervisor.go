@@ -25,7 +25,7 @@ const outputWait = time.Second
 
 var hasMain atomic.Bool
 
-// Main never returns in a process that Start has launched as a supervisor. In any other process, it returns at once.
+// Main runs the supervisor and exits, in a process that Start has launched as a supervisor. In any other process, it returns at once.
 func Main() {
 	takeOver()
 	hasMain.Store(true)
@@ -41,7 +41,7 @@ type Program struct {
 	Env  []string // the whole environment
 	// StdinOpen makes a read of the standard input wait forever. Otherwise that input is empty.
 	StdinOpen bool
-	// TempDir is removed on Linux if the caller dies. Otherwise the caller removes it.
+	// TempDir is a directory that the supervisor removes on Linux if the caller dies. Otherwise the caller removes it.
 	TempDir string
 	// MemoryLimit, unless it is 0, is the result of Tree.Memory above which the tree is killed. It requires CanMeasure.
 	MemoryLimit int64
