@@ -135,7 +135,7 @@ func (b *legacyBackend) serve() error {
 
 func (b *legacyBackend) handle(frame, body []byte) error {
 	if len(body) > 0 && body[0] == hathora.Message && !b.broadcast && b.games == nil {
-		// An echo is the same frame with a different type byte.
+		// Echo the message by copying its frame to the output and changing only the type byte.
 		b.out = append(b.out, frame...)
 		b.out[len(b.out)-len(body)] = hathora.SendMessage
 		return nil

@@ -135,7 +135,7 @@ type clusterMeasurement struct {
 	token    string
 }
 
-// idle lets the cluster settle, and then measures it without requests.
+// idle waits for the cluster to settle, and then returns the CPU time and traffic that it uses during a period without requests.
 func (m *clusterMeasurement) idle(ctx context.Context, settle time.Duration) (counters, error) {
 	if !chans.Sleep(ctx, settle) {
 		return counters{}, context.Cause(ctx)
@@ -163,7 +163,8 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 	}
 	m.result.add("idle CPU of a follower with a backend, ms/s", 1e3*idle.followerCPU/idle.seconds)
 
-	// A node's first login opens its connections to all other nodes. A busy cluster already has them, so this login is not measured.
+	// Log in once at every node before measuring. A node's first login opens its connections to all other nodes, which a busy cluster
+	// already has.
 	for i := range m.nodes {
 		m.token, err = m.logIn(ctx, i)
 		if err != nil {

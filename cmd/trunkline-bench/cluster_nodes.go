@@ -154,7 +154,7 @@ func (c *servedCluster) during(ctx context.Context, work func() error) (counters
 	return after.minus(before, 1), err
 }
 
-// minus subtracts a multiple of other.
+// minus returns these counters after subtracting a multiple of another reading's duration, CPU times and traffic.
 func (c counters) minus(other counters, times float64) counters {
 	c.seconds -= times * other.seconds
 	c.followerCPU -= times * other.followerCPU

@@ -30,7 +30,7 @@ func (c *coldJoinCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// roomProgram measures starts of roomServerCommand.
+// roomProgram measures how long a room's own server process, roomServerCommand, takes to start. It holds the delay and the number of starts.
 type roomProgram struct {
 	startup time.Duration
 	starts  int
@@ -59,7 +59,7 @@ func (p roomProgram) measureJoins(ctx context.Context, e *environment, s *server
 		return sample{}, err
 	}
 
-	// The first room waits for the agent to attach, and is not measured.
+	// Retry the join of a first room until the agent has attached. That join is not measured.
 	if err := retry(ctx, setupTimeout, func() error { return joinOwnRoom(ctx, s, secret, "first") }); err != nil {
 		return sample{}, err
 	}

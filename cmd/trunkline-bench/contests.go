@@ -36,7 +36,8 @@ type lineup struct {
 	entries  func(*peersCommand, contestLoad) []entry
 }
 
-// entry is Trunkline with one kind of client, and the rows to compare it with. Entries can share peers.
+// entry pairs the measurement of Trunkline with one kind of client with the measurements of the other servers, to which it is compared.
+// Several entries can share the latter.
 type entry struct {
 	clients string
 	ours    *row
@@ -87,7 +88,8 @@ const (
 	hathoraClients = "hathora"
 )
 
-// webSocket returns the transport for a kind of client. The proxies get the plain messages of Hathora clients.
+// webSocket returns the WebSocket transport for native or Hathora clients, with TLS if the load asks for it. The proxies are measured
+// with the plain messages of Hathora clients.
 func (l contestLoad) webSocket(clients string) transport {
 	names := map[string][2]string{nativeClients: {"ws", "wss"}, hathoraClients: {"legacy", "legacy-tls"}}[clients]
 	if l.tls {
@@ -101,7 +103,7 @@ func (c *peersCommand) appRow(nodes int, tr transport, backend backendCommand, m
 	return c.clusterRow(tr.name, nodes, false, onApp(tr, backend, measure))
 }
 
-// webSocketEntries returns an entry on one node for each kind of client.
+// webSocketEntries returns one comparison for each selected kind of client: a single node over WebSocket against the given other servers.
 func (c *peersCommand) webSocketEntries(l contestLoad, backend backendCommand, measure measureFunc, peers ...*row) []entry {
 	var entries []entry
 	for _, clients := range c.Clients {
@@ -125,7 +127,8 @@ func (c *peersCommand) echoEntries(l contestLoad) []entry {
 }
 
 func (c *peersCommand) residentEntries(l contestLoad) []entry {
-	// By default all servers idle for 2 s, as in the benchmark `idle`. A node needs over a second to return the garbage of the logins.
+	// Measure each server's resident memory after an idle time, by default 2 s as in the benchmark `idle`. A node needs over a second to
+	// return the garbage of the logins.
 	measure := c.idle(l, 2*c.Duration).measureResident
 	return c.webSocketEntries(l, backendCommand{}, measure, proxyRows(l.webSocket(hathoraClients), measure)...)
 }
@@ -149,7 +152,8 @@ func (c *peersCommand) datagramEntries(l contestLoad) []entry {
 	return []entry{{nativeClients, over("udp-datagrams"), []*row{over("quic-datagrams")}, "QUIC datagrams"}}
 }
 
-// idleLineup measures memory as the benchmark `idle` does, after a forced garbage collection. No peer serves these transports.
+// idleLineup returns a lineup that measures a node's memory with idle clients on the given transport, after a forced garbage collection
+// as in the benchmark `idle`. It has no other server, because none serves these transports.
 func idleLineup(transport string) lineup {
 	return lineup{nil, func(c *peersCommand, l contestLoad) []entry {
 		return []entry{{clients: nativeClients, ours: c.appRow(1, transportNamed(transport).idle(), backendCommand{}, c.idle(l, c.Duration).measure)}}

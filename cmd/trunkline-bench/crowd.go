@@ -193,7 +193,7 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 	return nil
 }
 
-// play measures the cluster without a fault.
+// play lets all clients send messages without any fault, and reports their round trips, their disconnects, and the CPU and memory in use.
 func (m *crowdMeasurement) play(ctx context.Context) error {
 	otherLoad := trackOtherLoad()
 	start := time.Now()
@@ -263,7 +263,8 @@ func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	return nil
 }
 
-// killNode kills the leader, or else a follower. It spares the second node, which has lost a backend in killBackend.
+// killNode kills the leader or a follower, as the flag --leader says, and reports how long the affected clients wait for a reply. The
+// follower is never the second node, which has lost a backend in killBackend.
 func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	if err := m.findLeader(ctx); err != nil {
 		return err

@@ -38,7 +38,7 @@ func decodeCrowdMessage(b []byte) crowdMessage {
 	return crowdMessage{binary.BigEndian.Uint32(b), int64(binary.BigEndian.Uint64(b[4:])), binary.BigEndian.Uint32(b[12:]), tallyAt(b[16:])}
 }
 
-// tally is what the game remembers of one user's messages.
+// tally holds the number and backend of one user's last message, and counts the user's missing, repeated and retried messages.
 type tally struct {
 	Last, LastBackend uint32
 	Missing, Repeated uint32

@@ -48,7 +48,7 @@ type crowdFault struct {
 	Backends []uint32 // the killed backend, or the backends whose tunnel ended at the killed node
 }
 
-// crowdReport has what the clients have seen since their last report.
+// crowdReport has the round trips, disconnects and recovery times that one process's clients have seen since their last report.
 type crowdReport struct {
 	Err         string
 	RoundTrips  []time.Duration
@@ -56,7 +56,7 @@ type crowdReport struct {
 	// Returns and Pauses are the times from a fault to the reply to the next message. Returns covers the clients of the killed node, and
 	// Pauses the SDK clients of the affected backends.
 	Returns, Pauses []time.Duration
-	// These are set after crowdOrder.Stop, and cover the whole run.
+	// These counts of messages cover the whole run, and are set only after the order to stop.
 	Sent, Lost, Repeated, Retried int
 }
 
@@ -209,7 +209,8 @@ func disconnectReason(err error) string {
 	return err.Error()
 }
 
-// pace spreads the players evenly over the interval. A round trip starts when its message was due, even if this process is late.
+// pace makes each player send one message per interval until ctx ends, with the players spread evenly over the interval. A round trip
+// starts when its message was due, even if this process is late.
 func (c *crowd) pace(ctx context.Context, interval time.Duration) {
 	slots := int(interval / paceTick)
 	for slot, due := 0, time.Now(); chans.Sleep(ctx, time.Until(due)); slot, due = (slot+1)%slots, due.Add(paceTick) {

@@ -53,7 +53,8 @@ func (c *lightClient) Send(data []byte) error {
 // treats GoAway as a broken connection.
 func (c *lightClient) Run(ctx context.Context) error { return c.run(ctx, false) }
 
-// run is like Run. resumed tells whether the client has a session already.
+// run connects the client, serves the connection and redials after each failure, until ctx ends. resumed tells whether the client has a
+// session to resume already.
 func (c *lightClient) run(ctx context.Context, resumed bool) error {
 	retry := redial.New(c.cfg.Addrs, c.cfg.InOrder)
 	for {

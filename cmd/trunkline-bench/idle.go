@@ -12,7 +12,8 @@ import (
 const (
 	idlePerRoom    = 10
 	maxWarmupConns = 200
-	// startupTime lets a server finish its start. nginx accepts connections before its workers have allocated their memory.
+	// startupTime is a wait before measuring memory, in which a server finishes its start. nginx accepts connections before its workers have
+	// allocated their memory.
 	startupTime = 200 * time.Millisecond
 )
 
@@ -35,7 +36,7 @@ func (c *idleCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// idle returns the transport for idle clients. They must respond to heartbeats, which arrive on the reliable stream.
+// idle returns the transport with unreliable messages turned off. Idle clients must answer heartbeats, which arrive on the reliable stream.
 func (tr transport) idle() transport {
 	tr.unreliable = false
 	return tr

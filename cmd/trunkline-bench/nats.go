@@ -23,7 +23,8 @@ func natsRow(measure measureFunc) *row {
 
 const crlf = "\r\n"
 
-// subscribeNATS subscribes to the subject. It does not wait for the server, because the probes of the broadcast workload do that.
+// subscribeNATS sends the NATS commands that connect and subscribe to the benchmark's subject. It does not wait for the server, because
+// the broadcast workload sends probes until every client receives them.
 func (c *conn) subscribeNATS() error {
 	return c.write([]byte(`CONNECT {"verbose":false}` + crlf + "SUB r 1" + crlf))
 }

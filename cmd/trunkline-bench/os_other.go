@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// withTicker falls back to Go's timers on systems without timerfd.
+// withTicker calls f with a function that blocks until the next tick. It uses Go's timers, because this system has no timerfd.
 func withTicker(every time.Duration, f func(waitForTick func() error) error) error {
 	ticks := time.Tick(every)
 	return f(func() error {

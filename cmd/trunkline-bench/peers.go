@@ -40,7 +40,7 @@ var (
 	memoryMetric = &metric{perConnColumn, "Memory per client", false}
 )
 
-// compare orders better values first.
+// compare compares two values of the metric, and returns a negative number if the first is better, whether that means higher or lower.
 func (m *metric) compare(a, b float64) int {
 	if m.higherIsBetter {
 		return cmp.Compare(b, a)
@@ -149,7 +149,8 @@ func (c *peersCommand) measure(ctx context.Context, k *contest, report *peersRep
 	return nil
 }
 
-// judge compares an entry with the peer that has the best median. Taking the best peer of each round would favor the peers by their noise.
+// judge computes the ratio of Trunkline's figure to that of the other server with the best median, and whether the contest's target is
+// met. Taking the best server of each round would favor the other servers by their noise.
 func (k *contest) judge(e entry) verdict {
 	m := k.metric
 	v := verdict{Row: k.name, Clients: e.clients, Unit: m.title, Value: m.values(e.ours), Target: k.target, Absolute: k.absolute, contest: k}

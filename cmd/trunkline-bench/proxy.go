@@ -39,14 +39,14 @@ const (
 	certificateFile = "server.pem" // with the key
 )
 
-// The proxies use all CPUs and log no requests. With TLS they use what a node and a Go client agree on: TLS 1.3, a P-256
-// certificate and AES-128-GCM.
+// proxies lists HAProxy and nginx, with their configurations and arguments. They use all CPUs and log no requests. With TLS they use what
+// a node and a Go client agree on: TLS 1.3, a P-256 certificate and AES-128-GCM.
 var proxies = []program{
 	{"haproxy", haproxyConfig, []string{"-db", "-q", "-f", configFile}},
 	{"nginx", nginxConfig, []string{"-p", ".", "-e", "stderr", "-c", configFile}},
 }
 
-// caddy is measured only with HTTP requests.
+// caddy describes how to configure and start Caddy, which is measured only with HTTP requests.
 var caddy = program{"caddy", caddyConfig, []string{"run", "--config", configFile}}
 
 const caddyConfig = `{

@@ -74,8 +74,8 @@ func (t *target) dialQUIC(ctx context.Context) (net.Conn, error) {
 	return stream, nil
 }
 
-// awaitEcho returns once an echo server has accepted the connection. A client's handshake ends earlier, so clients that did not
-// wait could overflow the server's accept queue.
+// awaitEcho sends one byte and waits for its echo, which shows that the server has accepted the connection. A client's handshake ends
+// earlier, so clients that did not wait could overflow the server's accept queue.
 func awaitEcho(nc net.Conn) error {
 	nc.SetDeadline(time.Now().Add(setupTimeout))
 	defer nc.SetDeadline(time.Time{})

@@ -89,7 +89,8 @@ func (c *realtimeCommand) Run(ctx context.Context, out io.Writer) error {
 	return r.tables.writeMarkdown(out, rows)
 }
 
-// trial is one line of the report, before an SDK and a store are chosen.
+// trial describes one line of the report, for any SDK and store: the number of rooms, the game's settings, and the functions that play
+// and report the measurement.
 type trial struct {
 	label  string
 	rooms  int

@@ -73,7 +73,8 @@ func newWorld() *gameWorld {
 	return w
 }
 
-// count handles a player's message, which consists of the seat (1 byte) and the message's number (4 bytes).
+// count adds a player's message to the count of its seat, and notes if the message is out of order. A message consists of the seat
+// (1 byte) and the message's number (4 bytes).
 func (w *gameWorld) count(message []byte) {
 	seat := message[0]
 	w.Counts[seat]++

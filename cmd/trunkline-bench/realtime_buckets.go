@@ -48,7 +48,8 @@ func newMeteredBucket(game gameConfig) (*meteredBucket, error) {
 	return b, nil
 }
 
-// controls serves /calls, which returns the counts and resets them, and /stall, which begins the stall.
+// controls returns an HTTP handler with two paths. /calls returns the counts of the bucket's calls and resets them, and /stall makes the
+// bucket stall for its configured time.
 func (b *meteredBucket) controls() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b.mu.Lock()

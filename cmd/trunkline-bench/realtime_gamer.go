@@ -93,7 +93,8 @@ func (g *gamer) checkCount() error {
 	return nil
 }
 
-// timesBetween returns the gaps between ticks that overlap a period, and the waits of the messages that were due in it.
+// timesBetween returns the player's gaps between ticks that overlap a period, and how long each message that was due in the period has
+// waited for its acknowledgement.
 func (g *gamer) timesBetween(from, to time.Time) (gaps, acks []time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -110,7 +111,7 @@ func (g *gamer) timesBetween(from, to time.Time) (gaps, acks []time.Duration) {
 	return gaps, acks
 }
 
-// ticksSince returns the ticks of a measurement.
+// ticksSince returns the arrival times of the ticks that the player has received since a measurement's start, relative to that start.
 func (g *gamer) ticksSince(start time.Time, duration time.Duration) tickTimes {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -151,7 +151,8 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	return result, err
 }
 
-// ageRoom forces the first two commits of a room with saveEvery. These commits are atypical, because they have no older file to delete.
+// ageRoom sends two HTTP requests to a room with saveEvery, to force its first two commits before the measurement. These commits are
+// atypical, because they have no older file to delete.
 func (m *match) ageRoom(ctx context.Context) error {
 	if m.game.SaveEveryMs == 0 {
 		return nil

@@ -41,7 +41,8 @@ func (m *match) killInARow(ctx context.Context, kills int, after time.Duration) 
 	return playFor(after-time.Since(m.from))(m, ctx)
 }
 
-// reportRecovery reports the worst player of all rooms.
+// reportRecovery reports three figures after the last kill, each for the worst player: the time until the ticks are back at full rate, the
+// time until they stay at nine tenths of it, and the lowest rate after the target time.
 func (r *realtimeRun) reportRecovery(result matchResult, line string, hz int, target time.Duration) {
 	var full, kept time.Duration
 	lowest := math.MaxInt

@@ -99,7 +99,7 @@ func (c column) formatValues(r *row) string {
 
 func (c column) formatRatios(r *row) string { return c.ratios(r, r.against).format(formatNumber) }
 
-// spread summarizes one value over all rounds.
+// spread holds the median, minimum and maximum of one measured value over all rounds.
 type spread struct {
 	Median float64 `json:"median"`
 	Min    float64 `json:"min"`

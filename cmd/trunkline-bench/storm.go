@@ -98,8 +98,8 @@ func (c *stormCommand) measure(ctx context.Context, e *environment, binary strin
 	return l.measureStorm(s, clients)
 }
 
-// measureStorm records the round trips that are due in the storm's first l.Duration, however late they end. The players go on
-// until all clients are back.
+// measureStorm tells the disconnected clients to reconnect all at once, and measures the connected players' round trips that are due in
+// the next l.Duration, however late they end. The players go on until all clients are back.
 func (l *workload) measureStorm(s *server, clients *subprocess.Process) (sample, error) {
 	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)

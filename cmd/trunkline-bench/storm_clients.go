@@ -29,7 +29,7 @@ func (c *stormClientsCommand) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 
-	// The handshakes of this process must not delay the players, who share its CPU.
+	// Lower this process's CPU priority, so that its handshakes do not delay the players, who share its CPU.
 	if err := lowerPriority(); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ const (
 	tickRate        = 30 // inputs of a client, and broadcasts of a room, per second
 	tickInterval    = time.Second / tickRate
 	tickMessageSize = 200 // of an input and of a broadcast, in bytes
-	// badInput replaces the number of inputs in all broadcasts after a wrong input.
+	// badInput is sent in place of the count of inputs, in all of a room's broadcasts after it has received a wrong input.
 	badInput = -1
 )
 
@@ -69,7 +69,7 @@ func (r *tickRoom) tick() []byte {
 // rooms do not.
 func atRandomPhase(start func()) { time.AfterFunc(rand.N(tickInterval), start) }
 
-// startLoop stands in for Room.Every where there is no SDK. The loop ends with the process.
+// startLoop sends the room's next broadcast at every tick, until the process ends. It stands in for Room.Every where there is no SDK.
 func (r *tickRoom) startLoop(send func(broadcast []byte)) {
 	atRandomPhase(func() {
 		for range time.Tick(tickInterval) {
@@ -78,8 +78,8 @@ func (r *tickRoom) startLoop(send func(broadcast []byte)) {
 	})
 }
 
-// tickNative handles an input in a native backend. Like the other servers, it ignores send errors, because the clients detect
-// lost broadcasts.
+// tickNative counts a player's input in a native backend, and starts the room's periodic broadcasts once all players have sent one. Like
+// the other servers, it ignores send errors, because the clients detect lost broadcasts.
 func tickNative(room *sdk.Room, from *sdk.Session, data []byte) {
 	if room.Data == nil {
 		room.Data = newTickRoom()
@@ -92,7 +92,8 @@ func tickNative(room *sdk.Room, from *sdk.Session, data []byte) {
 	atRandomPhase(func() { _ = room.Do(loop) })
 }
 
-// tick handles an input in a legacy backend, which broadcasts with one frame for each user.
+// tick counts a player's input in a legacy backend, and starts the room's periodic broadcasts once all players have sent one. Each
+// broadcast takes one frame for each user.
 func (b *legacyBackend) tick(f hathora.StoreFrame) {
 	room := f.State
 	if b.games[room] == nil {
@@ -113,7 +114,7 @@ func (b *legacyBackend) tick(f hathora.StoreFrame) {
 	})
 }
 
-// bareRoom is a room of the bare server.
+// bareRoom holds the ticking game and the clients' connections of one room on the baseline server, which runs without a node.
 type bareRoom struct {
 	*tickRoom
 	clients []net.Conn

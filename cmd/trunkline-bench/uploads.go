@@ -67,7 +67,8 @@ func (c *uploadsCommand) measureNodes(ctx context.Context, e *environment, binar
 	return c.measure(ctx, e, proxyChain{nodes.clientAddr, token, [uploadHops]int{nodes.pids[1], nodes.pids[0], agent.PID()}})
 }
 
-// caddyRow returns the row for a chain of Caddys. With encrypts, TLS covers the hop that stands for the always encrypted link of nodes.
+// caddyRow returns the row that measures uploads through a chain of Caddy proxies. If encrypts is set, TLS covers the hop that stands for
+// the link between nodes, which is always encrypted.
 func (c *uploadsCommand) caddyRow(name string, encrypts bool) *row {
 	return &row{Name: name, measure: func(ctx context.Context, e *environment) (sample, error) { return c.measureCaddys(ctx, e, encrypts) }}
 }
@@ -161,7 +162,7 @@ func (p proxyChain) url(scheme, room string) string {
 	return scheme + "://" + p.addr + "/room/" + room + "?token=" + url.QueryEscape(p.token)
 }
 
-// memoryMiB returns a field of each process's status, or zeros if the system has no /proc.
+// memoryMiB returns the named memory field of /proc/PID/status for each proxy of the chain, in MiB, or zeros if the system has no /proc.
 func (p proxyChain) memoryMiB(field string) (sizes [uploadHops]float64) {
 	for hop, pid := range p.pids {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -122,7 +122,7 @@ func (r *worldRun) runWorlds(ctx context.Context, sdk string, moreNodes []string
 	}
 }
 
-// stage is one world, with the figures that were measured in it.
+// stage holds one simulated network of regions in which trials run, and the figures that were measured in it.
 type stage struct {
 	*world.World
 	flags   *worldCommand

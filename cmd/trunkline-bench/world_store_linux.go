@@ -64,7 +64,7 @@ func (s *stage) measureFarStore(ctx context.Context) error {
 	return s.reportMoves(ctx, app, p)
 }
 
-// reportMoves moves a player's room back and forth between two backends in syd.
+// reportMoves moves a player's room back and forth between two backends in the region syd, and reports the player's median pause.
 func (s *stage) reportMoves(ctx context.Context, app *world.App, p *world.Player) error {
 	const spareName = "syd-spare"
 	spare, err := app.StartBackendAt(ctx, s.SYD.Node, spareName, s.sdk)
@@ -89,7 +89,8 @@ func (s *stage) reportMoves(ctx context.Context, app *world.App, p *world.Player
 	})
 }
 
-// measureBusyStore gives each of many rooms a player who sends ten messages a second.
+// measureBusyStore gives each of many rooms with a distant store a player who sends ten messages a second. It reports the longest wait for
+// an answer, and how many rooms have paused.
 func (s *stage) measureBusyStore(ctx context.Context) error {
 	app, backend, err := s.startFarStoreApp(ctx)
 	if err != nil {
