@@ -56,7 +56,7 @@ func (c *tokenCache) put(sum [32]byte, e cachedToken) {
 		return
 	}
 
-	// The cache is full. Advance the hand to the first slot that was not read since the last scan.
+	// The cache is full. Advance the hand to the first slot that was not read since the last scan, and put the new token in its place.
 	for c.slots[c.hand].used {
 		c.slots[c.hand].used = false
 		c.hand = (c.hand + 1) % len(c.slots)
@@ -77,7 +77,7 @@ func (c *tokenCache) drop(sum [32]byte) {
 		return
 	}
 
-	// Fill the gap with the last slot.
+	// Move the last slot into the place of the removed token, so that the slots have no gap.
 	last := len(c.slots) - 1
 	c.slots[i] = c.slots[last]
 	c.index[c.slots[i].sum] = i

@@ -16,7 +16,7 @@ import (
 
 const (
 	maxIDTokenTTL = 24 * time.Hour // maximum remaining lifetime of an ID token
-	// maxSubject leaves room in a user ID for the issuer's name and a colon.
+	// maxSubject is the maximum length of an ID token's subject. It leaves room in a user ID for the issuer's name and a colon.
 	maxSubject = maxID - 33
 	// tenantPlaceholder stands for the tid claim in the issuer of Microsoft Entra ID's tenant-independent documents.
 	tenantPlaceholder = "{tenantid}"
@@ -40,7 +40,7 @@ func reject(claim, format string, args ...any) error {
 	return &Rejection{claim, fmt.Sprintf(format, args...)}
 }
 
-// quoteList formats untrusted values for a Rejection.
+// quoteList quotes and truncates a list of untrusted values for the text of a Rejection.
 func quoteList(values []string) string { return truncateForLog(fmt.Sprintf("%.80q", values)) }
 
 // rejectionOf translates an error of the JWT parser. It leaves out the error's text, which can quote parts of the token.
@@ -148,7 +148,8 @@ func (c *idClaims) withTenant(issuer string) string {
 	return strings.Replace(issuer, tenantPlaceholder, c.tenant(), 1)
 }
 
-// checkAudience ensures that the token was issued for this app. For client IDs it follows OpenID Connect Core 3.1.3.7.
+// checkAudience returns a Rejection unless the token's aud and azp claims show that it was issued for this app. For client IDs it
+// follows OpenID Connect Core 3.1.3.7.
 func (c *idClaims) checkAudience(src *issuerConfig) error {
 	if src.requiredAudience != nil {
 		for _, want := range src.requiredAudience {

@@ -270,7 +270,8 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	return o, err
 }
 
-// normalizeTenants checks Tenants, and puts tenantPlaceholder into Issuer where Entra ID's documents write "common".
+// normalizeTenants lowercases Tenants, and returns an error unless each is a GUID or "*". With Tenants, it replaces Entra ID's "common" in
+// Issuer by "{tenantid}". It also returns an error if only one of Tenants and that placeholder is present.
 func (o *OIDCLogin) normalizeTenants() error {
 	if o.Tenants != nil {
 		o.Issuer = strings.Replace(o.Issuer, "/common/", "/"+tenantPlaceholder+"/", 1)

@@ -52,7 +52,8 @@ type ProvidersConfig struct {
 type Providers struct {
 	cfg     ProvidersConfig
 	issuers *issuerCache
-	// unlistedIssuers keeps unlisted apps from evicting the keys of listed ones, or using up their fetches.
+	// unlistedIssuers is a separate cache of issuers' keys for apps that no operator has created, so that they cannot evict the keys of
+	// listed apps, or use up their fetches.
 	unlistedIssuers *issuerCache
 	stats           metrics.Providers
 }

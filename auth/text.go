@@ -35,5 +35,5 @@ func appendEscape(dst []byte, u uint16) []byte {
 	return append(dst, '\\', 'u', digits[u>>12], digits[u>>8&15], digits[u>>4&15], digits[u&15])
 }
 
-// truncateForLog keeps untrusted text from flooding the log.
+// truncateForLog cuts untrusted text to 256 bytes, so that it cannot flood the log.
 func truncateForLog(s string) string { return s[:min(len(s), 256)] }

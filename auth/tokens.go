@@ -51,7 +51,7 @@ type Config struct {
 	// Public looks up a node's public key by kid. Verify also calls Public for cached tokens, so removing a key revokes its
 	// tokens immediately. Required.
 	Public func(kid string) (ed25519.PublicKey, bool)
-	// Renewing replaces Public for [Tokens.VerifyGuest], which needs older keys too. The default is Public.
+	// Renewing looks up a node's public key by kid for [Tokens.VerifyGuest], which needs older keys too. The default is Public.
 	Renewing func(kid string) (ed25519.PublicKey, bool)
 	// AppKeys returns one public key for each secret of an app. These keys verify tokens from the app's own servers. Verify
 	// also calls AppKeys for cached tokens, so removing a secret revokes its tokens immediately. Required.
@@ -213,7 +213,7 @@ func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) 
 
 	p = append(appendPair(p, "aud", app), ',')
 	p = append(appendPair(p, "iss", t.cfg.Issuer), ',')
-	// Cap iat, because one Hathora SDK parses it as a 32-bit integer.
+	// Cap the iat claim at the largest int32, because one Hathora SDK parses it as a 32-bit integer.
 	p = strconv.AppendInt(append(p, `"iat":`...), min(now.Unix(), math.MaxInt32), 10)
 	p = strconv.AppendInt(append(p, `,"exp":`...), now.Add(t.cfg.TTL).Unix(), 10)
 	return append(p, '}')
@@ -241,7 +241,8 @@ func (c *claims) validate() (v Verified, ok bool) {
 	}
 
 	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Room: c.Room, Expires: c.ExpiresAt.Time}
-	// Without a key ID, the app's own server has issued the token.
+	// Without a key ID, the app's own server has issued the token. Its user ID is then the subject, it has no login type, and its server
+	// and data claims count.
 	if c.kid == "" {
 		v.ID = c.Subject
 		v.Type = ""

@@ -51,7 +51,8 @@ func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
 	return encodeRecords(records), next, nil
 }
 
-// positionOf returns the origin and the sequence number that a cursor stands for: see [boltIndex.adoptUnindexed].
+// positionOf returns the origin and the sequence number that a peer's cursor stands for: the first 8 bytes of its store ID, and its last 8
+// bytes. See [boltIndex.adoptUnindexed].
 func positionOf(cursor []byte) (origin, seq uint64) { return numberAt(cursor, 0), numberAt(cursor, 2) }
 
 func encodeRecords(records []record) []byte {

@@ -51,7 +51,7 @@ const (
 	// maxFileSize is the maximum size of the file in bytes, excluding free pages. Nickname logins need no credentials, so
 	// without a limit any client could fill the disk. At the limit, the least recently changed identities are evicted.
 	maxFileSize = 4 << 30
-	// maxTemporarySize replaces maxFileSize for a temporary file, whose directory may be in memory.
+	// maxTemporarySize is the size limit of a temporary file, in place of maxFileSize, because its directory may be in memory.
 	maxTemporarySize = 256 << 20
 )
 
@@ -66,8 +66,8 @@ type boltFile struct {
 	maxSize   int64 // file size limit in bytes
 
 	isListed func(app [32]byte) bool // may be nil
-	// listedBefore is a key in bucketChanges. Eviction has removed all earlier entries of unlisted apps. Write transactions guard the
-	// field.
+	// listedBefore is the key in bucketChanges at which eviction resumes its search for logins of unlisted apps, because it has removed
+	// all earlier ones. Write transactions guard the field.
 	listedBefore []byte
 
 	used    atomic.Int64 // the bytes in use at the latest write transaction

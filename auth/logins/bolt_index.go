@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
-// boltIndex is one transaction's view of the buckets segments and origins.
+// boltIndex reads and writes, within one transaction, the buckets "segments" and "origins". They record which batches of logins the file
+// has from each origin, the run of a node that created them, and where their records are.
 type boltIndex struct{ *bbolt.Tx }
 
 func numbers(values ...uint64) (b []byte) {
@@ -21,7 +22,7 @@ func numbers(values ...uint64) (b []byte) {
 	return b
 }
 
-// numberAt returns the i-th number of b, or 0 if b is too short.
+// numberAt returns the i-th big-endian uint64 of b, or 0 if b is too short.
 func numberAt(b []byte, i int) uint64 {
 	if len(b) < 8*i+8 {
 		return 0
@@ -46,7 +47,7 @@ func (x boltIndex) vector() spread.Vector {
 	return v
 }
 
-// next returns an origin's first segment after seq.
+// next returns the segment of an origin's first batch with a sequence number above seq, and reports whether there is one.
 func (x boltIndex) next(origin, seq uint64) (segment, bool) {
 	s := decodeSegment(x.Bucket(bucketSegments).Cursor().Seek(numbers(origin, seq+1)))
 	return s, s.origin == origin && s.seq > seq

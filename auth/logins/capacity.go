@@ -11,7 +11,7 @@ import (
 // warnAtShare is the fraction of the size limit at which a store begins to warn. The alert TrunklineLoginStoreFilling uses it too.
 const warnAtShare = 0.8
 
-// fill describes how full the file is.
+// fill holds the share of its size limit that the file of logins uses, and the number of identities that were evicted.
 type fill struct {
 	share   float64 // of the limit
 	evicted uint64  // identities that were removed to make room

@@ -13,7 +13,8 @@ import (
 // maxPageSegments limits the segments in one page for a peer. A page with maxExportRecords of the longest records stays below 1 MiB.
 const maxPageSegments = 1000
 
-// A batch has up to maxExportRecords records of one origin. A store that has written a batch also has the origin's earlier batches.
+// A batch is the unit in which logins replicate: up to maxExportRecords records of one origin, the run of a node that created them. A store
+// that has written a batch also has the origin's earlier batches.
 type batch struct {
 	origin  uint64
 	seq     uint64 // 0 selects the origin's next number
@@ -24,8 +25,8 @@ type batch struct {
 // A record leaves its segment when it is replaced or removed.
 type segment struct{ origin, seq, from, to uint64 }
 
-// segment returns the segment for a batch that was written after the origin's batch number seen. The store's own batch needs no
-// segment if it has changed nothing.
+// segment returns the index entry for a batch whose records got the change numbers after from, up to to. A batch without a number gets
+// the one after seen. needed is false for the store's own batch if it has changed nothing.
 func (b batch) segment(seen, from, to uint64) (s segment, needed bool) {
 	return segment{b.origin, cmp.Or(b.seq, seen+1), from, to}, b.seq != 0 || to > from
 }
@@ -38,7 +39,8 @@ type replica struct{ *Store }
 const (
 	pageHead  = 8
 	entryHead = 8 + 8 + 4
-	// maxClockDifference is how far a peer's clock may be off before a store stops skipping that peer's records.
+	// maxClockDifference is how far a peer's clock may differ from this node's. Beyond it, the store refuses a page with an expired or
+	// future-dated record, instead of skipping that record.
 	maxClockDifference = time.Hour
 )
 
@@ -54,8 +56,9 @@ func (r replica) Vector() (v spread.Vector, err error) {
 	return v, err
 }
 
-// Read returns the segments in the order in which this store has written them. Two origins can have the same record, and only the
-// earlier segment holds it. This order ensures that a peer misses no such record if it continues to read from another store.
+// Read returns a page of the batches of logins that a peer has not seen: only this store's own, or with all those of every origin.
+// They are in the order in which this store has written them. Two origins can have the same record, and only the earlier segment holds
+// it, so this order ensures that a peer misses no such record if it continues to read from another store.
 func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
 	err = r.file.view(func(x boltIndex) {
 		origins := spread.Vector{r.origin: 0}
@@ -109,8 +112,9 @@ func appendEntry(data []byte, b batch) []byte {
 	return append(binary.BigEndian.AppendUint32(data, uint32(len(records))), records...)
 }
 
-// Write imports a peer's page. It refuses the page if a wrong clock may be the reason to skip a record. Otherwise this store would count
-// the skipped record as received and never fetch it again, and so would every store that pulls from this one.
+// Write imports a page of logins from a peer. It refuses the page if it has an expired or future-dated record while the two clocks differ
+// by more than maxClockDifference. Otherwise this store would skip that record, count it as received and never fetch it again, and so
+// would every store that pulls from this one.
 func (r replica) Write(_ string, data []byte) error {
 	if len(data) == 0 {
 		return nil

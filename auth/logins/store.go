@@ -84,8 +84,8 @@ func (r *record) newerThan(old *record) bool {
 	return r.kind+"\x00"+r.name > old.kind+"\x00"+old.name
 }
 
-// shouldOverwrite reports whether r should replace old. If only the login time differs, the record is rewritten at most once
-// a day, to save writes. A tombstone is always rewritten, to cover the logins since the previous one.
+// shouldOverwrite reports whether the login record r should replace old, which it may only if it is newer. If only the login time differs,
+// the record is rewritten at most once a day, to save writes. A tombstone is always rewritten, to cover the logins since the previous one.
 func shouldOverwrite(old, r *record) bool {
 	if !r.newerThan(old) {
 		return false
