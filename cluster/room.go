@@ -94,8 +94,8 @@ func (p *Proposer) RequireVersion(ctx context.Context, app wire.AppID, room wire
 	return wrapf(err, "record the required version of room %s", room)
 }
 
-// ReserveVersion keeps a room's version across its release, for players who wait until the given time. It returns
-// placement.ErrStale if the row has another epoch.
+// ReserveVersion records, before a room is released, that its next backend must have the version of its last one, for players who wait
+// until the given time. It returns placement.ErrStale if the row has another epoch.
 func (p *Proposer) ReserveVersion(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, until time.Time) error {
 	err := outcomeError(p.commit(ctx, &placement.ReserveVersion{App: app, Room: room, Epoch: epoch, Until: until.UnixMilli()}))
 	return wrapf(err, "reserve the version of room %s", room)

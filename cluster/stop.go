@@ -80,8 +80,8 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	case codeNameTaken:
 		return n.state.get().Cluster.exists() || j.rejectionPersists(code, nameConflictTimeout) // after a disk wipe, the node's own old lease may still hold the name
 	case codeDuplicateNode:
-		// Count the rejection as a copy of a running node as fatal only once it has persisted, because a node that restarts at a new
-		// address also looks like a copy. The leader accepts the node once the old process has missed two lease renewals.
+		// The leader takes this node for a copy of a running one. Stop only if that rejection persists, because a node that restarts at a
+		// new address also looks like a copy. The leader accepts the node once the old process has missed two lease renewals.
 		if time.Since(j.lastDuplicate) > duplicateWindow {
 			delete(j.rejectedSince, code)
 		}
