@@ -159,7 +159,7 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 
 // admit checks a join request on the leader and commits it. A repeated request returns the same grant.
 func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (joinGrant, error) {
-	// The barrier brings the table up to date. Run it before locking, so that concurrent joins share one Raft round trip.
+	// A Raft barrier brings the table up to date. Run it before locking, so that concurrent joins share one Raft round trip.
 	term := a.roster.replica().Term()
 	if err := a.roster.replica().Barrier(ctx); err != nil {
 		return joinGrant{}, err
@@ -181,7 +181,7 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 		return last, nil
 	}
 
-	// Finish the join even if the caller times out, so that a retry gets the same server ID and lease.
+	// Commit the join under its own timeout, even if the caller gives up, so that a retry gets the same server ID and lease.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), admitTimeout)
 	defer cancel()
 	granted, err := a.commitJoin(ctx, from, req)

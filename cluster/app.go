@@ -151,9 +151,9 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	return wrapf(err, "publish key %q", kid)
 }
 
-// keyToEvict returns the ID of a retired key. It chooses the oldest one if that key retired before the time spent, because its tokens
-// have expired. Otherwise it prefers the newest key of the node with the most keys. Such a node restarts often, so each of its keys
-// has probably signed few tokens.
+// keyToEvict chooses a retired token key to remove from a full table, and returns false if none is retired. It chooses the oldest one if
+// that retired before the cutoff time spent, because its tokens have expired. Otherwise it prefers the newest key of the node with the
+// most keys. Such a node restarts often, so each of its keys has probably signed few tokens.
 func keyToEvict(keys []placement.Key, spent time.Time) (kid string, ok bool) {
 	counts := map[string]int{}
 	for _, k := range keys {

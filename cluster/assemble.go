@@ -54,7 +54,8 @@ func newNode(cfg Config) *Node {
 	return n
 }
 
-// openMembership builds the parts that admit other nodes and keep this node a member. They need the keys and the node's address.
+// openMembership opens the node's identity key, and builds the parts that authorize peers, issue invites, admit joining nodes and keep
+// this node's lease. They need the cluster's keys and the node's address.
 func (n *Node) openMembership() error {
 	identity, err := trust.OpenIdentity(n.dir.path(nodeDir, nodeKeyFile))
 	if err != nil {
@@ -80,7 +81,7 @@ func (n *Node) openMembership() error {
 	return nil
 }
 
-// openPort sets up the node port, the parts that use it, and gossip.
+// openPort sets up the node port with its links, relay, Raft listener and RPC handlers, and then opens gossip.
 func (n *Node) openPort() error {
 	server := rpc.NewServer(n.log)
 	n.Links = &Links{

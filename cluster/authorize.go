@@ -101,10 +101,9 @@ func (g *gate) acceptorIsJoining(p nodeport.Peer) bool {
 	return p.Incarnation == id128{}
 }
 
-// sameIncarnation reports whether p is in this node's cluster and generation.
-//
-// The leader dials a new replica before the joining node has received the join response. A node without a cluster therefore
-// accepts Raft connections. The connections wait in the listener's queue until startReplica authorizes them again.
+// sameIncarnation reports whether the peer is in this node's cluster and generation. It is also true for a Raft connection to a node
+// that has no cluster yet, because the leader dials a new replica before the joining node has received the join response. Such
+// connections wait in the listener's queue until startReplica authorizes them again.
 func (g *gate) sameIncarnation(p nodeport.Peer) bool {
 	dialer, acceptor := g.state.get().Cluster.Incarnation, id128(p.Incarnation)
 	if p.Inbound {

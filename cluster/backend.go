@@ -120,7 +120,8 @@ func (p *Proposer) MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen
 	return p.commitEnd(ctx, id, &placement.MarkGone{Backend: id, Gen: gen})
 }
 
-// EndBackend is like MarkGone, but also writes the reason to the log if the feature level allows that.
+// EndBackend marks a backend as gone, which frees its rooms, and records the reason in the Raft log. If the cluster's feature level is
+// too low for that, it calls MarkGone, which records no reason.
 func (p *Proposer) EndBackend(ctx context.Context, id wire.BackendID, gen wire.Gen, reason placement.EndReason) error {
 	if p.table.Level() < placement.EndBackendLevel {
 		return p.MarkGone(ctx, id, gen)

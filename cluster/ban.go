@@ -63,7 +63,8 @@ func checkBanShare(table *placement.Table, ban placement.Ban) error {
 	return fmt.Errorf("the app has reached its share of the cluster's limit of %d bans: it has %d of %d; %s", share.Capacity, share.OfApp, share.Used, advice)
 }
 
-// sweepBans frees the space of expired bans. Nodes stop enforcing a ban at its expiry, without waiting for the sweep.
+// sweepBans commits a command that removes the expired bans from the table, if there are any. That only frees space, because nodes stop
+// enforcing a ban at its expiry.
 func (s *sweeper) sweepBans(ctx context.Context, now time.Time) error {
 	expired := s.table.Bans(func(b placement.Ban) bool { return !b.ActiveAt(now.Unix()) })
 	if len(expired) == 0 {

@@ -16,8 +16,8 @@ import (
 const outcomeWait = time.Second
 
 const (
-	// flushInterval is how long a batch waits for earlier batches. Among near nodes, those usually end sooner, and the wait makes batches
-	// large. Among distant nodes, waiting for their end would cost a round trip.
+	// flushInterval is the longest time that a batch of proposals normally waits for earlier batches to end. Among near nodes, those usually
+	// end sooner, and the wait makes batches large. Among distant nodes, waiting for their end would cost a round trip.
 	flushInterval = 10 * time.Millisecond
 	// stalledFlush is the age at which a flush counts as stalled, because distance alone cannot explain it. Later proposals then stay in
 	// the queue, where their callers can withdraw them.
@@ -43,7 +43,7 @@ type batcher struct {
 	flushEnded chans.Signal
 }
 
-// awaitResponses waits for the end of a flush. It must return when the node stops.
+// awaitResponses waits for the responses to a submitted batch of proposals, and returns them. It must return when the node stops.
 type awaitResponses func() ([]response, error)
 
 type batchCall struct {
@@ -121,7 +121,8 @@ func (b *batcher) waitForTurn() bool {
 	}
 }
 
-// nextTurn returns how long the next flush must wait, unless a running one ends.
+// nextTurn returns how long the next batch of proposals must wait before it is submitted, unless a running flush ends earlier. If the
+// queue is empty, it marks the batcher as idle, and queued is false.
 func (b *batcher) nextTurn() (delay time.Duration, queued bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

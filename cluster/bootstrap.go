@@ -31,8 +31,8 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	for _, r := range results {
 		if !r.failed() && r.resp.Cluster.exists() {
 			j.seenCluster = true
-			// Keep reporting this peer as the founder, so that it can form the cluster again if it loses its disk before
-			// this node joins.
+			// This peer has a cluster already, so form none. Keep reporting the peer as the founder, so that it can form the cluster again
+			// if it loses its disk before this node joins.
 			n.admitter.bootstrap.Store(&bootstrapStatus{founder: r.resp.Node})
 			return nil
 		}
@@ -51,8 +51,8 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	return j.startReplicaOnce(ctx)
 }
 
-// chooseFounder decides which node forms the cluster. The result's waitingFor is empty if this node is the founder and may
-// proceed.
+// chooseFounder decides from the join responses which node forms the cluster: the one with the smallest ID. The result's waitingFor says
+// what this node must still wait for. It is empty if this node is the founder and may proceed.
 func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 	names := []string{cfg.NodeID}
 	var problems, disagree []string

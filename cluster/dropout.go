@@ -67,7 +67,8 @@ func (s *DropoutDetector) times() dropoutTimes {
 	}
 }
 
-// Dropout returns the result of the last survey. It returns nil while the node's lease is renewed, or the whole cluster is electing.
+// Dropout returns the Dropout that the last survey of the peers' statuses has found. It returns nil while the node's lease is renewed, or
+// the whole cluster is electing.
 func (s *DropoutDetector) Dropout() *Dropout {
 	if d := s.dropout.Load(); d != nil && s.missesRenewals() {
 		return d
@@ -145,7 +146,8 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		// A node that has dropped out keeps asking the peers from which it learned that.
 		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
 
-		// Any newly granted renewal shows that the node keeps up. Far from the leader, a renewal can seem overdue at every check.
+		// Count the surveys in a row in which this node lags. Any newly granted renewal resets the count, because far from the leader a
+		// renewal can seem overdue at every check.
 		keepsUp := s.keeper.stats.Renewals.Load() > grantsBefore && !s.keeper.tableStuck()
 		successor, known := s.roster.leader()
 		hasNewLeader := known && leader != "" && successor != leader
@@ -155,8 +157,8 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		}
 
 		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority)
-		// A stuck table counts at once only if it waits for the disk. One that waits for entries often continues when Raft replaces its
-		// connection.
+		// A stuck table is reported as a dropout at once only if it waits for the disk. A table that waits for entries often continues when
+		// Raft replaces its connection.
 		isStuck := d.PeerIsRenewed && s.keeper.tableStuck() && s.roster.replica().WaitsForDisk()
 		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
 		if lostLeader || isStuck || keepsLagging {
@@ -239,7 +241,8 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 		}
 	}
 
-	// A leader that has lost its majority is still heard for a moment by the nodes on its side.
+	// No peer counts as renewed if a majority of the voters has no leader, because a leader that has lost its majority is still heard for a
+	// moment by the nodes on its side.
 	d.PeerIsRenewed = !s.isMajority(leaderless) && hasRenewedPeer(s.roster.self, peers, t.heard, s.roster.state.times())
 	d.OthersMayServe = d.PeerIsRenewed || s.isMajority(silent)
 	if len(answered) > 1 {

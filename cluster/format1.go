@@ -129,8 +129,8 @@ func errFormat1Cluster(dir string) error {
 		`stop all nodes and follow "A cluster of 06d001e9" in docs/operations/upgrade.md, which runs 'trunkline recover' on one of them`, dir)
 }
 
-// explainFormat1State replaces the error from parsing a state file, if the file has format 1. Such a file is left over from a node whose
-// raftDir was removed.
+// explainFormat1State returns advice to move the node's directory away if an unparsable state file has format 1, and otherwise err. Such a
+// file is left over from a node whose raftDir was removed.
 func (d *dataDir) explainFormat1State(text []byte, err error) error {
 	if old := (format1Member{}); json.Unmarshal(text, &old) != nil || old.Cluster == "" {
 		return err
@@ -138,7 +138,7 @@ func (d *dataDir) explainFormat1State(text []byte, err error) error {
 	return fmt.Errorf("the file has format 1 (release 06d001e9), but its table is missing; move %s away too, as docs/operations/upgrade.md describes", d.path(nodeDir))
 }
 
-// run migrates the directory. A damaged table remains only in originalDir.
+// run migrates the data directory from format 1, step by step, and stops at the first error. A damaged table remains only in originalDir.
 func (m *migration) run() error {
 	for _, step := range m.steps() {
 		if err := step(); err != nil {
@@ -149,7 +149,8 @@ func (m *migration) run() error {
 	return nil
 }
 
-// steps returns the changes to the disk, in order. The process may crash during or after any of them.
+// steps returns the migration's changes to the disk, in order: copy the original files, rewrite the replica and the state file, and set
+// the new format. The process may crash during or after any of them.
 func (m *migration) steps() []func() error {
 	d := m.dir
 	partial := d.path(originalDir + ".new")
@@ -207,7 +208,8 @@ func copyPrivate(from, to string) error {
 	return osfile.SyncDir(to)
 }
 
-// report describes the directory for a dry run of Recover.
+// report returns the node, cluster, generation and last log position of a directory of format 1, for a dry run of Recover. It also
+// returns an error if the table is missing or damaged.
 func (m *migration) report() (RecoverReport, error) {
 	old := m.member
 	if m.tableErr == nil && m.replica.Index == 0 {

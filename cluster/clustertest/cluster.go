@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Every node listens on these ports.
+// NodePort and GossipPort are the ports on which every simulated node listens.
 const (
 	NodePort   = 7947
 	GossipPort = 7946

@@ -187,7 +187,8 @@ func (r *Replica) Restore(
 	return info, nil
 }
 
-// startGeneration applies the Recover command to table at index. It returns an error if the table rejects the command.
+// startGeneration applies a Recover command, which starts a new cluster generation, to table at index. It returns an error if the table
+// rejects the command.
 func startGeneration(table *placement.Table, index uint64, begin placement.Recover) error {
 	results, err := table.Apply(index, placement.AppendEntry(nil, &begin), nil)
 	if err == nil && results[0].Outcome != placement.Done {

@@ -30,7 +30,7 @@ type rival struct {
 	askedAt time.Time
 }
 
-// noteRival records another voter's request for a pre-vote, which hasBetterRival compares with this replica's request.
+// noteRival records another voter's request for a pre-vote, so that hasBetterRival can compare that voter's log with this replica's.
 func (c *candidacy) noteRival(request raft.RequestPreVoteRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

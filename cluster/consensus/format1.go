@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Format1 is the content of a replica that the release 06d001e9 wrote. Its files have the current layout. However, its
-// entries and snapshots have an older encoding, and its servers have network addresses.
+// Format1 holds the table, the servers and the last log position of a replica that the release 06d001e9 wrote, for its migration. Its
+// files have the current layout. However, its entries and snapshots have an older encoding, and its servers have network addresses.
 type Format1 struct {
 	// Term and Index identify the last entry. They are zero for an empty replica.
 	Term, Index uint64

@@ -60,8 +60,8 @@ func (m *fsm) Apply(l *raft.Log) any {
 	return applyResult{results, err}
 }
 
-// ApplyBatch implements raft.BatchingFSM. With a plain FSM, raft does not count configuration entries as applied, and
-// refuses to take a snapshot right after a configuration change.
+// ApplyBatch applies the commands among the entries to the table, and skips the others. It implements raft.BatchingFSM, because with a
+// plain FSM raft does not count configuration entries as applied, and refuses to take a snapshot right after a configuration change.
 func (m *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	for i, l := range logs {

@@ -32,7 +32,8 @@ func (c *LeaderContacts) Record(term uint64, now time.Time) {
 	}
 }
 
-// Before returns the time of the last contact with a leader of a term below the given one, or a later time.
+// Before returns the time of the last contact with a leader of a term below the given one. If the given term is not the highest one
+// seen or above it, the result may be later than that contact.
 func (c *LeaderContacts) Before(term uint64) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,8 +50,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// SilenceBefore returns how long this replica has not helped a leader of a lower term to confirm its leadership. final is false until
-// the replica has reached term. From then on, it never helps such a leader again.
+// SilenceBefore returns the time since this replica last had contact with a leader of a lower term, and so helped it to confirm its
+// leadership. Until the replica has reached term, it returns 0 and false. From then on, the replica never helps such a leader again.
 func (r *Replica) SilenceBefore(term uint64) (_ time.Duration, final bool) {
 	if r.Term() < term {
 		return 0, false

@@ -261,7 +261,7 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 		return fmt.Errorf("cannot delete entries %d to %d from the middle of the log (%d to %d)", from, to, s.first, s.lastIndexLocked())
 	}
 
-	// An empty batch truncates the log at its first index.
+	// Remove the suffix by writing an empty batch, which truncates the log at the batch's first index.
 	s.buf = endBatch(beginBatch(s.buf[:0]), from, 0)
 	return s.flushBatch(from, nil)
 }
@@ -365,7 +365,8 @@ func (g *guardedLog) DeleteRange(from, to uint64) error {
 		return g.LogStore.DeleteRange(from, to)
 	}
 
-	// The snapshot's last entry is in the log. If the terms match, the later entries continue the snapshot.
+	// The snapshot's last entry is in the log. If the terms match, the later entries continue the snapshot, so delete only the entries up
+	// to that one.
 	var l raft.Log
 	if err := g.GetLog(index, &l); err != nil {
 		return err

@@ -8,7 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// overlapFilter handles the requests that repeat what a follower has already applied. A leader sends them after a lost response.
+// overlapFilter intercepts a leader's requests that repeat what a follower has already applied, as happens after a lost response. It
+// trims the entries that the follower's snapshot covers, and acknowledges a redundant snapshot without installing it.
 //
 // Raft checks that new entries continue the follower's log, but it looks for the previous entry in the snapshot only if the log has no
 // later entry. It would therefore reject every such request, and the leader would resend its own snapshot forever. Raft would also
@@ -20,7 +21,8 @@ type overlapFilter struct {
 	currentTerm  func() uint64
 }
 
-// run passes requests from in to out until ctx ends. It calls note with each request before filtering it.
+// run passes Raft requests from in to out until ctx ends, and calls note with each one first. It trims the entries that the follower's
+// snapshot covers, and answers a redundant snapshot itself instead of passing it on.
 func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- raft.RPC, note func(raft.RPC)) {
 	for {
 		var rpc raft.RPC
@@ -55,7 +57,8 @@ func (f overlapFilter) isRedundant(req *raft.InstallSnapshotRequest) bool {
 	return req.Term == f.currentTerm() && req.LastLogIndex <= f.appliedIndex()
 }
 
-// adapt lets raft accept a request whose previous entry is in the snapshot, and no longer in the log.
+// adapt rewrites a request whose previous entry is in the snapshot, and no longer in the log, so that raft accepts it. It removes the
+// entries that the snapshot covers, and turns off raft's check of the previous entry.
 func (f overlapFilter) adapt(req *raft.AppendEntriesRequest) {
 	if err := f.logs.GetLog(req.PrevLogEntry, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		return

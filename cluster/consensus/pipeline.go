@@ -21,7 +21,7 @@ const (
 	// maxInFlight is raft's limit on a pipeline's unanswered requests. A pipeline stays below it, because it stops sending once an
 	// answer is overdue.
 	maxInFlight = 3 * requestsPerRoundTrip
-	// skipPause is the shortest time between two skipped requests.
+	// skipPause is the shortest time between two empty requests that a pipeline skips, so that raft's sending loop does not spin.
 	skipPause = time.Millisecond
 )
 
@@ -114,8 +114,8 @@ func (p *pipeline) isOverdue() bool {
 	return len(p.inFlight) > 0 && time.Since(p.inFlight[0].at) > limit
 }
 
-// isNeedless reports whether req has no entries, and would not be sent without a pipeline either. Skipping such requests keeps a
-// pipeline from adding traffic to an idle cluster.
+// isNeedless reports whether the pipeline can skip req: it has no entries, and either follows closely on another request, or tells a
+// non-voter nothing new. Skipping such requests keeps a pipeline from adding traffic to an idle cluster.
 func (p *pipeline) isNeedless(req *raft.AppendEntriesRequest) bool {
 	p.mu.Lock()
 	recent := len(p.inFlight) > 0 || time.Since(p.lastAnswer) < commitTimeout

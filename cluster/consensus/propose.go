@@ -38,7 +38,7 @@ func (r *Replica) callRaft(ctx context.Context, do func(rf *raft.Raft) error) er
 	case <-r.stopped:
 	}
 
-	// The replica has stopped, but the operation may have finished at the same time.
+	// The replica has stopped. Return the operation's result if it has finished at the same time, and otherwise ErrUnknown.
 	select {
 	case err := <-done:
 		return err

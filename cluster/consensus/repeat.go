@@ -17,7 +17,7 @@ type repeatFilter struct {
 	accepted map[raft.ServerID]acceptedRequest
 }
 
-// logPosition is what a follower knows after it has accepted a request.
+// logPosition holds the term, last index and commit index that a follower knows after it has accepted a request.
 type logPosition struct{ term, lastIndex, commitIndex uint64 }
 
 type acceptedRequest struct {

@@ -161,7 +161,7 @@ func (r *Replica) raftConfig() *raft.Config {
 	return c
 }
 
-// reload applies the changes to raft's configuration, one after another.
+// reload applies each change to raft's reloadable settings, such as its timeouts, and has raft reload them after each one.
 func (r *Replica) reload(changes ...func(*raft.ReloadableConfig)) error {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()

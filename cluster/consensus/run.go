@@ -76,8 +76,9 @@ func (r *Replica) start() (err error) {
 	return nil
 }
 
-// observe handles pre-votes, and changes of raft's state and leader. It is registered as the observer's filter function, because
-// raft can drop events that it sends to an observer's channel.
+// observe records other voters' pre-votes, and wakes those who wait for a change of leadership. It stops the replica with ErrStaleLog if
+// another replica leads although this one is the only voter. It is registered as the observer's filter function, because raft can drop
+// events that it sends to an observer's channel.
 func (r *Replica) observe(o *raft.Observation) bool {
 	switch o := o.Data.(type) {
 	case raft.RaftState:

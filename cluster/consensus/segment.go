@@ -115,7 +115,7 @@ func readEntry(b []byte, index uint64, l *raft.Log) error {
 	return nil
 }
 
-// beginBatch reserves space for the header that endBatch fills in.
+// beginBatch appends zeros to dst as the space for a batch's header, which endBatch fills in.
 func beginBatch(dst []byte) []byte { return append(dst, make([]byte, batchHeaderSize)...) }
 
 // endBatch fills in the header of the batch in dst, and pads the batch to a multiple of batchAlign.
@@ -185,7 +185,7 @@ func openPreallocated(path string, size int64) (File, error) {
 
 type diskFile struct{ *os.File }
 
-// Sync flushes only the data. The file is preallocated, so its size never changes.
+// Sync flushes the file's data to the disk, but not its metadata. The file is preallocated, so its size never changes.
 func (f diskFile) Sync() error { return osfile.SyncData(f.File) }
 
 // diskLock is a mutex that may be held during a sync. Tests simulate a slow disk in virtual time, and testing/synctest never

@@ -56,7 +56,8 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 // Consumer returns the requests of other replicas, except heartbeats.
 func (t *transport) Consumer() <-chan raft.RPC { return t.filtered }
 
-// filterRequests starts passing the requests of other replicas through f to Consumer. Requests wait until it has been called.
+// filterRequests starts the goroutine that passes the requests of other replicas through the overlap filter to Consumer. Requests wait
+// until filterRequests has been called.
 func (t *transport) filterRequests(f overlapFilter) {
 	t.stream.receivers.Go(func() { f.run(t.stream.ctx, t.NetworkTransport.Consumer(), t.filtered, t.noteRequest) })
 }

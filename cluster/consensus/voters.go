@@ -93,8 +93,8 @@ func (p *plan) liveVotersIn(region string) int {
 	return p.count(func(q *Peer) bool { return q.Voter && q.Live && !q.Leaving && q.Region == region })
 }
 
-// regionVotes ranks q for promotion or demotion by the number of live voters in its region. Unless p.spread is set, all
-// peers have rank 0.
+// regionVotes returns the number of live voters in a peer's region, which ranks the peer for promotion or demotion. If the plan does not
+// spread the votes over regions, it returns 0 for all peers.
 func (p *plan) regionVotes(q *Peer) int {
 	if !p.spread {
 		return 0
@@ -210,7 +210,7 @@ func (p *plan) grow(target int) {
 // more voter.
 func (p *plan) demoteLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
-	// A previous leader may have demoted the leaving replica already.
+	// A leaving replica that has no vote counts as demoted too, because a previous leader may have demoted it already.
 	left := p.count(func(q *Peer) bool { return q.Leaving && !q.Voter }) > 0
 	for p.demote(leaving) || p.count(func(q *Peer) bool { return q.Voter && q.Leaving && q.ID != p.leader }) > 0 && p.demote(isDeadVoter) {
 		left = true

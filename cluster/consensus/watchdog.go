@@ -112,8 +112,8 @@ func (w *watchdog) electionDelay() time.Duration {
 	return min(electionSyncs*time.Duration(w.replica.disk.usualSync.Load()), maxElectionTimeout)
 }
 
-// patience returns the extra time that the watchdog tolerates a stall, because an election on slow disks takes that long too. It is 0
-// if the local disk is always too slow to lead, because the other voters' disks may be fast.
+// patience returns the extra time that the watchdog tolerates a stall: the estimated time that an election would wait for slow disks. It
+// is 0 if the local disk is always too slow to lead, because the other voters' disks may be fast.
 func (w *watchdog) patience() time.Duration {
 	if time.Duration(w.replica.disk.usualSync.Load()) > stallLimit/2 {
 		return 0
@@ -157,7 +157,7 @@ func (w *watchdog) giveUpSilentLeader() {
 			c.ElectionTimeout += by
 		}
 	}
-	// Raft checks its leader at once whenever the timeout gets shorter.
+	// Lengthen the timeouts by 1 ms and shorten them again, because raft checks its leader at once whenever the timeout gets shorter.
 	if err := r.reload(extend(time.Millisecond), extend(-time.Millisecond)); err != nil {
 		r.cfg.Log.Error("cannot set the heartbeat timeout", "err", err)
 	}
@@ -174,7 +174,7 @@ func (w *watchdog) planStandingBack() {
 
 	wait := standBackElections * r.cfg.Timing.Election
 	since := r.cfg.Now().Add(-wait)
-	// Do not wait if the other voters cannot form a majority, because they then need this replica's log.
+	// Do not delay this replica's pre-votes if the other voters cannot form a majority, because they then need this replica's log.
 	if !isMajority(r.Servers(), func(id string) bool { return id != r.cfg.ID && r.LastAck(id).After(since) }) {
 		wait = 0
 	}
@@ -183,8 +183,9 @@ func (w *watchdog) planStandingBack() {
 	}
 }
 
-// handOverIfStalled asks another voter to start an election. It sends the request directly through the transport, because
-// raft's main goroutine may be blocked. The election deposes this leader, so the other voters must be able to win it alone.
+// handOverIfStalled asks another voter to start an election if this leader's commits have stalled for too long. The election deposes this
+// leader, so it asks only if the other voters can win it alone. It sends the request directly through the transport, because raft's main
+// goroutine may be blocked.
 func (w *watchdog) handOverIfStalled() {
 	r := w.replica
 	stall := r.progress.stallDuration()
@@ -215,8 +216,9 @@ func (w *watchdog) handOverIfStalled() {
 	})
 }
 
-// takeOverIfStalled starts an election on a follower whose leader sends heartbeats but no entries. Such a leader cannot hand over if it
-// reaches too few voters. The voters that it does not reach ask for pre-votes, which shows that they would vote in an election.
+// takeOverIfStalled starts an election on a follower whose leader has long sent heartbeats but no entries. Such a leader cannot hand over
+// if it reaches too few voters. The election starts only if this replica forms a majority with the voters that have recently asked for
+// pre-votes, which shows that they would vote.
 func (w *watchdog) takeOverIfStalled() {
 	r := w.replica
 	leader, known := r.Leader()

@@ -44,7 +44,7 @@ var (
 	ErrNotRunning = errors.New("gossip is not running")
 )
 
-// Gossip is this node's membership in the gossip pool.
+// Gossip runs memberlist for this node. It keeps the list of members, and sends the node's metadata and backend loads to its peers.
 type Gossip struct {
 	cfg        Config
 	log        *loglimit.Logger
@@ -249,7 +249,8 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 		}
 		skip[addr] = true
 		joins.Go(func() error {
-			// One join reveals all members. Joining each member separately would make a cluster's start cost O(N³).
+			// Skip a seed that has become a live peer meanwhile. One join reveals all members, and joining each member separately would make
+			// a cluster's start cost O(N³).
 			if !slices.ContainsFunc(g.livePeers(), func(peer Member) bool { return peer.Addr == addr }) {
 				errs[i] = join(list, seed)
 			}

@@ -48,8 +48,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 			return nil
 		}
 
-		// memberlist uses the same callback for a node that left and a node that failed. A separate announcement lets peers
-		// tell the two apart.
+		// Announce the leave first, so that peers can tell a node that left from one that failed. memberlist uses the same callback for
+		// both.
 		g.members.markLeaving(g.cfg.Name)
 		if err := g.AnnounceLeave(ctx); err != nil {
 			return err
