@@ -36,7 +36,7 @@ type chart struct {
 	limit float64 // the ratio at chartRight
 }
 
-// drawChart returns an SVG bar chart, grouped by metric. Each bar shows Trunkline's figure in a contest, divided by the best other server's.
+// drawChart returns an SVG bar chart, grouped by metric. Each bar is Trunkline's figure in a contest, divided by the best other server's.
 func drawChart(verdicts []verdict) []byte {
 	verdicts = slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return v.PeerValue.Median <= 0 })
 	c := &chart{y: 28, limit: 2}
@@ -111,7 +111,7 @@ func (c *chart) panel(m *metric, verdicts []verdict) {
 	c.y = bars.y
 }
 
-// contest draws one contest's row of the chart: its workload, the name of the other server, and a bar with the ratio for each kind of client.
+// contest draws one contest's row of the chart: its workload, the other server's name, and a bar with the ratio for each kind of client.
 func (c *chart) contest(verdicts []verdict) {
 	c.line(`class="grid"`, chartMargin, c.y, chartWidth-chartMargin, c.y)
 	height := 2*chartBar + 4

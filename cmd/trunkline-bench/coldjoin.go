@@ -30,7 +30,8 @@ func (c *coldJoinCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// roomProgram measures how long a room's own server process, roomServerCommand, takes to start. It holds the delay and the number of starts.
+// roomProgram measures how long the process of a room, which runs roomServerCommand, takes to start. It holds the time that the process
+// waits before it listens, and the number of starts.
 type roomProgram struct {
 	startup time.Duration
 	starts  int
