@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 )
 
-// commandLine is another program's command. Unlike a list, it is neither split at commas nor trimmed.
+// commandLine holds a program's name and arguments. Unlike the values of list flags, they are neither split at commas nor trimmed.
 type commandLine []string
 
 // processFlags are the agent's settings for one process per room.
@@ -29,7 +29,8 @@ type processFlags struct {
 	StdinOpen          bool            `group:"One process for each room" help:"Whether a process's standard input stays open, for a server that reads commands from its console. By default, the input ends at once."`
 }
 
-// configureProcesses sets cfg.Process if there is a command, and otherwise rejects what would need one.
+// configureProcesses configures the agent to run one process for each room, if the command line names a program for that. Without a
+// program, it returns a usage error if any flag or the URL's {port} would need one.
 func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Context) error {
 	var given []string
 	for _, step := range parsed.Path {

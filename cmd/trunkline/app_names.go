@@ -10,11 +10,12 @@ import (
 // appNames returns the label of an app in human-readable output: its name, or else the start of its ID. The flag --app accepts both.
 type appNames func(app appID) string
 
-// newAppNames returns an appNames that asks the node at its first use, so JSON output costs no request. If several apps share a name,
-// they are shown by their IDs.
+// newAppNames returns a function that labels an app by its name, or by the start of its ID if the name is missing or not unique. The
+// function fetches the names from the node at its first use, so JSON output costs no request.
 func newAppNames(ctx context.Context, client *admin.Client) appNames {
 	lookUp := sync.OnceValue(func() map[appID]string {
-		// Unlike the list of apps, Viewer is open to an app's secret. If the call fails, all apps are shown by their IDs.
+		// Fetch the apps with the call Viewer, which unlike the list of apps is open to an app's secret. If the call fails, all apps are shown
+		// by their IDs.
 		viewer, _ := client.Viewer(ctx)
 		uses := make(map[string]int)
 		for _, app := range viewer.Apps {

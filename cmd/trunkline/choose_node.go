@@ -12,7 +12,7 @@ import (
 
 const probeTimeout = 2 * time.Second
 
-// nodeState ranks nodes by what they can do for a command.
+// nodeState ranks nodes for a command, from one that does not respond to one that is ready.
 type nodeState int
 
 const (

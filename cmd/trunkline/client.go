@@ -111,7 +111,7 @@ func (n *adminFlags) clients(ctx context.Context, w *cli) ([]*admin.Client, erro
 // packageSocket is the admin socket of a node that the package for Debian or RPM has installed.
 const packageSocket = "/run/trunkline/admin.sock"
 
-// setDefaultAdmin replaces the default of --admin with the socket, if that exists.
+// setDefaultAdmin points --admin at the given Unix socket, if the socket exists and the flag was not given.
 func setDefaultAdmin(k *kong.Context, socket string) {
 	for _, flag := range k.Flags() {
 		if flag.Name != "admin" || slices.ContainsFunc(k.Path, func(p *kong.Path) bool { return p.Flag == flag }) {

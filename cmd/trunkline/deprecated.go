@@ -99,10 +99,11 @@ func withDeprecatedFields(v any) any {
 	return v
 }
 
-// describesSnapshot lets withDeprecatedFields recognize snapshotOutput and the types that embed it.
+// describesSnapshot does nothing. It is a marker by which withDeprecatedFields recognizes snapshotOutput and the types that embed it.
 func (snapshotOutput) describesSnapshot() {}
 
-// instancesCommand, like statesCommand, keeps its old columns and wording, because scripts depend on them.
+// instancesCommand is a deprecated command that lists the backends. Like statesCommand, it keeps its old columns and wording, because
+// scripts depend on them.
 type instancesCommand struct{ backendsCommand }
 
 func (c *instancesCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
@@ -192,7 +193,8 @@ func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	return nil
 }
 
-// benchArgs translates the arguments of `trunkline bench`, which begin with the benchmark.
+// benchArgs translates the arguments of `trunkline bench` into those of trunkline-bench. It adds --binary after the benchmark's name, and
+// replaces --tls with --transport=legacy-tls.
 func benchArgs(binary string, args []string) []string {
 	out := []string{args[0], "--binary", binary}
 	for _, arg := range args[1:] {

@@ -15,11 +15,12 @@ import (
 const (
 	// clientPatience is how long a drain keeps asking clients to leave while their number does not fall.
 	clientPatience = 5 * time.Second
-	// clientPoll gives the clients of one step time to leave before the next step.
+	// clientPoll is the pause between two steps of a drain, in which the clients that were asked to leave can do so.
 	clientPoll = 100 * time.Millisecond
 )
 
-// namesNode reports whether the command's argument is a node.
+// namesNode reports whether the argument of `trunkline drain` names a node rather than a backend. Unless --kind or --app settles that, it
+// asks the cluster, and fails if the name matches both or neither.
 func (c *drainCommand) namesNode(ctx context.Context, client *admin.Client, app appID) (bool, error) {
 	switch {
 	case c.Kind == "node" && app != "":

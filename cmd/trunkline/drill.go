@@ -14,7 +14,8 @@ type drillCommand struct {
 	outputFlags
 }
 
-// Run writes its progress to stderr, so that stdout holds only the report.
+// Run runs the drill, prints its report, and fails if a promise was broken. It writes its progress to stderr, so that stdout holds only
+// the report.
 func (c *drillCommand) Run(ctx context.Context, w *cli) error {
 	ctx, cancel := w.drillContext(ctx)
 	defer cancel()

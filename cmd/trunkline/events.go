@@ -106,8 +106,9 @@ func (f *eventFollower) fetch(ctx context.Context, q admin.EventQuery) (admin.Ev
 	return list, err
 }
 
-// canRetry reports whether a later request may succeed. A starting node rejects an app's secret until it has the table, so
-// a rejection is final only if the node was already ready before the request.
+// canRetry reports whether a failed request for events is worth repeating, and switches to the next node unless a ready node has rejected
+// it. A starting node rejects an app's secret until it has the table, so a rejection is final only if the node was already ready before
+// the request.
 func (f *eventFollower) canRetry(ctx context.Context, err error) bool {
 	failure, ok := errors.AsType[*admin.Failure](err)
 	rejected := ok && failure.Status < http.StatusInternalServerError
@@ -179,7 +180,8 @@ func (p *eventPrinter) writeRows(t io.Writer, events []admin.Event) {
 	}
 }
 
-// warnOfMissingEvents writes the warnings whose subjects are not in known, and returns the subjects of all warnings.
+// warnOfMissingEvents prints a warning for each gap in a list of events, such as sampled users, a silent node or deleted events. It skips
+// the gaps in known, which were reported earlier, and returns the keys of all gaps.
 func warnOfMissingEvents(w *cli, list admin.EventList, names appNames, known map[string]bool) (subjects map[string]bool) {
 	subjects = make(map[string]bool)
 	warn := func(subject, text string) {

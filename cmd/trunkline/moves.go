@@ -83,7 +83,7 @@ func planMove(room admin.Room, to admin.Backend) plannedMove {
 	}
 }
 
-// describeError puts the room's name into the node's error, which repeats the ID from the request.
+// describeError returns the text of the node's error about a move, with the room's name in place of its ID if the room has a name.
 func (p plannedMove) describeError(err error) string {
 	return strings.Replace(err.Error(), strconv.Quote(p.Room), strconv.Quote(cmp.Or(p.RoomName, p.Room)), 1)
 }
@@ -324,7 +324,7 @@ func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []pl
 
 func takesRooms(b admin.Backend) bool { return !b.Draining && b.Health == "" }
 
-// backendShare is a backend's state while planGroup runs.
+// backendShare holds a backend's number of rooms and its movable rooms while a rebalance is planned.
 type backendShare struct {
 	backend admin.Backend
 	count   int

@@ -118,7 +118,7 @@ func dropOwnReturns(ctx context.Context, client *admin.Client, left []plannedMov
 	}
 }
 
-// describeReason returns the column WHY of a plan.
+// describeReason returns the text for the column WHY of a planned move: the room's home, or that the move evens out the backends.
 func describeReason(p plannedMove) string {
 	if p.Reason == reasonHome {
 		return "its home is " + formatHome(p.Home)

@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-// cleanPath trims a path and expands its ~. If the path exists as written, it stays in use, with a warning.
+// cleanPath returns a path without surrounding white space and with its ~ expanded. If that changes a path that exists as written, it
+// warns and returns the written path instead.
 func (s *flagResolver) cleanPath(written string) (string, error) {
 	path, err := expandPath(usertext.Trim(written))
 	if path == written {

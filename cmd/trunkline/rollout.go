@@ -36,7 +36,8 @@ func (c *rolloutCommand) check() error {
 	return (&planFlags{Rate: c.Rate}).checkRate()
 }
 
-// Run writes its progress to stderr, so that stdout holds only the report.
+// Run hands the app's rooms to the new backends, and prints the report. It writes its progress to stderr, so that stdout holds only the
+// report.
 func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	if err := c.check(); err != nil {
 		return err
@@ -56,7 +57,8 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 		},
 	})
 
-	// The exit status tells a script whether the new backends have passed, so a closed output must not change that status.
+	// Print the report, and ignore a failure to do so. The exit status tells a script whether the new backends have passed, so a closed
+	// output must not change that status.
 	_ = c.print(w, report, func(t io.Writer) { writeRollout(t, report, err == nil) })
 	if err != nil {
 		return fmt.Errorf("rollout: %w", err)

@@ -56,8 +56,8 @@ func (f secretFile) warnOfRawUse(w *cli) {
 	w.warn(f.peculiarity() + ", which the cluster knows as part of the secret, so it stays part of it; see docs/reference/text-files.md")
 }
 
-// ofExistingApp returns the raw form that an app has as its secret, or else the clean text. It contacts the node only if the file
-// has raw forms. After an error, the result is the clean text.
+// ofExistingApp returns the secret that the file stands for: a form of its raw bytes if an app has that as its secret, or else its clean
+// text. It contacts the node only if the raw bytes differ from that text. After an error, the result is the clean text.
 func (f secretFile) ofExistingApp(ctx context.Context, w *cli, client *admin.Client) (string, error) {
 	forms := f.rawForms()
 	if len(forms) == 0 {
@@ -75,8 +75,8 @@ func (f secretFile) ofExistingApp(ctx context.Context, w *cli, client *admin.Cli
 	return f.Text, err
 }
 
-// repeatRawForms adds again each raw form that the app has as a secret. A table that came from format 1 thereby gets the
-// form's public key, without which the node rejects the tokens that the form signs.
+// repeatRawForms adds the file's raw bytes to the app's secrets once more, if they are one of its secrets already. A table that came from
+// format 1 thereby gets that secret's public key, without which the node rejects the tokens that the secret signs.
 func (f secretFile) repeatRawForms(ctx context.Context, client *admin.Client, app appID) error {
 	for _, form := range f.rawForms() {
 		apps, err := client.Apps(ctx)
@@ -134,12 +134,13 @@ func (f secretFile) errNoApp() error {
 	return fmt.Errorf("no app has the secret in %s; use the secret with which the app's backends connect", f.path)
 }
 
-// rawSecretFlag belongs to the commands that cannot always ask the cluster which form of a secret it knows.
+// rawSecretFlag adds --raw-secret, which makes a file's raw bytes the secret instead of its clean text. It is for the commands that cannot
+// always ask the cluster which of the two it knows.
 type rawSecretFlag struct {
 	RawSecret bool `help:"Whether a byte order mark or UTF-16 in the secret file is part of the secret, as it was for apps created before 0.3.0."`
 }
 
-// read is like readSecretFile. With --raw-secret, the text is the raw bytes.
+// read reads the secret in a file. With --raw-secret, it takes the file's raw bytes as the secret instead of its clean text.
 func (r rawSecretFlag) read(flag, path string) (secretFile, error) {
 	f, err := readSecretFile(flag, path)
 	if r.RawSecret && f.Raw != "" {

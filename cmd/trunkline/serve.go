@@ -72,7 +72,8 @@ func startReclaiming(ctx context.Context) (stop func()) {
 	}
 }
 
-// serverProcess sets up the log of a node, which begins with the warnings about its configuration.
+// serverProcess returns what a node needs from its process, such as the log, the signals and a way to read the configuration again. It
+// first writes the warnings about the configuration to that log.
 func (w *cli) serverProcess(logFormat, logLevel string, warnings []string) server.Process {
 	log := slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{Level: &w.level, ReplaceAttr: shortenAppID}))
 	if logFormat == "json" {

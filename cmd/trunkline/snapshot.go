@@ -87,7 +87,8 @@ func describeLostRecords(r cluster.RecordsReport) string {
 	return ""
 }
 
-// describeKeyRisks adds a warning to describeLostRecords if the restore may undo a rotation.
+// describeKeyRisks returns a sentence about the records that a restored node may be unable to decrypt. If the node adopts the old key
+// file, it first warns that dropped secrets become valid again.
 func describeKeyRisks(r cluster.RecordsReport) string {
 	if !r.AdoptedOldKeyFile {
 		return describeLostRecords(r)

@@ -32,10 +32,11 @@ type flagResolver struct {
 	warnings   []string
 }
 
-// Validate implements [kong.Resolver].
+// Validate implements [kong.Resolver], and accepts everything.
 func (s *flagResolver) Validate(*kong.Application) error { return nil }
 
-// Resolve implements [kong.Resolver].
+// Resolve implements [kong.Resolver]. It returns a flag's value from its environment variable, or else from the configuration file, or
+// nil. It records the value's source for error messages.
 func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.Flag) (any, error) {
 	if variable := s.variables[flag]; usertext.Trim(s.env[variable]) != "" {
 		s.origin[flag.Name] = "environment variable " + variable

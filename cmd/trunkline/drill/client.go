@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// sendBuffer exceeds what a client can send during a step, so the SDK never drops a message.
+// sendBuffer is the size of each client's send buffer in bytes. It exceeds what a client can send during a step, so the SDK drops nothing.
 const sendBuffer = 16 << 20
 
 // client records what one SDK client has seen. Each client numbers its messages from 1. cluster.mu guards the fields.
@@ -35,7 +35,8 @@ type client struct {
 	strayReplies int // replies to a message that the client has not sent
 }
 
-// countReply checks the order of replies. A room's next backend may repeat the replies to messages that were not committed.
+// countReply counts a backend's reply as out of order, repeated or new. For a new one, it updates the client's longest wait and its count
+// of lost replies. A room's next backend may repeat the replies to messages that were not committed.
 func (c *client) countReply(r reply, now time.Time) {
 	isStray := r.Number > c.Sent
 	isBehind := r.Epoch < c.latest.Epoch || r.Epoch == c.latest.Epoch && r.Number <= c.latest.Number
@@ -72,7 +73,8 @@ func (c *client) countDisconnect() {
 	c.nodeKilled = false
 }
 
-// finalCounts compares the client's messages with the room's content in the newest reply.
+// finalCounts returns the client's totals. It counts the messages that were lost, handled twice or handled out of order from the room's
+// list of handled messages, which the newest reply carries.
 func (c *client) finalCounts() Counts {
 	out := c.Counts
 	out.Acknowledged = c.completed - c.dropped

@@ -18,7 +18,7 @@ import (
 
 const (
 	nodeCount = 3
-	// stepTimeout exceeds the time for which nodes hold a session.
+	// stepTimeout limits the wait for each step of a drill. It exceeds the time for which nodes hold a session.
 	stepTimeout = 45 * time.Second
 )
 

@@ -39,7 +39,8 @@ type movedRoom struct {
 	Seconds float64 `json:"seconds"` // until the room's first reply; 0 if there was none
 }
 
-// nodeDeath describes the clients of the killed node, and the rooms whose tunnel it held.
+// nodeDeath is the part of a demo's JSON report about the killed node: how soon its clients have reconnected and got a reply, and how soon
+// the rooms whose tunnel it held have resumed.
 type nodeDeath struct {
 	Name        string  `json:"name"`
 	Clients     int     `json:"clients"`

@@ -68,8 +68,8 @@ type Result struct {
 	Victim string `json:"victim"`
 	Runs   int    `json:"runs"`
 	Counts
-	// The pause of a client that the victim has served is that client's longest wait for a reply. OtherWaitMillis is the longest wait of
-	// all other clients.
+	// The Pause fields are the median, 99th percentile and maximum of each client's longest wait for a reply, among the clients that the
+	// killed process has served. OtherWaitMillis is the longest wait of all other clients.
 	PauseP50Millis  float64  `json:"pauseP50Millis"`
 	PauseP99Millis  float64  `json:"pauseP99Millis"`
 	PauseMaxMillis  float64  `json:"pauseMaxMillis"`

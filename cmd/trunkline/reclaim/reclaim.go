@@ -25,7 +25,8 @@ const (
 	// A collection is worthwhile if memory has grown by at least minGrowth bytes, and by at least 1/growthDivisor of its former size.
 	minGrowth     = 4 << 20
 	growthDivisor = 4
-	// In the long run, releases are as rare as the collections that the runtime forces on an idle process.
+	// Memory is released at most releasesInARow times in a row, and in the long run once per releaseInterval. That is as rare as the
+	// collections that the runtime forces on an idle process.
 	releaseInterval = 2 * time.Minute
 	releasesInARow  = 3
 )

@@ -18,7 +18,7 @@ const (
 	retryPause = 250 * time.Millisecond
 	// retryTime is how long calls are retried. It outlasts an election, and a backend's change of its tunnel.
 	retryTime = 10 * time.Second
-	// callTimeout exceeds the node's own timeouts for any call but a move.
+	// callTimeout limits one call to the admin API. It exceeds the node's own timeouts for any call but a move.
 	callTimeout = 20 * time.Second
 )
 
@@ -157,7 +157,7 @@ func (c *cluster) check(ctx context.Context, b admin.Backend, room string) (admi
 	return admin.CheckResult{Outcome: admin.CheckPending, FailedHandler: hangs}, nil
 }
 
-// checkSettled is like check, but waits for a room that is just leaving the backend.
+// checkSettled has a backend check a room, and repeats the check for up to retryTime while the room is just leaving that backend.
 func (c *cluster) checkSettled(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
 	for deadline := time.Now().Add(retryTime); ; {
 		result, err := c.check(ctx, b, room)

@@ -17,7 +17,7 @@ const defaultCapacity = 1000
 
 // fleet knows a rollout's old and new backends, and chooses the target of each move. It is safe for concurrent use.
 type fleet struct {
-	// These are constant, and describe the start of the rollout.
+	// These fields describe the backends as they were at the start of the rollout, and never change.
 	old, new []admin.Backend // new is not empty
 	checks   map[uint64]bool // the backends whose SDK answers checks
 
@@ -134,7 +134,8 @@ func (f *fleet) warn(progress func(string)) {
 	}
 }
 
-// serving returns the old backends that take rooms during the rollout, and after its failure.
+// serving returns the old backends that take rooms during the rollout and after its failure: those that were not draining at its start,
+// or all of them if each one was.
 func (f *fleet) serving() []admin.Backend {
 	open := slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return b.Draining })
 	if len(open) == 0 {
@@ -143,8 +144,8 @@ func (f *fleet) serving() []admin.Backend {
 	return open
 }
 
-// witnesses returns the old backends on which a failure shows that a room was already failing. It omits a backend that is drained and
-// empty, which may be left over from a failed release.
+// witnesses returns the old backends that can tell whether a room was already failing before the rollout. It omits a backend that is
+// drained and empty, which may be left over from a failed release.
 func (f *fleet) witnesses() []admin.Backend {
 	serving := f.serving()
 	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return b.Rooms == 0 && !hasID(serving, b.ID) })
@@ -186,7 +187,8 @@ func (f *fleet) dropsVersion() bool {
 	return slices.ContainsFunc(f.old, func(b admin.Backend) bool { return f.needsOldVersion(admin.Room{RequiredVersion: b.Version}) })
 }
 
-// isNeededFor reports whether a room that requires an old version runs on an old backend, or runs nowhere and could start there.
+// isNeededFor reports whether the given old backend must stay for a room that requires an old version. That is so if the room runs on
+// this backend, or runs nowhere and could start on it.
 func (f *fleet) isNeededFor(b admin.Backend, room admin.Room) bool {
 	if !f.needsOldVersion(room) {
 		return false

@@ -49,7 +49,7 @@ func label(id, name string) string {
 
 // A judge decides whether a room's failure on a new backend ends the rollout. It is safe for concurrent use.
 type judge struct {
-	// These are constant.
+	// These fields are set when the judge is created, and need no lock.
 	cluster *cluster
 	fleet   *fleet
 	cfg     Config
@@ -83,7 +83,8 @@ func (j *judge) wasFailing(room string) bool {
 	return j.excused[room]
 }
 
-// noteSurvivedErrors records the handler of a recent error that a room has survived. Its old backend forgets that when the room leaves.
+// noteSurvivedErrors records which handler has recently failed in a room that keeps running on an old backend. That backend forgets the
+// error when the room leaves.
 func (j *judge) noteSurvivedErrors(why admin.RoomExplanation) {
 	if why.Activity == nil || !j.fleet.hasOnOld(why.Room) || !j.isRecent(why.Activity.LastHandler, why.Activity.LastErrorAt) {
 		return
@@ -100,7 +101,8 @@ func (j *judge) isRecent(handler string, at time.Time) bool {
 	return handler != "" && j.began.Sub(at) < recentTime
 }
 
-// weigh judges a room's failure, and returns it as an error if it must end the rollout. movedIn is the epoch in which the rollout has moved
+// weigh decides whether a room's failure on a new backend ends the rollout, and then returns it as an error. It returns nil if the room
+// fails on the old backends too, or if Config.Tolerate allows one more failing room. movedIn is the epoch in which the rollout has moved
 // the room to the new backend, or 0.
 func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) error {
 	if j.isFailing(admin.Room{Room: failure.Room}) {
@@ -131,7 +133,7 @@ func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) err
 	return j.count(failure)
 }
 
-// explains reports whether known failures of handlers account for a failure of handler. A failing "load" accounts for any failure.
+// explains reports whether a room's known failing handlers include the given handler, or "load", whose failure accounts for any other.
 func explains(handlers []string, handler string) bool {
 	return slices.Contains(handlers, handler) || slices.Contains(handlers, "load")
 }
@@ -184,7 +186,8 @@ func (j *judge) knownFailures(why admin.RoomExplanation, movedIn uint64) (handle
 	return handlers
 }
 
-// weighHistory weighs a room's first failure on the new backends from an epoch on, if it has one.
+// weighHistory looks in a room's history for its first failure on a new backend from the given epoch on. It returns that failure as an
+// error if it must end the rollout.
 func (j *judge) weighHistory(ctx context.Context, why admin.RoomExplanation, from, movedIn uint64) error {
 	for _, a := range why.Assignments {
 		if a.Epoch >= from && a.FailedHandler != "" && hasID(j.fleet.new, a.Backend) {
@@ -194,7 +197,8 @@ func (j *judge) weighHistory(ctx context.Context, why admin.RoomExplanation, fro
 	return nil
 }
 
-// examineUnmoved excuses a room whose move has not begun, if it fails on its old backend.
+// examineUnmoved checks whether a room whose move has not begun fails on its old backend. If so, it marks the room as already failing, so
+// that the room does not count against the new backends.
 func (j *judge) examineUnmoved(ctx context.Context, why admin.RoomExplanation) error {
 	handlers, err := j.failuresOnOld(ctx, why.Room.Room, "save", 0)
 	if len(handlers) > 0 {
@@ -212,7 +216,8 @@ func (j *judge) excuse(room, name string) {
 	j.excused[room] = true
 }
 
-// count counts a failure that has no excuse against Config.Tolerate, and returns the failure if that limit is exceeded.
+// count adds a room that has failed only on the new backends to the tolerated rooms. If Config.Tolerate rooms are tolerated already, it
+// returns the failure instead, which ends the rollout.
 func (j *judge) count(failure *Failure) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

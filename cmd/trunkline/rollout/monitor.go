@@ -108,7 +108,7 @@ func (m *monitor) describeEnd(b admin.Backend) *Failure {
 	return failure
 }
 
-// explainDeparture weighs the failures of a room that has left a new backend.
+// explainDeparture fetches the history of a room that has left a new backend, and returns a failure in it that must end the rollout.
 func (m *monitor) explainDeparture(ctx context.Context, room admin.Room) error {
 	why, err := m.cluster.explain(ctx, room.Room)
 	if err != nil {

@@ -179,7 +179,8 @@ func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
 	return err
 }
 
-// closeNewBackends makes the old backends get all new rooms. Without an old backend, the new ones must take them.
+// closeNewBackends drains the new backends and opens the old ones, so that the old ones get all new rooms. If the app has no old backend,
+// it opens the new ones instead.
 func (r *rollout) closeNewBackends(ctx context.Context) error {
 	if len(r.fleet.old) == 0 {
 		r.Progress("the app has no other backend, so the new ones are checked while they take all rooms")
@@ -191,8 +192,8 @@ func (r *rollout) closeNewBackends(ctx context.Context) error {
 	return r.cluster.setDraining(ctx, r.fleet.new, true)
 }
 
-// moveRunningRooms moves a few rooms at a time until one has passed, and then all others. It also watches the rooms that were already
-// on the new backends before the rollout.
+// moveRunningRooms moves a few running rooms at a time to the new backends, until one has run there without a failure. It then moves all
+// others. It also watches the rooms that were already on the new backends before the rollout.
 func (r *rollout) moveRunningRooms(ctx context.Context) error {
 	rooms, err := r.cluster.rooms(ctx)
 	if err != nil {
@@ -228,7 +229,8 @@ func byRisk(a, b admin.Room) int {
 	return cmp.Compare(a.Sessions, b.Sessions)
 }
 
-// switchBackends makes the new backends get the new rooms. An old backend stays open if its version is required.
+// switchBackends opens the new backends for new rooms and drains the old ones, except those whose version some room requires. It returns
+// the old backends, and which of them are still needed.
 func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	var rooms []admin.Room
 	var err error

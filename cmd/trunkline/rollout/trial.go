@@ -20,7 +20,7 @@ const maxConcurrentMoves = 16
 
 // trials moves rooms to the new backends, and watches each of them there. It is safe for concurrent use.
 type trials struct {
-	// These are constant.
+	// These fields are set when the rollout begins, and need no lock.
 	cluster *cluster
 	fleet   *fleet
 	judge   *judge
@@ -68,7 +68,8 @@ func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
 	return cmp.Or(group.Wait(), ctx.Err())
 }
 
-// try moves a room, and inspects it after its load and again after Config.Watch. It calls leavePlace once the room is loaded.
+// try moves a room to a new backend, and checks that it runs there after its load and again after Config.Watch. If it does, try records
+// that the room has passed. It calls leavePlace once the room is loaded, so that the next move can start.
 func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) error {
 	defer leavePlace()
 	t.noteVisitor(room.Room)
@@ -113,8 +114,8 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true})
 	t.noteMove(room, moveErr)
 
-	// The move's error may only mean that the load is slow, and a room that has failed may already be back on an old backend. So only
-	// the room's history shows whether it has arrived.
+	// Look in the room's history for an assignment to the new backend, because only that shows whether the room has arrived. The move's
+	// error may only mean that the load is slow, and a room that has failed may already be back on an old backend.
 	after, err := t.cluster.explain(ctx, id)
 	if err != nil {
 		return nil, err
@@ -174,7 +175,8 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 	}
 }
 
-// check has the backend of the stay check the room. It falls back on the room's activity if the backend's SDK answers no checks.
+// check asks a room's new backend to check the room. If that backend's SDK answers no checks, the room counts as running once it has
+// loaded or reported activity.
 func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) (admin.CheckResult, error) {
 	switch {
 	case !t.fleet.checks[s.backend.ID] && (s.loaded || why.Activity != nil):

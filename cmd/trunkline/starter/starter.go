@@ -87,7 +87,7 @@ func checkEmpty(dir string) error {
 
 const gitignore = ".gitignore"
 
-// withoutGitignore hides the one file of the template that the folder may have already.
+// withoutGitignore is a template's file system without its .gitignore, which the project's folder may have already.
 type withoutGitignore struct{ fs.FS }
 
 func (f withoutGitignore) ReadDir(name string) ([]fs.DirEntry, error) {
