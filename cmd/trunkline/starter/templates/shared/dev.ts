@@ -23,7 +23,7 @@ process.on("exit", () => {
 });
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit());
 
-// The backend and Vite take their settings from the environment.
+// Wait for the node's ports, and put the settings of the backend and Vite into the environment.
 const ports = await awaitPorts();
 const nodeUrl = `http://${ports.client[0]}`;
 Object.assign(process.env, { NODE_URL: nodeUrl, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });

@@ -62,7 +62,7 @@ export class Match extends Room {
     }
   }
 
-  /** No time runs out while the first player waits for an opponent, or while all pages wait for their update after a deploy. */
+  /** Reports whether no time may run out: the first player waits for an opponent, or all pages wait for their update after a deploy. */
   #isWaiting() {
     if (this.state.players.length === 1) return this.online.includes(this.state.players[0].user);
 

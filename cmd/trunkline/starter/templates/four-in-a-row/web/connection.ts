@@ -9,7 +9,7 @@ export const game = await connect<typeof rooms>({
   remember: import.meta.env.DEV ? "tab" : true, // while you develop, each window is another player
 });
 
-/** A refused call has changed nothing, and the room's view already shows why. */
+/** Rethrows any error but a refusal. A refused call has changed nothing, and the room's view already shows why. */
 export function ignoreRefusal(error: unknown) {
   if (!isRefusal(error)) throw error;
 }

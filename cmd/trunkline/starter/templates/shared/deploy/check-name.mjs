@@ -51,7 +51,7 @@ async function ask(resolver, name, aliases) {
 
 /**
  * Returns a name's addresses. Like Let's Encrypt, it asks the zone's own servers, because a cache or /etc/hosts may say something else.
- * Those two answer only if a firewall is in the way.
+ * If none of those servers answers, as behind a firewall, it asks the system's resolver instead.
  * @param {string} name @param {number} [aliases] the number of CNAME records that led here @returns {Promise<string[]>}
  */
 async function findAddresses(name, aliases = 0) {
@@ -64,7 +64,7 @@ async function findAddresses(name, aliases = 0) {
   return ask(newResolver(), name, aliases).catch(askSystem).catch(() => []);
 }
 
-/** A request to port 80, like that of Let's Encrypt. It recognises this server behind a NAT or a proxy. */
+/** Checks that an address leads to this server, even behind a NAT or a proxy, with a request to port 80 like that of Let's Encrypt. */
 class Probe {
   #host;
   #token = randomUUID();

@@ -26,7 +26,7 @@ export function botInput(game: Game, ship: Ship): Input {
   const range = distance(ship, target);
   const bearing = Math.atan2(target.y - ship.y, target.x - ship.x);
 
-  // Waves over time stand in for a bot's decisions. The seat shifts them, so that the bots do not act in step.
+  // Sine waves over time decide a bot's turns, bursts and shaky aim. The seat shifts them, so that the bots do not act in step.
   const wave = (ticks: number) => Math.sin(game.tick / ticks + ship.seat * 2);
   const side = Math.sign(wave(25));
   const isInBurst = wave(9) > 0;

@@ -40,7 +40,7 @@ export class InputQueue {
   add(message: Uint8Array) {
     let inputs = decodeInputs(message);
 
-    // After a crash, the first message repeats inputs from the pause. Those would delay every later one.
+    // Keep only the newest input of the first message. After a crash, it repeats inputs from the pause, which would delay every later one.
     if (this.#newest === 0) inputs = inputs.slice(-1);
 
     for (const input of inputs) {

@@ -49,7 +49,7 @@ export const lobby: Handlers<Lobby> = {
     const { user } = session;
     const region = String(message).replace(/[^\w.-]/g, "").slice(0, 40);
 
-    // The player's own hold ends with the expired ones, because an invited friend may have taken that seat.
+    // Drop the expired holds on seats, and the player's own too, because an invited friend may have taken that seat.
     data.holds = data.holds.filter((hold) => hold.until > Date.now() && hold.user !== user);
 
     const match = findMatch(data, user, region);
@@ -57,11 +57,11 @@ export const lobby: Handlers<Lobby> = {
     session.send(match);
   },
 
-  /** A match reports its players. */
+  /** Stores the players that a match has posted, or forgets the match if it is closed or empty. */
   post({ data }, message, { from }) {
     const { open, users }: Report = JSON.parse(String(message));
 
-    // A hold ends when its player has arrived, or when its match has closed.
+    // Drop the hold on a seat when its player has arrived, or when its match has closed.
     const hasEnded = ({ user, match }: Hold) => match === from && (!open || users.includes(user));
     data.holds = data.holds.filter((hold) => !hasEnded(hold));
 

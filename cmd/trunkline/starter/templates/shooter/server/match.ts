@@ -109,7 +109,7 @@ export const match: Handlers<Match, InputQueue> = {
   /** After a crash, bots take the ships of the players who have not returned. */
   rejoined: (room) => freeSeats(room, room.data.game.ships.map(({ id }) => id)),
 
-  /** An alarm is always set, so a match is deleted even if its backend has crashed and no player returns. */
+  /** Finishes a match whose time is up, and deletes one that is over or deserted. An alarm is always set, so this survives a crash. */
   alarm(room) {
     const { game, deserted } = room.data;
     if (isTimeUp(game) && !game.over) {

@@ -15,7 +15,7 @@ export function encodeMotion({ tick, ships, bullets }: Game) {
   return Float32Array.of(0, tick, ...shipFields, ...bulletFields);
 }
 
-/** A motion begins with a zero, which the JSON of the facts never does. */
+/** Reports whether a message is a motion. A motion begins with a zero, which the JSON of the facts never does. */
 export const isMotion = (message: Uint8Array) => message[0] === 0;
 
 /** Puts the game together from the last message of each kind. */

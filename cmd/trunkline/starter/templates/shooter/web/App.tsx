@@ -10,7 +10,7 @@ function onHashChange(notify: () => void) {
   return () => removeEventListener("hashchange", notify);
 }
 
-/** Two ships that fire at each other. */
+/** Draws the game's logo: two ships that fire at each other. */
 function Logo() {
   return <svg viewBox="-130 -36 260 72" aria-hidden strokeLinejoin="round" strokeLinecap="round">
     {[0, 1].map((side) => <g key={side} transform={`rotate(${side * 180 - 9}) translate(-92 -12)`} color={COLORS[side]}>

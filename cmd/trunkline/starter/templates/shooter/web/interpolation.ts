@@ -20,7 +20,7 @@ export class Interpolation {
   #tick = 0; // the time on the screen, with a fraction
 
   add(snapshot: Game) {
-    // Snapshots never overtake each other, so kept ones with a later tick are from before a crash that has rewound the game.
+    // Drop the old snapshots, and those with a later tick. None overtakes another, so these are from before a crash that rewound the game.
     const earlier = this.#snapshots.filter(({ tick }) => tick < snapshot.tick && tick >= snapshot.tick - KEPT_TICKS);
     this.#snapshots = [...earlier, snapshot];
   }

@@ -14,9 +14,9 @@ export class Prediction {
     this.#ship = { ...ship };
   }
 
-  /** Plays one tick, and returns the message for the backend. */
+  /** Moves the player's ship and bullets by one tick, and returns the message with the unconfirmed inputs for the backend. */
   step(controls: Omit<Input, "number" | "seenTick">, seen: Game) {
-    // After a second without a confirmation, the ship waits for the backend.
+    // Record the input and move the ship, unless a second's inputs are unconfirmed. The ship then stands still until the backend answers.
     if (this.#pending.length < TICK_RATE) {
       this.#count++;
       const input = { ...controls, number: this.#count, seenTick: seen.tick };
