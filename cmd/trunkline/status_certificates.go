@@ -12,7 +12,7 @@ import (
 
 // writeCertificateRows prints each certificate's expiry, and why its last order has failed. cluster may be nil.
 func writeCertificateRows(t io.Writer, st admin.Status, cluster *admin.ClusterStatus) {
-	// Only the node that orders a certificate learns of a failure, and that can be any node.
+	// Collect the failed orders of all nodes. Only the node that orders a certificate learns of a failure, and that can be any node.
 	nodes := []admin.NodeStatus{{NodeID: st.NodeID, FailedOrders: st.FailedOrders}}
 	if cluster != nil {
 		nodes = append(nodes, cluster.Nodes...)

@@ -132,7 +132,7 @@ func (c *storeShowCommand) read(ctx context.Context, w *cli) (store.Room, error)
 	return room, fmt.Errorf("room %q is not in the store; see 'trunkline store list', where a deleted room has only its ID", c.Room)
 }
 
-// resolveRoom returns the room's ID if the app is known, and otherwise the argument.
+// resolveRoom returns the ID of the room that the argument names if --app is given, and otherwise the argument as it is.
 func (c *storeShowCommand) resolveRoom() (string, error) {
 	if c.App == "" {
 		return c.Room, checkStoredRoom(c.Room)
@@ -148,7 +148,7 @@ func checkStoredRoom(nameOrID string) error {
 	return checkRoom(nameOrID)
 }
 
-// roomOfApp returns the ID of a room, given the value of --app.
+// roomOfApp returns the ID of the room with the given name or ID, in the app whose full ID is the value of --app.
 func roomOfApp(appFlag, nameOrID string) (wire.RoomID, error) {
 	if err := checkStoredRoom(nameOrID); err != nil {
 		return 0, err

@@ -12,8 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// storeClaimCommand repairs a room that was stored without its name, because its callers used its ID, although the name selects a kind.
-// Backends refuse callers who address such a room by name, because the kind's handlers have not written its content.
+// storeClaimCommand repairs a room that was stored without its name, by giving the name to the stored content or deleting that content.
+// The room's callers have used its ID, although the name selects a kind. Backends refuse callers who address such a room by name, because
+// the kind's handlers have not written its content.
 type storeClaimCommand struct {
 	storeFlags
 	Name    string `arg:"" help:"Name of the room."`
@@ -95,8 +96,8 @@ func checkClaimable(room store.Room) error {
 	return nil
 }
 
-// claim keeps or discards the room's content. It opens the room in its stored epoch, which fences a backend that runs the room, but
-// lets that backend open the room again.
+// claim writes the room's name into its stored content, or deletes that content with --discard. It opens the room in its stored epoch,
+// which fences a backend that runs the room, but lets that backend open the room again.
 func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room store.Room) error {
 	writer, state, err := store.Open(ctx, bucket, room.ID, room.Epoch)
 	if err != nil {
@@ -130,7 +131,8 @@ func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room
 	return writer.Commit(ctx, state)
 }
 
-// forWriting returns a bucket whose new files the backends can read.
+// forWriting wraps a directory so that each new file gets the owner of its folder, if this process runs as root. The backends could not
+// read the files otherwise. In all other cases it returns the bucket unchanged.
 func forWriting(bucket store.Bucket) store.Bucket {
 	if dir, isDir := bucket.(store.Dir); isDir && os.Geteuid() == 0 {
 		return ownerKeepingDir{dir}

@@ -72,7 +72,7 @@ func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 	scheme, rest, _ := strings.Cut(address, "://")
 	if scheme == "postgres" || scheme == "postgresql" {
 		authority, _, _ := strings.Cut(rest, "/")
-		// An @ after the host belongs to an unescaped password, whose parts would appear in errors as the host or the database.
+		// Reject an @ after the host. It belongs to an unescaped password, whose parts would appear in errors as the host or the database.
 		if strings.Contains(rest[len(authority):], "@") {
 			return nil, invalid
 		}

@@ -107,7 +107,8 @@ func (c *usageCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	return err
 }
 
-// summaryQuery adds all metrics that the step and the label of q allow.
+// summaryQuery returns a usage query with all metrics that its step and its grouping label allow. If the query has no step, it defaults
+// to the last summaryDays days, and gets daily steps if it spans more than two days.
 func summaryQuery(q admin.UsageQuery) admin.UsageQuery {
 	const day = 24 * time.Hour
 	end := cmp.Or(q.To, time.Now())

@@ -26,7 +26,8 @@ type userFlags struct {
 
 func (f *userFlags) selectedApp() string { return f.App }
 
-// checkUser rejects a display name. Users choose their names, so a name must never select personal data.
+// checkUser returns an error if the user argument is no known ID, but matches users in another way, such as by display name. Users choose
+// their names, so a name must never select personal data.
 func (f *userFlags) checkUser(ctx context.Context, client *admin.Client, app appID) error {
 	match, err := f.matchUser(ctx, client, appOrDev(app), f.User)
 	return cmp.Or(err, match.requireID())

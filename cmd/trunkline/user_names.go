@@ -17,7 +17,7 @@ type userIDFlag struct {
 	ExactID bool `name:"id" help:"Whether to take the argument as a user ID, even if it is another user's display name."`
 }
 
-// userMatch is what the cluster knows about the user argument of a command.
+// userMatch says whether the user argument of a command is a known user's ID, and otherwise which users it may mean.
 type userMatch struct {
 	text   string
 	isID   bool         // a known user has the text as ID, or the operator says so

@@ -14,8 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-// cleanValues makes every flag and argument follow docs/reference/text-files.md, whether its value comes from the command
-// line, a variable or the configuration file.
+// cleanValues wraps the parsers of flags and arguments, so that they trim and read values as docs/reference/text-files.md describes,
+// whether a value comes from the command line, a variable or the configuration file. It skips apps' names and passed-through arguments.
 func (s *flagResolver) cleanValues(k *kong.Kong) {
 	_ = kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
 		if value, ok := node.(*kong.Value); ok && !value.Passthrough && !isApp(value) {
@@ -51,10 +51,10 @@ type cleaner struct {
 	resolver *flagResolver
 }
 
-// IsBool implements [kong.BoolMapper].
+// IsBool implements [kong.BoolMapper]. It reports whether the flag is a boolean.
 func (c cleaner) IsBool() bool { return c.isBool }
 
-// Decode implements [kong.Mapper].
+// Decode implements [kong.Mapper]. It parses and cleans a text, a list or a scalar, and leaves another program's command line as it is.
 func (c cleaner) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	switch target.Interface().(type) {
 	case string, *string:

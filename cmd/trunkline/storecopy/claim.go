@@ -11,7 +11,7 @@ import (
 
 const useEmptyTarget = "copy to an empty directory, table or prefix"
 
-// prepare sets a target up as a backend would, and loads its marks.
+// prepare sets the target's bucket up as a backend would, and reads the files that record how far an earlier copy has got.
 func (p *place) prepare(ctx context.Context) error {
 	if database, ok := p.Bucket.(interface{ Prepare(context.Context) error }); ok {
 		if err := database.Prepare(ctx); err != nil {
@@ -56,7 +56,8 @@ func (p *place) claim(ctx context.Context, source *place) (err error) {
 	return p.checkCreate(ctx)
 }
 
-// reuse turns the source of an earlier move into a copy, so that a store can move back.
+// reuse marks the source of an earlier move as a copy that is closed to backends, and removes its mark as moved, so that the store can
+// move back into it.
 func (p *place) reuse(ctx context.Context) error {
 	if _, err := p.mark(ctx, copyOfFile, formatID(p.origin())); err != nil {
 		return err

@@ -45,7 +45,8 @@ func newMirror(source, target *place, passes passes) *mirror {
 	return &mirror{source: source, target: target, passes: passes, rooms: map[wire.RoomID]copiedRoom{}}
 }
 
-// update makes one pass over the source's rooms, whose IDs are sorted.
+// update makes one pass that copies the source's rooms, whose sorted IDs it gets, to the target. It first removes the target's folders
+// that have no room in the source, and fails if the target does not list all copied rooms afterwards.
 func (m *mirror) update(ctx context.Context, name Pass, ids []wire.RoomID) error {
 	present, err := m.target.rooms(ctx)
 	if err != nil {
@@ -186,7 +187,8 @@ func (m *mirror) writeFile(ctx context.Context, folder string, file store.File) 
 	return bucketError{fmt.Errorf("verify %s/%s: the target does not return what was written; check its disk or server", folder, file.Name)}
 }
 
-// deleteFiles deletes in ascending order. In a store that has moved away, a writer's seal thus goes before the record that fences it.
+// deleteFiles deletes the named files of a folder in the target, in ascending order. In a store that has moved away, a writer's seal thus
+// goes before the record that fences it.
 func (m *mirror) deleteFiles(ctx context.Context, folder string, names []string) error {
 	slices.Sort(names)
 	for _, name := range names {

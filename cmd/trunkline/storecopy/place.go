@@ -73,7 +73,8 @@ func (p *place) hasMoved(ctx context.Context) bool {
 	return err == nil
 }
 
-// isOpen reports whether the place is a store for backends. Such a store may have lost its ID to a clean-up.
+// isOpen reports whether backends may use the bucket as a store: it has not moved away, and has a valid ID. A bucket without the ID's
+// file, which a clean-up may have removed, is open too unless it is a copy.
 func (p *place) isOpen() bool {
 	if p.has(movedFile) {
 		return false
@@ -100,7 +101,8 @@ func (p *place) movedWith() (ticket string) {
 	return ticket
 }
 
-// mark creates a mark unless it exists, and returns its stored content. Two concurrent runs thus get the same content.
+// mark creates a file that records the copy's progress in the folder "store", unless the file exists, and returns its stored content. Two
+// concurrent runs thus get the same content.
 func (p *place) mark(ctx context.Context, name, text string) (string, error) {
 	if p.has(name) {
 		return p.marks[name], nil
@@ -169,7 +171,8 @@ func (p *place) replaceID(ctx context.Context, text string) error {
 	return fmt.Errorf("a backend keeps writing the file store/id of the %s; stop that backend", p.role)
 }
 
-// beginOpening declares the target's rooms final. No later run touches the rooms, because backends may be writing them by then.
+// beginOpening writes the file store/copy-opening, which declares the target's rooms final. No later run touches the rooms, because
+// backends may be writing them by then.
 func (p *place) beginOpening(ctx context.Context, mode Mode, origin, id wire.StoreID) error {
 	_, err := p.mark(ctx, openingFile, fmt.Sprint(mode, " ", formatID(origin), " ", formatID(id)))
 	return err

@@ -50,7 +50,7 @@ type Progress struct {
 // Pass names a pass over the rooms.
 type Pass string
 
-// A move has all three passes, and the other modes only the first.
+// The passes of a move: it copies the rooms, closes the source, and copies the last changes. A backup or a restore makes only the first.
 const (
 	Copying    Pass = "copying"
 	Closing    Pass = "closing the source"
