@@ -42,7 +42,7 @@ function describe(room) {
 
 /** @param {Room[]} rooms */
 function ofRooms(rooms) {
-  // An empty room that has neither crashed nor failed is no problem, because it loads on its next use.
+  // Leave out an empty room that has neither crashed nor failed. It is no problem, because it loads on its next use.
   const matters = (/** @type {Room} */ room) => roomProblem(room) && (room.sessions > 0 || room.crash || room.failing);
   return [...Map.groupBy(rooms.filter(matters), describe)].map(([problem, group]) => [nameRooms(group), `: ${problem}.`]);
 }
