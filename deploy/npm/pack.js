@@ -25,7 +25,8 @@ if (platforms.length === 0) {
 const staging = mkdtempSync(join(tmpdir(), "trunkline-npm-"));
 
 /**
- * Adds what all packages have in common to the files in a folder. npm accepts provenance only if `repository` names the workflow's.
+ * Writes a package's package.json and LICENSE into its folder, and gives all files fixed modes. npm accepts provenance only if
+ * `repository` names the workflow's repository.
  * @param {string} folder @param {Manifest} manifest @param {string} directory the package's source in the repository
  */
 function complete(folder, manifest, directory) {

@@ -10,8 +10,8 @@ import { resolve } from "node:path";
 
 /** @typedef {{ path: string, name: string, version: string }} Tarball */
 
-// These come after all others, in this order, so that nobody can install a package before those that it needs. A launcher without its
-// programs would even install, and leave a lock file without them. Typed rooms need both SDKs, and the project that
+// These packages are published after all others, in this order, so that nobody can install a package before those that it needs. A
+// launcher without its programs would even install, and leave a lock file without them. Typed rooms need both SDKs, and the project that
 // create-trunkline writes needs all three.
 const LAST = ["@trunkline/rooms", "@trunkline/cli", "create-trunkline"];
 

@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// All paths are relative and have forward slashes, because nFPM reads a path as a pattern.
+// The files and folders of a build. All paths are relative and have forward slashes, because nFPM reads a path as a pattern.
 const (
 	dist       = "dist"
 	npmDist    = dist + "/npm"
@@ -154,7 +154,8 @@ func (b *build) packNPM(platforms []string) error {
 		return fmt.Errorf("pack the npm packages: %w", err)
 	}
 
-	// Only the libraries go beside the archives, because `npm install dist/trunkline-*.tgz` would fail on another platform's program.
+	// Copy only the libraries' tarballs to the folder dist, because `npm install dist/trunkline-*.tgz` would fail on another platform's
+	// program.
 	for _, library := range []string{"client", "backend", "rooms"} {
 		name := fmt.Sprintf("trunkline-%s-%s.tgz", library, b.version)
 		tarball, err := os.ReadFile(path.Join(npmDist, name))

@@ -31,7 +31,7 @@ func parsePlatforms(names []string) ([]platform, error) {
 
 func (p platform) String() string { return p.system + "_" + p.arch }
 
-// folder holds the platform's programs and licences. deploy/Dockerfile and deploy/npm/pack.js read it too.
+// folder returns the path of the folder with the platform's programs and licences. deploy/Dockerfile and deploy/npm/pack.js read it too.
 func (p platform) folder() string { return path.Join(staging, p.String()) }
 
 // executable returns the file name of a program.

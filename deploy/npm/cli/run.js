@@ -22,7 +22,7 @@ function start(path, args) {
   /** @type {NodeJS.Signals[]} */
   const signals = isWindows ? ["SIGINT", "SIGBREAK"] : ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
   for (const signal of signals) {
-    // A Windows console signals the program itself, and kill() would end it without a drain.
+    // Pass the signal on, except on Windows. There the console signals the program itself, and kill() would end it without a drain.
     process.on(signal, () => {
       if (!isWindows) program.kill(signal);
     });
@@ -36,7 +36,7 @@ function start(path, args) {
 }
 
 /**
- * SIGKILL cannot be passed on. So a shell waits on a pipe from this process, and kills the program when the pipe closes.
+ * Starts a shell that waits on a pipe from this process, and kills the program when the pipe closes, because SIGKILL cannot be passed on.
  * Windows needs no such watcher, because Node's children are in a job object that ends with Node.
  * @param {ChildProcess} program
  */
