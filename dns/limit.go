@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// These limits apply per source network, unless TCP or a cookie has validated the source address.
+	// The rate and burst of DNS answers for each source network. They do not apply if TCP or a cookie has validated the source address.
 	answersPerSecond = 200
 	answerBurst      = 200
 	// limiterBuckets is the number of hash buckets. Networks in the same bucket share one limit.
