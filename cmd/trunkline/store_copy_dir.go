@@ -73,7 +73,8 @@ func returnToOwner(bucket store.Bucket) error {
 		return nil
 	}
 
-	// Change the owner of the rooms' folders and files, and of the folder "store" last, so that no backend starts before it can read all rooms.
+	// Change the owner of the rooms' folders and files. The walk reaches the folder "store" last, so no backend starts before it can read
+	// all rooms.
 	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
 		folder, _, _ := strings.Cut(path, "/")
 		isOfStore := folder == "store" || strings.HasPrefix(folder, "room-")

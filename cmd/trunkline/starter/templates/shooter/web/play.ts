@@ -15,7 +15,7 @@ type Join = { match: string; nickname: string; unreliable: boolean };
 export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: (view: View) => void, onSlow: () => void) {
   const room = connect({ ...options, ...join, room: match, region: regionOf(match) || undefined });
 
-  // Call `onSlow` if the join takes 2 s, so that the caller can join without WebTransport. Where UDP is dropped, that fails after up to 5 s.
+  // Call `onSlow` after 2 s of connecting, so the caller can rejoin without WebTransport. That needs up to 5 s to fail if UDP is dropped.
   setTimeout(() => {
     if (room.status === "connecting") onSlow();
   }, 2000);
