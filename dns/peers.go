@@ -36,7 +36,7 @@ type peerReport struct {
 	owedSince time.Time // when the first unanswered probe was sent; zero if there is none
 }
 
-// MarkUsed records that a client gets an answer that depends on the probes. StartProbes then returns all peers for useTimeout.
+// MarkUsed records the time at which a client gets an answer that depends on the probes of peers. All peers are then probed for useTimeout.
 func (p *Peers) MarkUsed() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

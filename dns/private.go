@@ -20,8 +20,8 @@ func IsPrivateZone(zone string) bool {
 	return slices.ContainsFunc([]string{".internal", ".local", ".localhost", ".home.arpa"}, func(s string) bool { return strings.HasSuffix(zone, s) })
 }
 
-// warnOfPrivateAddrs logs each private address once, when a resolver on the Internet first receives it. The node that has
-// the address may serve no zone, and so cannot warn by itself.
+// warnOfPrivateAddrs logs a warning when a DNS answer gives a node's private address to a resolver on the Internet, once for each address.
+// The node that has the address may serve no zone, and so cannot warn by itself.
 func (s *Server) warnOfPrivateAddrs(q *query, n *Node) {
 	for _, addr := range [...]netip.Addr{n.IPv4, n.IPv6} {
 		if !IsPrivate(addr) || IsPrivate(q.from) {

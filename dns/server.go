@@ -153,7 +153,7 @@ func filterMessage(h dns.Header) dns.MsgAcceptAction {
 	return dns.MsgAccept
 }
 
-// currentView returns the cached view. It rebuilds a view that is older than NodeCacheTTL.
+// currentView returns the cached view of the zone, from which queries are answered. It rebuilds a view that is older than NodeCacheTTL.
 func (s *Server) currentView() *view {
 	v := s.cachedView.Load()
 	if v != nil && s.cfg.Now().Sub(v.builtAt) < NodeCacheTTL {

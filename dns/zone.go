@@ -124,7 +124,7 @@ func (s *Server) resolve(q *query) {
 	}
 }
 
-// addName adds name and all of its parent names to v.exists. Names are relative to the zone.
+// addName records that a DNS name and all of its parent names exist in the zone. Names are relative to the zone.
 func (v *view) addName(name string) {
 	for more := true; more; _, name, more = strings.Cut(name, ".") {
 		v.exists[name] = true

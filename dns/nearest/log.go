@@ -7,8 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
-// Log implements [spread.Log], through which nodes copy their measured round trips to each other. It supplies only this node's. The data of
-// a page is the origin in 8 bytes, followed by a poll response. A position is the sequence number of the next measurement.
+// Log implements [spread.Log], through which nodes copy their measured round trips to each other. It supplies only the measurements that
+// this node has made. The data of a page is the origin in 8 bytes, followed by a poll response. A position is the sequence number of the
+// next measurement.
 type Log struct{ Map *Map }
 
 func (l Log) Origin() uint64 { return l.Map.origin }

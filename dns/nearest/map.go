@@ -134,8 +134,8 @@ func (m *Map) record(n network, rtt time.Duration) {
 	m.nextSeq++
 }
 
-// storeSample stores rtt in c, unless c has a recent sample that is at least as fast. It reports whether rtt was stored. If c has
-// used up its share of MaxNetworks, random networks are evicted first.
+// storeSample stores a round trip to network n among one node's samples, unless these have a recent one for n that is at least as fast.
+// It reports whether rtt was stored. If the node has used up its share of MaxNetworks, random networks are evicted first.
 func (m *Map) storeSample(c *nodeSamples, n network, rtt uint16) bool {
 	hour := m.currentHour()
 	old, known := c.networks[n]

@@ -50,7 +50,7 @@ func (m *Map) setRegions(ready map[string]bool) {
 	m.regions = regions
 }
 
-// minRTT returns the smallest round trip from r to any network in list.
+// minRTT returns the smallest measured round trip from the region to any network in list, or unknownRTT if there is none.
 func (r *region) minRTT(list []network, hour uint16) uint16 {
 	rtt := uint16(unknownRTT)
 	for _, n := range list {
@@ -59,7 +59,7 @@ func (r *region) minRTT(list []network, hour uint16) uint16 {
 	return rtt
 }
 
-// measuredRTT returns the smallest unexpired round trip from r's nodes to n, or unknownRTT if there is none.
+// measuredRTT returns the smallest unexpired round trip from the region's nodes to network n, or unknownRTT if there is none.
 func (r *region) measuredRTT(n network, hour uint16) uint16 {
 	rtt := uint16(unknownRTT)
 	for _, c := range r.samples {
@@ -70,8 +70,8 @@ func (r *region) measuredRTT(n network, hour uint16) uint16 {
 	return rtt
 }
 
-// blockMedian returns the median round trip from r to the networks in n's block, or unknownRTT if there are too few samples.
-// hasSamples reports whether the block has any samples.
+// blockMedian returns the median round trip from the region to the block of 16 adjacent networks that contains n, or unknownRTT if there
+// are too few samples. hasSamples reports whether the block has any samples.
 func (r *region) blockMedian(n network, hour uint16) (rtt uint16, hasSamples bool) {
 	var buf [blockSize]uint16
 	list := buf[:0]
@@ -122,8 +122,8 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v away from %s, %s", m.regions[best].name, rtt, network, how), true
 }
 
-// estimateRTTs returns each region's round trip to n. It uses the measured value if known, and the median of n's block
-// otherwise. hasSamples reports whether any region has a sample in that block.
+// estimateRTTs returns each region's round trip to network n. It uses the measured value if known, and otherwise the median for n's block
+// of adjacent networks. hasSamples reports whether any region has a sample in that block.
 func (m *Map) estimateRTTs(n network, measured []uint16, hour uint16) (all []uint16, hasSamples bool) {
 	for i, rtt := range measured {
 		if rtt == unknownRTT {
@@ -162,7 +162,7 @@ func (m *Map) bestRegion(rtts, measured []uint16) (best int, certain bool) {
 	return best, certain
 }
 
-// lowerBoundRTT uses the triangle inequality to compute the smallest possible round trip from r to a client. known holds
+// lowerBoundRTT uses the triangle inequality to compute the smallest possible round trip from the region to a client. known holds
 // each region's measured round trip to that client.
 func (r *region) lowerBoundRTT(known []uint16) uint16 {
 	least := uint16(0)
