@@ -153,8 +153,8 @@ func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID)
 	}
 }
 
-// authenticateUser returns the claims of the request's token. If the Admitter refuses the token for any reason, the error is the problem
-// that the endpoint has passed as refused.
+// authenticateUser verifies the request's token for the app, and returns its claims. If the token is refused for any reason, it returns
+// the error response that the caller has passed as refused.
 func (a *API) authenticateUser(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	claims, err := a.deps.Admitter.VerifyForApp([]byte(requestCredential(r)), app)
 	if errors.Is(err, entrance.ErrOneRoom) {

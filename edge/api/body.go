@@ -28,7 +28,7 @@ type bodyMemory struct {
 	isRead  atomic.Bool     // readBody has finished reading; it stays set
 }
 
-// reserveBody returns the memory for the body of r. The caller must call its Release.
+// reserveBody returns a reservation in the memory budget for a request's body. An eviction aborts the read. The caller must call Release.
 func reserveBody(budget *memory.Budget, w http.ResponseWriter, r *http.Request, consumer ratelimit.Consumer) *bodyMemory {
 	evicted, cancel := context.WithCancel(context.Background())
 	m := &bodyMemory{evicted: evicted}
@@ -41,7 +41,8 @@ func reserveBody(budget *memory.Budget, w http.ResponseWriter, r *http.Request, 
 	return m
 }
 
-// growTo reports whether the body may have a buffer of size bytes. A small buffer does not count against the budget, as on any connection.
+// growTo grows the body's reservation in the memory budget to size bytes, and reports whether that succeeded. A small buffer always
+// succeeds, because it does not count against the budget, as on any connection.
 func (m *bodyMemory) growTo(size int) bool {
 	if m == nil || size <= initialBodyBuffer {
 		return true

@@ -46,7 +46,8 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	return nil
 }
 
-// authenticateCreator is like authenticateUser, but also accepts the app's secret, and refuses a user whom no room would admit.
+// authenticateCreator returns the claims of a request that creates a room. It accepts the app's secret or a user's token, and refuses a
+// user whom no room would admit.
 func (a *API) authenticateCreator(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	if given := requestCredential(r); given != "" && a.deps.Apps.HasSecret(app, wire.Secret(given)) {
 		return entrance.Claims{App: app, User: serverUser, Server: true}, nil
@@ -80,8 +81,8 @@ func homeOf(r *http.Request) (string, error) {
 	return region, nil
 }
 
-// createOnce creates at most one room per Idempotency-Key. If the request has a key, creation continues after the client
-// disconnects, because a retry may be waiting for the result. Any creation ends if its memory is evicted.
+// createOnce creates a room, or returns the room of an earlier request with the same Idempotency-Key. With a key, creation continues after
+// the client disconnects, because a retry may be waiting for the result. Any creation is canceled if the memory budget evicts its body.
 func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {

@@ -32,7 +32,8 @@ func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 		Region string `json:"region"`
 		Host   string `json:"host"`
 		Port   int    `json:"port"`
-		// Path is absent if neither this node nor the region has a known prefix. Clients then keep the prefix of their request.
+		// Path is the URL prefix of the region's node. It is absent if neither that node nor this one has a known prefix. Clients then keep
+		// the prefix of their request.
 		Path *string `json:"path,omitempty"`
 	}
 

@@ -29,7 +29,8 @@ func (a *API) publicEndpoint(r *http.Request) (*endpoint, error) {
 	return requestedEndpoint(r)
 }
 
-// requestedEndpoint returns the endpoint in the headers of a trusted proxy. The request itself supplies what they omit.
+// requestedEndpoint returns the scheme, host, port and path prefix that the client has used, according to the headers of a trusted proxy.
+// The request itself supplies what those headers omit.
 func requestedEndpoint(r *http.Request) (*endpoint, error) {
 	origin := forwarded.OriginOf(r)
 	secure := r.TLS != nil
@@ -49,7 +50,7 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 		return nil, badForwardedHeader("X-Forwarded-Host or Forwarded", "a host with an optional port")
 	}
 
-	// A port in the forwarded host is the one that the client used. X-Forwarded-Port is often just the proxy's listener.
+	// Use X-Forwarded-Port only if the forwarded host has no port, because that header often just names the proxy's listener.
 	if _, _, err := net.SplitHostPort(origin.Host); err != nil && origin.Port != "" {
 		e.port, ok = parsePort(origin.Port)
 		if !ok {

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Any client can send keys, so their size in bytes, their age and their number on one node are limited.
+// These constants limit the size in bytes of an Idempotency-Key, its age, and the number of keys on one node, as any client can send keys.
 const (
 	maxIdempotencyKey     = 64
 	idempotencyTTL        = 10 * time.Minute

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These sizes are in bytes. Anyone can send a login, so its body is limited whatever the app's settings say.
+// These are the size limits in bytes of a login's body and of a user ID. Anyone can send a login, so no app's setting raises them.
 const (
 	maxLoginBody = 16 << 10
 	maxUserID    = 255
@@ -105,7 +105,7 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 	return a.writeToken(w, app, id)
 }
 
-// renewableGuest returns the user of the request's token, if that user may stay logged in.
+// renewableGuest verifies the guest token of a renewal request, and returns its user. It fails if that user is banned or deleted.
 func (a *API) renewableGuest(r *http.Request, app wire.AppID) (auth.Identity, error) {
 	id, err := a.deps.Tokens.VerifyGuest(app.String(), requestCredential(r))
 	if errors.Is(err, auth.RefusedKey) && a.deps.Ready() != nil { // this node's table may lack a new key
@@ -152,7 +152,8 @@ type publicIdentity struct {
 	Name string `json:"name"`
 }
 
-// writeUser responds with the identity that find returns, or else with that of an anonymous user.
+// writeUser looks a user ID up with find, and responds with the user's type, ID and name. If find has no result, it looks the ID up as
+// that of an anonymous user, and returns an error if that fails too.
 func (a *API) writeUser(w http.ResponseWriter, id, separator string, find func(id string) (auth.Identity, bool)) error {
 	if id == "" || len(id) > maxUserID {
 		return problemUserID

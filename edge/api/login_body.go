@@ -42,8 +42,8 @@ func parseLoginJSON(body []byte) (loginBody, error) {
 	return in, nil
 }
 
-// mangledField matches a form field's name that consists of one of our field names with adjacent punctuation. Nearly any text is a
-// valid form, so JSON, or a form within quotes, would otherwise be accepted as an unknown field.
+// mangledField matches a form field's name that consists of a login field's name with adjacent punctuation, so that such a form can be
+// rejected. Nearly any text is a valid form, so JSON, or a form within quotes, would otherwise be accepted as an unknown field.
 var mangledField = regexp.MustCompile(`(?i)[^\w.\[-](nickname|idToken|nonce|renewable)|(nickname|idToken|nonce|renewable)[^\w.\]-]`)
 
 // parseLoginForm parses a URL-encoded login body. Like the JSON parser, it ignores unknown fields and the case of names.

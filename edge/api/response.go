@@ -108,7 +108,7 @@ func writeRaw(w http.ResponseWriter, status int, body []byte) {
 	_, _ = w.Write(body) // fails only if the client has disconnected
 }
 
-// TooBigReason explains ErrTooBig to a client.
+// TooBigReason is the message that a client gets for ErrTooBig: the new room's data exceeds the backends' limit.
 const TooBigReason = "The room's data exceeds the limit that the app's backends have set with their option MaxMessage"
 
 // writeError writes the error response that matches err. If err is unexpected, it logs err and responds with status 500.

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// module is a file of the JavaScript client. It never changes.
+// module holds a file of the JavaScript client as it is served: plain, gzipped, and with its ETag. It never changes.
 type module struct {
 	text, gzipped []byte // the same content
 	etag          string // of text

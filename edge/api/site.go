@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sharedPatterns are the API's routes at whose paths the static site may have a page too. Without credentials, the API could answer all
-// but the first only with an error.
+// sharedPatterns lists the API's routes at whose paths the static site may have a page too: the user lookups, and two paths of WebSockets.
+// Without credentials, the API could answer all but GET /users/{id} only with an error.
 var sharedPatterns = []string{"GET /users/{id}", "GET /{app}/users/{id}", "GET /connect/{app}", "GET /{segment}"}
 
 // SitePath returns the unescaped path of a GET or HEAD request without PathPrefix, for a site that shares the API's host. ok is false if
