@@ -12,7 +12,8 @@ const (
 	defaultMaxBody    = 1 << 30
 )
 
-// Settings are an app's settings, combined with the node's. entrance.AppSettings describes the fields.
+// Settings has the size limits for request bodies and agent messages, and the choice of compression, that apply to an app on this node.
+// entrance.AppSettings describes the fields.
 type Settings struct {
 	MaxBody         int64
 	MaxBodyFlag     string
