@@ -36,7 +36,7 @@ type linksAhead struct {
 	openedAt   time.Time   // when sweep last opened the links; only sweep uses it
 }
 
-// backendChanged opens the link to a backend's owner node at once.
+// backendChanged opens the link to a live backend's owner node at once, if that is in another region, and has the next sweep run in full.
 func (a *linksAhead) backendChanged(entry *placement.Backend) {
 	if !entry.Gone {
 		a.open(entry.Node, entry.ID)
@@ -46,8 +46,8 @@ func (a *linksAhead) backendChanged(entry *placement.Backend) {
 
 func (a *linksAhead) peersChanged() { a.isOutdated.Store(true) }
 
-// sweep opens the link that each live backend needs at its owner node. Up to maxStandbyPeers, it also opens that link to all peers in
-// other regions, where the backend may attach next.
+// sweep opens the link that each live backend needs at its owner node, if that is in another region. If at most maxStandbyPeers peers are
+// in other regions, it also opens that link to each of them, because the backend may attach there next.
 func (a *linksAhead) sweep() {
 	wasOutdated := a.isOutdated.Swap(false)
 	if !wasOutdated && time.Since(a.openedAt) < aheadInterval {
@@ -71,7 +71,7 @@ func (a *linksAhead) sweep() {
 	}
 }
 
-// open opens the link that carries a backend's flows while node has its tunnel.
+// open opens in advance the link to a peer that would carry a backend's flows. It does nothing for a node in this node's region.
 func (a *linksAhead) open(node wire.LeaseID, backend wire.BackendID) {
 	if a.view.sharesRegion(node) || !a.view.IsPeer(node) {
 		return

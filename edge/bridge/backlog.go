@@ -166,8 +166,8 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	rr.in.far.Flush()
 }
 
-// tryHandle tries a request without blocking. If done is false, the caller must try again when the retry channel or rr.wake
-// fires.
+// tryHandle applies a peer's request to its room without blocking: it forwards a message, opens or closes a session, or creates, drains
+// or releases the room. If done is false, the caller must try again when the retry channel or rr.wake fires.
 func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <-chan struct{}) {
 	switch s := q.session; {
 	case q.kind == requestRelease || rr.closed.Load():
@@ -191,7 +191,8 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	return retry == nil, retry
 }
 
-// openOrCreate handles the requests that must first be checked against the table. A non-nil retry means that the table lags.
+// openOrCreate checks a peer's request against the table, and then creates the room or adds the session to it. If the session cannot
+// join, it sends NOT_OWNER and closes the peer's room. A non-nil retry means that the table lags, and that nothing was done.
 func (rr *remoteRoom) openOrCreate(q *request) (retry <-chan struct{}) {
 	key, ours, retry := rr.checkTable(q)
 	if retry != nil {

@@ -52,7 +52,7 @@ const (
 	// unreachableAfter is how long a link must be disconnected before its peer counts as unreachable.
 	unreachableAfter = time.Second
 	probeTimeout     = time.Second
-	// lanesLevel is the feature level from which a node knows the extra lanes of links, and quiet links.
+	// lanesLevel is the feature level from which a node supports extra lanes, which are further connections of one link, and quiet links.
 	lanesLevel = 5
 )
 
@@ -124,7 +124,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 	return b
 }
 
-// IsPeer implements owner.Remote.
+// IsPeer reports whether a lease is valid and belongs to another node.
 func (b *Bridge) IsPeer(node wire.LeaseID) bool {
 	if b.deps.Dial == nil || node == b.env.Node {
 		return false
@@ -142,8 +142,8 @@ func (b *Bridge) peers() (peers []wire.LeaseID) {
 	return peers
 }
 
-// knowsLanes reports whether a peer supports extra lanes. It checks the peer's own feature level, because the cluster's level rises only
-// an hour after an upgrade.
+// knowsLanes reports whether a peer supports extra lanes, which are further connections of one link. It checks the peer's own feature
+// level, because the cluster's level rises only an hour after an upgrade.
 func (b *Bridge) knowsLanes(node wire.LeaseID) bool {
 	peer, _ := b.env.Table.Lease(node)
 	return peer.Level >= lanesLevel
@@ -155,16 +155,17 @@ func (b *Bridge) sharesRegion(node wire.LeaseID) bool {
 	return peer.Region == self.Region
 }
 
-// IsOnlyNode implements owner.Remote.
+// IsOnlyNode reports whether this node has no peers.
 func (b *Bridge) IsOnlyNode() bool { return len(b.peers()) == 0 }
 
-// Probe implements owner.Remote. It returns false if the peer does not reply within probeTimeout.
+// Probe asks a backend's owner node whether the backend's tunnel is alive. It returns false without a reply within probeTimeout.
 func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
 	alive, err := b.probe(ctx, entry)
 	return err == nil && alive
 }
 
-// MayRespond implements owner.Remote. A probe needs a direct connection, so it fails where a third node relays the link.
+// MayRespond asks a backend's owner node whether the backend's tunnel is alive. Without a reply, it reports whether that node is reachable,
+// because a probe needs a direct connection, and so fails where a third node relays the link.
 func (b *Bridge) MayRespond(ctx context.Context, entry *placement.Backend) bool {
 	alive, err := b.probe(ctx, entry)
 	if err != nil {
@@ -182,7 +183,7 @@ func (b *Bridge) probe(ctx context.Context, entry *placement.Backend) (alive boo
 	return b.deps.Probe(ctx, entry.Node, entry.ID, entry.Gen)
 }
 
-// Reachable implements owner.Remote.
+// Reachable reports whether a backend's owner node is a reachable peer, and any existing flow to the backend is open to that node.
 func (b *Bridge) Reachable(entry *placement.Backend) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -192,7 +193,7 @@ func (b *Bridge) Reachable(entry *placement.Backend) bool {
 	return b.IsPeer(entry.Node) && !slices.Contains(b.unreachable, entry.Node)
 }
 
-// AnnounceShutdown implements owner.Remote.
+// AnnounceShutdown tells each peer with a flow to a backend of this node that the backend is shutting down.
 func (b *Bridge) AnnounceShutdown(id wire.BackendID) {
 	for _, in := range b.Inbound() {
 		if in.target.Backend == id {
@@ -201,7 +202,7 @@ func (b *Bridge) AnnounceShutdown(id wire.BackendID) {
 	}
 }
 
-// HasQueued implements owner.Remote.
+// HasQueued reports whether bytes from a backend of this node are still queued for a peer.
 func (b *Bridge) HasQueued(id wire.BackendID) bool {
 	return slices.ContainsFunc(b.Inbound(), func(in *Inbound) bool {
 		_, toPeer := in.QueuedBytes()

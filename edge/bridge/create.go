@@ -14,21 +14,21 @@ import (
 // This file creates rooms on a backend that is attached to another node. The requesting node adds the room to the placement
 // table. The owner node forwards the request to the backend and relays the reply.
 
-// Create implements owner.Creator.
+// Create sends a new room to the backend's owner node, and registers done to be called with the backend's reply.
 func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(owner.CreateReply)) {
 	out.creates.Add(id, epoch, done)
 	out.near.Downlink(id, epoch).New(by, data)
 	out.near.Flush()
 }
 
-// Disown implements owner.Creator.
+// Disown fails a room's pending Create with CodeTryLater, and sends NOT_OWNER to the owner node so that the backend drops the room.
 func (out *Outbound) Disown(id wire.RoomID, epoch wire.Epoch) {
 	out.creates.Finish(id, epoch, wire.CodeTryLater)
 	out.near.Downlink(id, epoch).NotOwner()
 	out.near.Flush()
 }
 
-// Done implements owner.Creator.
+// Done returns a channel that is closed when the flow has ended.
 func (out *Outbound) Done() <-chan struct{} { return out.done }
 
 // RoomAccepted reports success to the pending Create call for the room.
@@ -101,8 +101,8 @@ func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 	t.Create(rr.id, rr.epoch, *q.creator, q.payload, rr.replyToCreate)
 }
 
-// trackCreate reports whether a peer may create the room: its row is pending and no other create of it is tracked, or the cluster is at
-// placement.FinalCreateLevel. It tracks only the create of a pending row, and leaves a firm row to owner.Creations.
+// trackCreate reports whether a peer may create the room. If the room's row is pending, it starts to track the create, and refuses a
+// second one. Any other row is accepted only if the cluster is at placement.FinalCreateLevel, and is left to owner.Creations.
 func (b *Bridge) trackCreate(key room.Key, c *remoteCreate) bool {
 	if !b.rooms.Row(key).Pending {
 		return b.env.Table.Level() >= placement.FinalCreateLevel

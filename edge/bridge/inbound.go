@@ -165,7 +165,8 @@ func (in *Inbound) Repeat(channel uint32, first uint64) {
 	in.updateHosted(channel, func(s *owner.HostedSession) { s.Repeat(first) })
 }
 
-// updateHosted calls change inside Room.Update, if the session's backend takes acknowledgements.
+// updateHosted calls change with a channel's hosted session, inside Room.Update. It does nothing unless the channel is a request, or a
+// session whose backend numbers its messages and so takes acknowledgements.
 func (in *Inbound) updateHosted(channel uint32, change func(s *owner.HostedSession)) {
 	if s := in.session(channel); s != nil && s.room.Load() != nil {
 		s.room.Load().Update(func() {
@@ -230,7 +231,7 @@ func (in *Inbound) Flush() {
 	}
 }
 
-// TryFlush calls Flush, which never waits for the permit.
+// TryFlush flushes the queued frames and always returns true, because an inbound flow's Flush never waits for the node's lease.
 func (in *Inbound) TryFlush() bool {
 	in.Flush()
 	return true
@@ -245,20 +246,20 @@ func (in *Inbound) flushAcks() {
 // Writable sends queued frames once the link has space again.
 func (in *Inbound) Writable() { in.far.Flush() }
 
-// Deliver implements owner.Client.
+// Deliver numbers a backend's message to this session, and queues it on the flow to the client's node.
 func (s *remoteSession) Deliver(b *room.Batch, payload []byte, unreliable bool) {
 	rr := s.parent
 	rr.uplink.ToSession(s.channel, rr.in.lastSeq.Add(1), payload, unreliable)
 	b.Add(&rr.in.output)
 }
 
-// Acked implements owner.Client.
+// Acked queues the backend's acknowledgement of the messages up to seq on the flow to the client's node.
 func (s *remoteSession) Acked(b *room.Batch, seq uint64) {
 	s.parent.uplink.AckSoon(s.channel, seq)
 	b.Add(&s.parent.in.output)
 }
 
-// ToUser implements owner.Audience.
+// ToUser queues a message to a user on the flow to the peer. It returns false if the user has no session in the room on that peer.
 func (rr *remoteRoom) ToUser(b *room.Batch, user, payload []byte) bool {
 	if rr.users[string(user)] == 0 {
 		return false
@@ -268,7 +269,7 @@ func (rr *remoteRoom) ToUser(b *room.Batch, user, payload []byte) bool {
 	return true
 }
 
-// ToAll implements owner.Audience.
+// ToAll queues a broadcast once on the flow to the peer, if the peer has accepted sessions in the room, and returns their number.
 func (rr *remoteRoom) ToAll(b *room.Batch, except owner.Client, payload []byte, unreliable bool) int {
 	if rr.accepted == 0 {
 		return 0
@@ -314,7 +315,7 @@ func (in *Inbound) flushSoon() {
 	})
 }
 
-// RoundTrip implements tunnel.FarHandler.
+// RoundTrip passes a client's round trip from the peer to the backend, and keeps it for later opens of the session.
 func (in *Inbound) RoundTrip(channel, micros uint32) {
 	s := in.session(channel)
 	if s == nil {
@@ -326,7 +327,7 @@ func (in *Inbound) RoundTrip(channel, micros uint32) {
 	}
 }
 
-// AckNow implements tunnel.FarHandler.
+// AckNow forwards a peer's request that the backend acknowledge a session's messages up to seq at once.
 func (in *Inbound) AckNow(channel uint32, seq uint64) {
 	s := in.session(channel)
 	if s == nil {

@@ -13,20 +13,21 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 )
 
-// This file stops the flows of an app while the node has no permit for it. A flow has one app, but a link carries the flows of many.
-// The link's reader therefore queues the work of paused apps, and continues with the apps that serve without a quorum.
+// This file stops the flows of an app while the node has no permit for it: the node lacks its lease, and the app needs a quorum. A flow has
+// one app, but a link carries the flows of many. The link's reader therefore queues the work of paused apps, and continues with the others.
 
 // maxPostponedBytes limits the queue of postponed events. The node cuts a flow whose frames do not fit.
 const maxPostponedBytes = 64 << 20
 
-// flowReceiver is an Inbound or an Outbound. Its Flush may wait for the permit.
+// flowReceiver handles the frames that arrive on a flow, and is an Inbound or an Outbound. Its Flush may wait for the node's lease.
 type flowReceiver interface {
 	link.Receiver
 	// TryFlush is like Flush, but returns false instead of waiting.
 	TryFlush() bool
 }
 
-// gatedFlow passes a flow's events to its receiver in order, and its frames only with a permit. It implements link.Receiver.
+// gatedFlow passes a flow's events to its receiver in order. It postpones frames while the node has no lease, unless the app serves
+// without a quorum. It implements link.Receiver.
 type gatedFlow struct {
 	flowReceiver
 	permit lease.Permit
@@ -110,8 +111,8 @@ type postponedEvent struct {
 
 func (p *postponed) full() bool { return p.bytes.Load() >= maxPostponedBytes }
 
-// add queues an event, and blocks the link's reader until the queue is empty, which slows the peer down. If any app serves
-// without a quorum, add blocks only while the node has its lease.
+// add queues an event that waits for the node's lease, and blocks the link's reader until the queue is empty, which slows the peer down.
+// If any app serves without a quorum, add stops blocking when the node's lease ends.
 func (p *postponed) add(size int, run func()) {
 	e := postponedEvent{int64(size) + requestOverhead, run}
 	p.bytes.Add(e.size)
@@ -166,7 +167,7 @@ func (p *postponed) take() (events []postponedEvent) {
 	return events
 }
 
-// inOrder handles a notice after the frames that have arrived before it.
+// inOrder handles a peer's notice at once, or queues it behind the frames that wait for the lease. A full queue drops the notice.
 func (p *postponed) inOrder(notice []byte, handle func([]byte)) {
 	switch {
 	case !p.active.Load():

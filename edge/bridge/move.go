@@ -5,7 +5,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // This file stops a room's messages on the clients' nodes while the room moves. Pause cannot do that, because the backend's
 // next acknowledgement ends a pause.
 
-// Drain implements owner.Audience.
+// Drain asks the peer to pause its clients' messages to the room. The channel is closed once the peer confirms, or the room is closed.
 func (rr *remoteRoom) Drain() <-chan struct{} {
 	drained := make(chan struct{})
 	rr.mu.Lock()
@@ -21,7 +21,7 @@ func (rr *remoteRoom) Drain() <-chan struct{} {
 	return drained
 }
 
-// Resume implements owner.Audience.
+// Resume tells the peer to forward its clients' messages to the room again, after Drain has paused them.
 func (rr *remoteRoom) Resume() {
 	rr.in.far.ResumeRoom(rr.id, rr.epoch)
 	rr.in.flushSoon()
@@ -38,7 +38,8 @@ func (in *Inbound) RoomDrained(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// confirmDrains completes the oldest call of Drain, or all calls if the room is closed.
+// confirmDrains reports that the peer has paused a moving room's messages, by closing the channel of the oldest call of Drain. If the room
+// is closed, it closes the channels of all calls.
 func (rr *remoteRoom) confirmDrains() {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
@@ -48,7 +49,7 @@ func (rr *remoteRoom) confirmDrains() {
 	}
 }
 
-// DrainRoom makes the messages of a room's clients wait, and confirms that after the last forwarded message.
+// DrainRoom makes this node's clients' messages to a moving room wait, and confirms that to the owner node after the last forwarded one.
 func (out *Outbound) DrainRoom(id wire.RoomID, epoch wire.Epoch) {
 	out.updatePath(id, epoch, func(p *path) {
 		p.draining = true

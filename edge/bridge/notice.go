@@ -35,7 +35,8 @@ func (b *Bridge) FlushFlow(entry *placement.Backend) bool {
 	return true
 }
 
-// receiveNotice is called by a link's reader. A reason to wait applies at once, and any other notice in order with the frames.
+// receiveNotice handles a notice from a peer, on the link's reader. A notice that says why rooms wait applies at once, and any other is
+// handled after the frames that have arrived before it.
 func (b *Bridge) receiveNotice(from wire.LeaseID, notice []byte) {
 	if backend, reason, ok := decodeWait(notice); ok {
 		b.handleWait(from, backend, reason)
@@ -83,7 +84,8 @@ const (
 	inFlightSize   = 40
 )
 
-// AnnounceInFlight implements owner.Remote.
+// AnnounceInFlight sends all peers the messages that a backend had not acknowledged when its tunnel ended, in as many notices as needed.
+// It does nothing below inFlightLevel.
 func (b *Bridge) AnnounceInFlight(app wire.AppID, backend wire.BackendID, report []room.InFlight) {
 	if b.env.Table.Level() < inFlightLevel {
 		return
@@ -128,7 +130,7 @@ func decodeInFlight(b []byte) (app wire.AppID, backend wire.BackendID, report []
 // noticeCrash is the kind of a notice that carries a part of a crashes.Report. It needs placement.CrashesLevel.
 const noticeCrash byte = 5
 
-// AnnounceCrash implements owner.Remote.
+// AnnounceCrash sends all peers a report about rooms that may have crashed a backend, in as many notices as needed.
 func (b *Bridge) AnnounceCrash(report crashes.Report) {
 	peers := b.peers()
 	for _, notice := range report.Encode([]byte{noticeCrash}, link.MaxNotice) {

@@ -116,7 +116,7 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out.flow.memory.SetConsumer(b.env.Consumer(entry.App))
 	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
 
-	// Use the peer's own feature level, because the cluster's level rises only an hour after an upgrade.
+	// Enable the optional frames that the peer's own feature level allows, because the cluster's rises only an hour after an upgrade.
 	peer, _ := b.env.Table.Lease(entry.Node)
 	out.level = peer.Level
 	if peer.Level >= placement.EntrancesLevel {
@@ -161,12 +161,13 @@ func (b *Bridge) Path(r *room.Room, row room.Row) room.Path {
 	return p
 }
 
-// addChannel returns a new channel number, from which the link can tell the room's strand. c may be nil.
+// addChannel registers c, which may be nil, under a new channel number, and returns that number. Some of its bits depend on the room, so
+// that the link can keep a room's frames together.
 func (out *Outbound) addChannel(id wire.RoomID, c *channel) uint32 {
 	return out.channels.AddWithSuffix(c, link.Strand(id), link.StrandBits)
 }
 
-// SendLeaves implements owner.Remote.
+// SendLeaves tells a backend on a peer that sessions have ended, by briefly reopening and then closing each one on the flow.
 func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session) {
 	if len(sessions) == 0 {
 		return
@@ -223,15 +224,15 @@ func (out *Outbound) backendGone() {
 	}
 }
 
-// closeAfterLastFrames closes the flow to a backend that is gone. The table's change can overtake the backend's last messages,
-// acknowledgements and goodbye. The rooms need not wait for the flow's end, because NOT_OWNER follows those frames.
+// closeAfterLastFrames waits for lastFramesWait, and then closes the flow to a backend that is gone. The table's change can overtake the
+// backend's last messages, acknowledgements and goodbye. The rooms need not wait for the flow's end, as NOT_OWNER follows those frames.
 func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
 	chans.Sleep(ctx, lastFramesWait)
 	out.close()
 }
 
-// closeAfterResponses closes the flow to a backend that has changed its node. The table's change can overtake the end of a response,
-// which the backend cannot send again.
+// closeAfterResponses closes the flow to a backend that has changed its node, once its open requests have their responses or after
+// lastFramesWait. The table's change can overtake the end of a response, which the backend cannot send again.
 func (out *Outbound) closeAfterResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lastFramesWait)
 	defer cancel()
@@ -522,7 +523,7 @@ func (out *Outbound) updateChannel(number uint32, change func(c *channel)) {
 	}
 }
 
-// updateSession is like updateChannel, for a frame that cannot concern a request.
+// updateSession calls change with a channel's session inside Room.Update. It does nothing if the channel has closed or carries a request.
 func (out *Outbound) updateSession(number uint32, change func(s *room.Session)) {
 	out.updateChannel(number, func(c *channel) {
 		if s, ok := c.client.(*room.Session); ok {
@@ -564,7 +565,7 @@ func (out *Outbound) Sequence(number uint32, next, first uint64) {
 	out.updateSession(number, func(s *room.Session) { s.Sequence(next, first) })
 }
 
-// Lost implements tunnel.NearSink.
+// Lost tells a session that the backend has given up the client's message seq.
 func (out *Outbound) Lost(number uint32, seq uint64) {
 	out.updateSession(number, func(s *room.Session) { s.Lost(&out.batch, seq) })
 }
@@ -578,7 +579,8 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 
 		p := c.path
 		rooms := out.bridge.rooms
-		// Fall back to the path's copy of the row, because the owner node may have removed the row already.
+		// If the backend has not found a room whose row is tentative, deny the room to further clients too. Fall back to the path's copy of
+		// the row, because the owner node may have removed the row already.
 		s, isSession := c.client.(*room.Session)
 		knowsRoom := out.protocol.Traits().Acks && isSession && s.EverAccepted() // the row's confirmation may still be on its way
 		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(p.room.Key), p.row).Tentative {
@@ -591,8 +593,8 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 	})
 }
 
-// reasonForOthers returns the part of a close reason that other clients may see. A request's reason can only concern the whole room,
-// but a session's reason may be meant for its user alone.
+// reasonForOthers returns the close reason that other clients may see. That is the whole reason for a request, because it can only concern
+// the room, and "" for a session, because it may be meant for that user alone.
 func reasonForOthers(closed *tunnel.Session, reason []byte) string {
 	if !closed.Kind.IsRequest() {
 		return ""

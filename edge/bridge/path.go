@@ -37,13 +37,13 @@ func (p *path) StreamsBodies() bool { return p.out.level >= placement.UploadsLev
 
 func (p *path) ShuttingDown() bool { return p.out.shuttingDown.Load() }
 
-// Stale implements room.Path. If the room's row changes, the path stays valid while the owner node is reachable, so that
-// the backend's last messages arrive. The owner node then ends the path with NOT_OWNER.
+// Stale reports whether the room must give up this path: the owner node has rejected it, the flow is not open, or the room is reassigned
+// while the owner node is unreachable. A reachable owner node sends the backend's last messages, and then ends the path with NOT_OWNER.
 func (p *path) Stale(row room.Row) bool {
 	return p.rejected || p.out.state.Load() != flowOpen || !p.Ready() && !row.Assigns(p.row.Backend, p.row.Epoch)
 }
 
-// WaitReason implements room.Path.
+// WaitReason returns why the room waits: the link is down, the whole backend waits, the room is moving, or it has stalled.
 func (p *path) WaitReason() wire.WaitReason {
 	if !p.out.flow.Connected() {
 		stillDown := p.out.awaitLink()
@@ -141,8 +141,8 @@ type channel struct {
 	closed bool   // Close or Discard has taken the channel off its path
 }
 
-// Downlink implements room.Channel. It returns nil while the link is disconnected, so that messages are not queued for a
-// peer that may be dead.
+// Downlink returns the downlink on which the client's messages may be sent now. It returns nil while the channel is paused, while the
+// room drains for a move, and while the link is disconnected, so that messages are not queued for a peer that may be dead.
 func (c *channel) Downlink() *room.Downlink {
 	p := c.path
 	if !c.ready.Load() || p.draining && !c.info.Kind.ContinuesUpload(c.next) {
@@ -157,7 +157,7 @@ func (c *channel) Downlink() *room.Downlink {
 	return &p.downlink
 }
 
-// Send implements room.Channel.
+// Send queues a client's message on the flow to the owner node, and records the number of the next reliable message.
 func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		c.next = seq + 1
@@ -165,7 +165,7 @@ func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
 	c.path.downlink.Data(c.info, seq, payload, unreliable)
 }
 
-// Ack implements room.Channel.
+// Ack sends the owner node the client's acknowledgement of the backend's messages up to seq, unless the path is closed.
 func (c *channel) Ack(seq uint64) {
 	if p := c.path; !p.closed.Load() {
 		p.downlink.Ack(c.info, seq)
@@ -173,13 +173,13 @@ func (c *channel) Ack(seq uint64) {
 	}
 }
 
-// Repeat implements room.Channel.
+// Repeat asks the backend, through the owner node, to resend its messages to the client from number first on.
 func (c *channel) Repeat(first uint64) {
 	c.path.downlink.Repeat(c.info, first)
 	c.path.room.FlushLater(c.path.downlink.Conn)
 }
 
-// RoundTrip implements room.Channel.
+// RoundTrip sends the owner node the client's round trip in microseconds, unless the path is closed.
 func (c *channel) RoundTrip(micros uint32) {
 	if p := c.path; !p.closed.Load() {
 		p.downlink.RoundTrip(c.info, micros)
@@ -187,7 +187,7 @@ func (c *channel) RoundTrip(micros uint32) {
 	}
 }
 
-// AckNow implements room.Channel.
+// AckNow asks the backend to acknowledge the client's messages up to seq at once, unless the path is closed.
 func (c *channel) AckNow(seq uint64) {
 	if p := c.path; !p.closed.Load() {
 		p.downlink.AckNow(c.info, seq)
@@ -200,7 +200,8 @@ func (c *channel) resume() {
 	c.client.ChannelReady()
 }
 
-// Close implements room.Channel.
+// Close removes the channel, and sends CLOSE to the owner node. If the path or the flow has ended, it queues a leave notification for the
+// backend instead, unless the code is CodeAbnormal.
 func (c *channel) Close(code wire.Code) {
 	wasOpen := c.remove()
 	if !wasOpen {
@@ -215,7 +216,7 @@ func (c *channel) Close(code wire.Code) {
 		return
 	}
 
-	// The owner node needs a CLOSE for every session, even if the user has other sessions.
+	// Record the leave, and send CLOSE even if the user has other sessions, because the owner node needs one for every session.
 	out.protocol.Leave(out.Process, c.info, owner.TunnelID{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
 	c.sendClose(code)
 }
@@ -225,7 +226,7 @@ func (c *channel) sendClose(code wire.Code) {
 	c.path.room.FlushLater(c.path.downlink.Conn)
 }
 
-// Discard implements room.Channel.
+// Discard removes the channel and forgets its session, without telling the owner node or the backend.
 func (c *channel) Discard() {
 	wasOpen := c.remove()
 	if out := c.path.out; wasOpen {

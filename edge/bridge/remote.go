@@ -205,10 +205,10 @@ func (rr *remoteRoom) reject() {
 	}
 }
 
-// Evict implements owner.Audience.
+// Evict handles the end of the hosted room: it sends the peer NOT_OWNER, and removes the peer's sessions once the room is unlocked.
 func (rr *remoteRoom) Evict() {
-	// If the backend does not end lost sessions itself, this node must record that the users have left, unless the peer
-	// will reopen their sessions.
+	// Decide whether this node can skip recording that the users have left. It can if the backend ends lost sessions itself, or if the
+	// peer will reopen their sessions.
 	entry, live := rr.in.env.LiveBackend(rr.in.target.Backend)
 	rr.handover = rr.in.bridge.owner.TraitsOf(&entry).Sessions || live && !rr.in.ended.Load()
 	rr.reject()
@@ -237,7 +237,8 @@ func (rr *remoteRoom) close() {
 	}
 }
 
-// lostCode returns the close code for a session that has lost its flow. If possible, the backend lets the client resume.
+// lostCode returns the close code for a session that has lost its flow. That is CodeAbnormal, after which the client may resume, if the
+// backend numbers its messages to the session, and otherwise CodeGoingAway.
 func (s *remoteSession) lostCode() wire.Code {
 	if s.numbered || s.info.Resumed && s.mayBeNumbered() {
 		return wire.CodeAbnormal
@@ -323,7 +324,7 @@ func (s *remoteSession) setAccepted(accepted bool) {
 	s.accepted = accepted
 }
 
-// Accepted implements owner.Client.
+// Accepted marks the session as accepted by the backend, and tells the client's node so, unless it is marked already.
 func (s *remoteSession) Accepted(b *room.Batch) {
 	if !s.accepted {
 		s.setAccepted(true)
@@ -332,7 +333,7 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 	}
 }
 
-// Mute implements owner.Client.
+// Mute excludes the session from the room's broadcasts, and tells the client's node so.
 func (s *remoteSession) Mute() {
 	s.numbered = true
 	s.setAccepted(false)
@@ -340,7 +341,7 @@ func (s *remoteSession) Mute() {
 	s.parent.in.flushSoon()
 }
 
-// Pause implements owner.Client.
+// Pause tells the client's node to keep the session's messages until Resume, and excludes the session from broadcasts.
 func (s *remoteSession) Pause() {
 	s.paused = true
 	s.setAccepted(false)
@@ -358,7 +359,7 @@ func (s *remoteSession) mayBeNumbered() bool {
 	return s.numbered || in.bridge.owner.TraitsOf(&entry).Acks && in.env.Table.Level() >= placement.ResumeLevel
 }
 
-// Resume implements owner.Client.
+// Resume wakes the room's backlog, and tells the client's node that it may send the session's messages.
 func (s *remoteSession) Resume() {
 	chans.Wake(s.parent.wake)
 	if s.info.Kind.SendsEarly() && !s.paused { // the peer sends without waiting for a Resume
@@ -369,26 +370,26 @@ func (s *remoteSession) Resume() {
 	s.parent.in.flushSoon()
 }
 
-// ResendToBackend implements owner.Client.
+// ResendToBackend asks the client, through its node, to resend its messages from number first on.
 func (s *remoteSession) ResendToBackend(first uint64) {
 	s.parent.uplink.Repeat(s.channel, first)
 	s.parent.in.flushSoon()
 }
 
-// Gap implements owner.Client.
+// Gap tells the client's node that the session may have missed messages.
 func (s *remoteSession) Gap() {
 	s.parent.uplink.Gap(s.channel, s.parent.in.lastSeq.Load()+1)
 	s.parent.in.flushSoon()
 }
 
-// Sequence implements owner.Client.
+// Sequence tells the client's node the number of the backend's next message, and the first message that the backend can resend.
 func (s *remoteSession) Sequence(next, first uint64) {
 	s.numbered = true
 	s.parent.uplink.Sequence(s.channel, next, first)
 	s.parent.in.flushSoon()
 }
 
-// Kick implements owner.Client.
+// Kick removes the session from its room, and tells the client's node to disconnect the client with code and reason.
 func (s *remoteSession) Kick(code wire.Code, reason string) {
 	s.leave(code)
 	s.parent.uplink.CloseSession(s.channel, s.parent.in.lastSeq.Load()+1, code, reason)
@@ -399,7 +400,7 @@ func (s *remoteSession) Kick(code wire.Code, reason string) {
 // lostLevel is the feature level from which all nodes accept the frame Lost on a flow.
 const lostLevel = 4
 
-// Lost implements owner.Client.
+// Lost tells the client's node that the backend has given up the client's message seq. It does nothing below lostLevel.
 func (s *remoteSession) Lost(b *room.Batch, seq uint64) {
 	if in := s.parent.in; in.env.Table.Level() >= lostLevel {
 		s.parent.uplink.Lost(s.channel, seq)

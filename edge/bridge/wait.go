@@ -127,8 +127,8 @@ func (out *Outbound) expireWaits() {
 	}
 }
 
-// announcedWaits keeps what the owner node has said about one backend within waitTTL. It is safe for concurrent use, also under a
-// room's lock.
+// announcedWaits keeps the reasons for which one backend's rooms wait, as its owner node has announced them within waitTTL. It is safe
+// for concurrent use, also under a room's lock.
 type announcedWaits struct {
 	backend atomic.Pointer[announcedWait] // nil before the first notice "wait", and after the latest has expired
 	stalls  room.Stalls
@@ -146,7 +146,7 @@ func (w *announcedWaits) setBackend(reason wire.WaitReason, now time.Time) (chan
 	return previous == nil || previous.reason != reason
 }
 
-// setRoom records a stall or its end, and reports whether the room needs an Update.
+// setRoom records that a room has stalled or recovered, and reports whether that is a change, so that the room needs an Update.
 func (w *announcedWaits) setRoom(e roomStall, now time.Time) (changed bool) {
 	return w.stalls.Set(e.room, room.Stall{Epoch: e.epoch, Reason: e.reason, At: now})
 }
@@ -162,7 +162,8 @@ func (w *announcedWaits) ofRoom(id wire.RoomID, epoch wire.Epoch) wire.WaitReaso
 	return w.stalls.Get(id, epoch).Reason
 }
 
-// expire forgets what is older than waitTTL. It returns the rooms whose stall has ended, and whether the backend's wait has.
+// expire forgets the reasons to wait that the owner node has not repeated within waitTTL. It returns the rooms whose stall has thus ended,
+// and whether the wait of the whole backend has.
 func (w *announcedWaits) expire(now time.Time) (rooms []wire.RoomID, all bool) {
 	rooms = w.stalls.Expire(func(_ wire.RoomID, stall room.Stall) bool { return now.Sub(stall.At) > waitTTL })
 	if latest := w.backend.Load(); latest != nil && now.Sub(latest.at) > waitTTL {
