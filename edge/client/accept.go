@@ -125,7 +125,8 @@ func (s *Server) newPrelude(nc net.Conn) *prelude {
 	return p
 }
 
-// addPrelude is like connSet.add. It also evicts a random connection above MaxHalfOpen, so that idle ones cannot lock out new clients.
+// addPrelude registers a connection that awaits its handshake, and returns false during shutdown. Above MaxHalfOpen such connections, it
+// closes a random one, so that idle ones cannot lock out new clients.
 func (s *Server) addPrelude(p, old *prelude) bool {
 	added := s.conns.add(p, old)
 	if !added {
@@ -164,7 +165,8 @@ type overdueConns struct {
 	conns []net.Conn // oldest first, at most maxOverdue; guarded by mu
 }
 
-// take queues nc if it has waited at least maxKernelWait, or if other connections are still queued. It reports whether it has queued nc.
+// take queues a newly accepted connection if it has waited at least maxKernelWait in the kernel, or if others are still queued, and reports
+// whether it has done so. If the queue is full, it closes the oldest connection.
 func (o *overdueConns) take(nc net.Conn) bool {
 	waited := tcpInfoOf(nc).LastDataSent
 	o.mu.Lock()

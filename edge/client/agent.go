@@ -15,7 +15,7 @@ import (
 
 // Ender tells how a plain WebSocket client's connection has ended. The entrance.Out of such a client implements it.
 type Ender interface {
-	// Ending returns what the agent's server must learn about the end of the connection. Call it during Session.Leave.
+	// Ending returns the close code and reason that the agent's server must get for the connection. Call it during Session.Leave.
 	Ending() (code wire.Code, reason string)
 }
 
@@ -27,8 +27,8 @@ type agentOut struct {
 
 var _ Ender = agentOut{}
 
-// Close closes the connection. If the client has already sent its close frame, the client remains the recorded cause. The same holds
-// for Kick.
+// Close closes the connection with code and reason. If the client has already sent its close frame, Close uses the client's code instead,
+// and records the client as the cause. Kick does the same.
 func (o agentOut) Close(code wire.Code, reason string) {
 	if o.t.awaitsClose.Load() {
 		o.finishLeaving()
@@ -61,8 +61,8 @@ func (o agentOut) Ending() (code wire.Code, reason string) {
 	return closed.code, wire.ClipReason(closed.reason)
 }
 
-// agentWS is like legacyWS, but preserves whether a message is text or binary, and passes on control frames. See
-// [wire.AgentTransport].
+// agentWS is the transport of a plain WebSocket client. Unlike legacyWS, it preserves whether a message is text or binary, and passes on
+// control frames. See [wire.AgentTransport].
 type agentWS struct {
 	legacyWS
 	exactClose  atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame, whichever came first; nil before

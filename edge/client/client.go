@@ -109,12 +109,13 @@ func (c *client) refuse(why *entrance.Refusal) { c.Close(why.Code, why.Reason) }
 
 func (c *client) rejectToken(err error) { c.refuse(entrance.RefuseToken(err)) }
 
-// finishLeaving ends the session as a Close frame of the client would.
+// finishLeaving closes the connection with the code that the client gave when it began to leave, and records the client as the cause.
 func (c *client) finishLeaving() { c.closeWithLabel(c.leaveCode, "", labelClient) }
 
 func (c *client) isOpen() bool { return c.closed.Load() == nil && c.pc.Err() == nil }
 
-// newCloseDetails replaces invalid codes and invalid UTF-8, because the code and reason may come from a backend.
+// newCloseDetails returns the record of a close, with its metric label. It replaces an invalid code with CodeNormal, and repairs invalid
+// UTF-8, because the code and reason may come from a backend.
 func newCloseDetails(code wire.Code, reason string) *closeDetails {
 	if !code.Sendable() {
 		code = wire.CodeNormal
@@ -172,8 +173,8 @@ func (c *client) leaveSession() {
 	c.session.Leave(c.mayResume())
 }
 
-// mayResume reports whether an SDK client would reconnect after this connection has ended. After GoAway, a client closes the
-// connection normally, and the close can reach the backend before the client's new session.
+// mayResume reports whether an SDK client would reconnect after this connection has ended. A client's own close counts too if it follows
+// a GoAway, because that close can reach the backend before the client's new session, or if the client gave up a silent connection.
 func (c *client) mayResume() bool {
 	closed := c.closed.Load()
 	if closed != nil && closed.label == labelClient {

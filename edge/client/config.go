@@ -30,14 +30,14 @@ type Deps struct {
 	Log     *slog.Logger
 	// Files, if set, serves the requests for a static site, and takes precedence over Handler.
 	Files request.Files
-	// Settings, if set, returns the settings of an app that Policy does not cover. It must not block.
+	// Settings, if set, returns an app's size limits for bodies and agent messages, and whether it uses compression. It must not block.
 	Settings func(wire.AppID) entrance.AppSettings
 	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host
 	// header and the encoded path and query.
 	Route func(host, path, query string) *hostroute.Route
 	// AppRoutes, if set, returns the rules that an app's routes impose on all its clients. It must not block.
 	AppRoutes func(wire.AppID) hostroute.App
-	// ClusterHost is the value of [gateway.Sites.ClusterHost].
+	// ClusterHost, if set, returns a Host header that leads to the cluster, preferably the given one. See [gateway.Sites.ClusterHost].
 	ClusterHost func(header string) string
 	// MayBeOtherSite, if set, reports whether a Host header may name another server that has the node's certificate.
 	MayBeOtherSite func(header string) bool

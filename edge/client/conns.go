@@ -20,8 +20,8 @@ type connSet struct {
 	stopping bool                  // set by stop, and never cleared
 }
 
-// add registers the prelude p, so that stop can close its connection. p replaces old, or has a new connection if old is nil. add returns
-// false after stop.
+// add registers a connection that is still in its prelude, before the handshake, so that a shutdown can close it and wait for it. p
+// replaces the prelude old, or has a new connection if old is nil. add returns false after stop.
 func (s *connSet) add(p, old *prelude) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,7 +43,7 @@ func (s *connSet) add(p, old *prelude) bool {
 	return true
 }
 
-// remove forgets p, so that stop no longer closes its socket.
+// remove forgets a connection's prelude, so that a shutdown no longer closes its socket.
 func (s *connSet) remove(p *prelude) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +105,7 @@ func (s *connSet) counts() (open, halfOpen, withoutSession int) {
 	return s.open, s.halfOpen.Len(), len(s.preludes)
 }
 
-// Begin implements request.Tasks.
+// Begin counts the calling goroutine, so that a shutdown waits until it calls Done. It returns false once the server is stopping.
 func (s *connSet) Begin() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,8 +115,8 @@ func (s *connSet) Begin() bool {
 	return !s.stopping
 }
 
-// Done implements request.Tasks.
+// Done stops counting a goroutine that has called Begin, so that a shutdown no longer waits for it.
 func (s *connSet) Done() { s.running.Done() }
 
-// Go implements request.Tasks.
+// Go runs f in a new goroutine, for which a shutdown waits.
 func (s *connSet) Go(f func()) { s.running.Go(f) }

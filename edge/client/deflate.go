@@ -22,12 +22,12 @@ import (
 // so a smaller message would gain little.
 const minDeflateSize = 256
 
-// deflates reports whether to compress a message. s may be nil.
+// deflates reports whether to compress a message: the WebSocket, which may be nil, has negotiated that, and the message has minDeflateSize.
 func (s *webSocket) deflates(payload []byte) bool {
 	return len(payload) >= minDeflateSize && s != nil && s.decoder.deflate
 }
 
-// appendData appends a text or binary message. See transport.appendMessage for m.
+// appendData appends a text or binary WebSocket message, compressed if deflates says so. See transport.appendMessage for m.
 func (s *webSocket) appendData(b []byte, op ws.OpCode, payload []byte, m *memory.Shared) []byte {
 	if !s.deflates(payload) {
 		return s.c.w.Append(websocket.AppendHeader(memory.Grow(b, maxWSHeader), op, len(payload)), payload, m)
@@ -56,8 +56,8 @@ func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *memory.Shar
 	return b
 }
 
-// appendDeflatedLater leaves the compression of a large message to the Writer. The caller is the reader of a tunnel or link, and other
-// rooms would have to wait while it compresses.
+// appendDeflatedLater queues a large message in pieces, which the client's Writer compresses when it sends them. The caller is the reader
+// of a tunnel or link, and other rooms would have to wait if it compressed the message itself.
 func (s *webSocket) appendDeflatedLater(b []byte, frame deflate.Frame, m *memory.Shared) []byte {
 	frame.Yields = true
 	encode := func([]byte) []byte { return s.appendPiece(nil, &frame) }

@@ -34,7 +34,8 @@ func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	}
 }
 
-// SendAway ends the matching rooms' streams, and the connections of their clients that do not leave safely.
+// SendAway ends the matching rooms' streams, and sends away those of their clients that AskToLeave skips: a native client gets GoAway, and
+// any other is closed with CodeGoingAway.
 func (s *Server) SendAway(matches func(wire.AppID, wire.RoomID) bool) {
 	for _, c := range s.wheel.all() {
 		switch {
@@ -115,7 +116,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 	return nil
 }
 
-// batch returns batch number i of all. It counts from the end of the slice, so that the first batch is never empty.
+// batch divides all into redirectBatches parts, and returns part i. It counts from the end, so that the first part is never empty.
 func batch[T any](all []T, i int) []T {
 	return all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches]
 }

@@ -31,8 +31,8 @@ type handshake struct {
 	onMessage func(text bool, payload []byte) bool
 }
 
-// newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
-// transport and stop using hs.rd.
+// newClient creates the client object for a connection, and moves the bytes that the handshake has buffered to the client's own Reader.
+// The caller must set the transport and stop using hs.rd.
 func (hs *handshake) newClient(transportName string, buffer int) *client {
 	c := &client{srv: hs.srv, hs: hs, pc: hs.pc, addr: hs.addr, transportName: transportName, wheelIndex: -1}
 	c.rd = pipe.NewReader(hs.nc, buffer)
@@ -45,7 +45,7 @@ func (hs *handshake) newClient(transportName string, buffer int) *client {
 	return c
 }
 
-// newAgentClient is like newClient for a plain WebSocket, and returns its transport.
+// newAgentClient creates the client object for a plain WebSocket, and returns its transport.
 func (hs *handshake) newAgentClient() *agentWS {
 	c := hs.newClient(wire.AgentTransport, sessionBufferSize)
 	t := &agentWS{legacyWS: legacyWS{webSocket: webSocket{c: c}}}
@@ -188,7 +188,8 @@ func (hs *handshake) login(token []byte) (entrance.Claims, error) {
 	return claims, err
 }
 
-// admit takes the result of a login, and sets the client's app, user and size limit. On failure it closes the client.
+// admit checks a verified token's claims against the app's policy, and sets the client's app, user and size limit. It closes the client
+// if the verification has failed or the policy refuses it.
 func (hs *handshake) admit(claims entrance.Claims, loginErr error) (_ entrance.Admission, ok bool) {
 	c := hs.c
 	if loginErr == nil && !c.app.IsZero() {
@@ -230,7 +231,8 @@ func (hs *handshake) requestRoom(admitted entrance.Admission, room entrance.Room
 	hs.request = join
 }
 
-// requestAgentRoom records the join request, or closes the client if it may not join such a room.
+// requestAgentRoom records that a client at /agent/ wants to join the room named in its URL. It closes the client instead if the name is
+// invalid, or if the client may not join that room there.
 func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom string) {
 	if refusal := hs.srv.admitter.CheckSharedPath(&admitted.Claims); refusal != nil {
 		hs.c.refuse(refusal)

@@ -75,7 +75,7 @@ func (j *hathoraJoin) handleConnect(payload []byte) {
 
 func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
 	first, err := hathora.ParseFirstMessage(text, payload)
-	// Detect Hathora's findMatch request. Its first byte is the token length, whereas valid requests start with 0 or 1.
+	// Refuse Hathora's findMatch request, as there is no matchmaker. It starts with the token length, and valid requests with 0 or 1.
 	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
 		j.joiner.refuse(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "Trunkline has no matchmaker: create a room or join one"})
 		return false
@@ -123,7 +123,7 @@ func (j *hathoraJoin) joinNewRoom(admitted entrance.Admission, data []byte, revi
 	j.joiner.requestRoom(admitted, entrance.RoomByID(room), revision)
 }
 
-// requestRoomByID is like joiner.requestRoom, but first parses the room ID and closes the client if the ID is invalid.
+// requestRoomByID parses a room ID, and records that the client wants to join that room. It closes the client if the ID is invalid.
 func requestRoomByID(to joiner, admitted entrance.Admission, id, revision string) {
 	room, err := wire.ParseRoomID(id)
 	if err != nil {

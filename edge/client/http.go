@@ -26,8 +26,8 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 		return
 	}
 
-	// An HTTP proxy serves many clients, so it is exempt from ConnsPerIP. Its WebSocket clients are counted later, by their
-	// forwarded addresses.
+	// Count the connection against ConnsPerIP, unless it comes from an HTTP proxy, which serves many clients. A proxy's WebSocket clients
+	// are counted later, by their forwarded addresses.
 	withinLimit := p.srv.addresses.IsProxy(p.sourceAddr)
 	if !withinLimit {
 		withinLimit = p.countAddr(p.sourceAddr)
@@ -150,13 +150,14 @@ func (p *prelude) passToHTTP(ctx context.Context, isHTTP2 bool) {
 	s.requests.Serve(c)
 }
 
-// Closed implements request.Lender.
+// Closed stops tracking and counting a connection that has ended while package request had borrowed it.
 func (p *prelude) Closed() {
 	p.srv.conns.remove(p)
 	p.srv.connClosed(p.addr)
 }
 
-// TakeBack implements request.Lender. A new prelude reads the upgrade.
+// TakeBack takes a connection back from package request, because its next request is a WebSocket upgrade. It starts a goroutine with a new
+// prelude, which reads the upgrade again. It returns false during shutdown.
 func (p *prelude) TakeBack(ctx context.Context, head, rest []byte) bool {
 	s := p.srv
 	next := &prelude{srv: s, pc: p.pc, nc: p.nc, sourceAddr: p.sourceAddr, addr: p.addr, acceptedAt: time.Now()}
@@ -174,7 +175,7 @@ func (p *prelude) TakeBack(ctx context.Context, head, rest []byte) bool {
 	return true
 }
 
-// serveLaterUpgrade serves the upgrade that TakeBack has put at the start of the input.
+// serveLaterUpgrade parses and routes a WebSocket upgrade that follows other requests on its connection. An invalid one gets status 400.
 func (p *prelude) serveLaterUpgrade(ctx context.Context) {
 	b := p.rd.Buffered()
 	u := upgradeRouter{prelude: p, raw: b[:http1.HeadEnd(b, 0)]}

@@ -32,7 +32,8 @@ type lateAck struct {
 	queued  atomic.Bool   // the client is in the ackQueue
 }
 
-// noteMessage updates the size bound of the messages whose acknowledgement is unsent. The reader calls it before it forwards message seq.
+// noteMessage records the size of the largest message whose acknowledgement is unsent, from which mayWait estimates their total. The
+// reader calls it before it forwards message seq.
 func (a *lateAck) noteMessage(seq uint64, size int) {
 	if seq == a.written.Load()+1 || uint32(size) > a.largest.Load() {
 		a.largest.Store(uint32(size))
@@ -101,7 +102,8 @@ func (q *ackQueue) run(ctx context.Context) {
 	}
 }
 
-// advance ends a step. It takes the clients that were waiting after the last step, and returns those that still are.
+// advance counts one period of ackStep, and flushes the delayed acknowledgements that are now due, both of the given clients and of the
+// newly queued ones. It returns the clients that still wait.
 func (q *ackQueue) advance(clients []*native) (waiting []*native) {
 	q.mu.Lock()
 	clients = append(clients, q.clients...)

@@ -149,8 +149,8 @@ func (l *liveness) reportSilence(now time.Duration, mustAnswer bool, to roundTri
 	}
 }
 
-// add records a sample, and reports whether the backend must be told the new round trip. That is the case for the first sample, after a
-// silence, and for a change of at least a tenth and at least minChangeMicros. The caller holds the lock.
+// add records a round-trip sample, and reports whether the backend must be told the new round trip. That is the case for the first sample,
+// after a silence, and for a change of at least a tenth and at least minChangeMicros. The caller holds the lock.
 func (l *liveness) add(sample uint32) (changed bool) {
 	current := sample
 	if l.previous != 0 {

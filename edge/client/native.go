@@ -180,8 +180,8 @@ func (n *native) release() {
 	}
 }
 
-// answerHeartbeat returns the reply to a native client's heartbeat. A draining node never reports a session as movable, so that no client
-// moves to that node.
+// answerHeartbeat returns the reply to a native client's heartbeat. If the client asks, the reply says whether its session could change
+// nodes without loss. A draining node always says no, so that no client moves to that node.
 func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
 	reply := wire.Frame{Type: wire.HeartbeatAck, Seq: heartbeat.Seq}
 	if heartbeat.Size != wire.Movable || n.c.srv.isDraining() {

@@ -112,7 +112,8 @@ func (p *prelude) serveTCP(ctx context.Context) {
 	hs.join(ctx)
 }
 
-// serveStream adds a native client to its room, and returns the result of Server.ServeStream.
+// serveStream runs the handshake of a native client on QUIC, WebTransport or UDP, and adds the client to its room. It returns the function
+// that receives the client's datagrams, or nil if the client is rejected.
 func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive func(datagram []byte) entrance.Flusher) {
 	p.sourceAddr = p.peerAddr()
 	withinLimit := p.countAddr(p.sourceAddr)
@@ -213,8 +214,8 @@ func (p *prelude) enterLastMile() bool {
 	return true
 }
 
-// enterLastMileWithRequest is like enterLastMile, but also delays the first request. That request's head has been read without a delay,
-// because it was needed to tell a client from a tunnel.
+// enterLastMileWithRequest puts the connection behind the simulated network of 'trunkline dev', and waits out the simulated delay of its
+// first request. That request's head has been read without a delay, because it was needed to tell a client from a tunnel.
 func (p *prelude) enterLastMileWithRequest() {
 	entered := p.enterLastMile()
 	if !entered || !p.pc.Simulated().IsActive() {

@@ -17,7 +17,7 @@ import (
 
 // This file has the functions that carry a message from the socket to the Session, in call order.
 
-// readsPerTurn is the number of reads after which a client leaves its loop, so that it cannot keep the others waiting.
+// readsPerTurn is the number of reads after which a client leaves its event loop, so that it cannot keep the loop's other clients waiting.
 const readsPerTurn = 4
 
 // runReader is the reader of a client that has joined. It runs in a goroutine of its own, or in a loop. In a loop, a reader that finds no
@@ -110,7 +110,8 @@ func (n *native) read(b []byte) (used, need int, ok bool) {
 	return n.ws.readMessages(b, maxNativeMessage, n.handleMessage)
 }
 
-// readMessages passes each complete message in b to handle. See transport.read for the meaning of the results.
+// readMessages decodes the WebSocket frames in b, passes each complete message to handle, and answers pings and close frames. See
+// transport.read for the meaning of the results.
 func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, payload []byte) bool) (used, need int, ok bool) {
 	for {
 		in, n, more, code := s.decoder.next(b[used:], limit)
@@ -470,7 +471,7 @@ func (c *client) forward(payload []byte) bool {
 	return err == nil
 }
 
-// flushAfterRead flushes the messages and replies that the last read produced from the given number of bytes.
+// flushAfterRead flushes what the last read of size bytes has queued: the messages for the backend, and the replies for the client.
 func (c *client) flushAfterRead(size int) {
 	if c.sessionNeedsFlush {
 		c.sessionNeedsFlush = false

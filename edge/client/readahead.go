@@ -208,8 +208,8 @@ func (a *readAhead) stop() {
 	a.timer = nil
 }
 
-// resume passes queued input to the reader, which needs need bytes to continue. It passes about one read's worth at a time,
-// so that the rate limits keep their effect. Once no scanned frame is left, the reader returns to the socket.
+// resume stops reading ahead, and passes queued input to the client's reader, which needs need bytes to continue. It passes about one
+// read's worth at a time, so that the rate limits keep their effect. Once no whole frame is left, the reader returns to the socket.
 func (a *readAhead) resume(need int) {
 	a.stop()
 	rd := a.c.rd

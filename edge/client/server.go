@@ -67,7 +67,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	s.shedWarning = loglimit.New(s.deps.Log, loglimit.Interval)
 
 	if d.TLS != nil {
-		// Dynamic record sizing would split the first flushes into many system calls.
+		// Disable TLS's dynamic record sizing, which would split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()
 		s.tcpTLS.DynamicRecordSizingDisabled = true
 		s.httpTLS = s.tcpTLS.Clone()
@@ -159,7 +159,7 @@ func (s *Server) settingsOf(app wire.AppID) entrance.AppSettings {
 	return entrance.AppSettings{MaxBody: int64(maxMessage), MaxBodyFlag: "--max-message", MaxAgentMessage: maxMessage}
 }
 
-// warnOfSize logs a refusal with 1009 or 413. reason names the limit and its setting.
+// warnOfSize logs a warning that an app's message or request body was refused as too large. reason names the limit and its setting.
 func (s *Server) warnOfSize(app wire.AppID, reason string) {
 	s.sizeWarning.Warn("refused input above a size limit", "app", app.String(), "reason", reason)
 }

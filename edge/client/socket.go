@@ -33,14 +33,15 @@ type pendingSocket struct {
 	refusal []byte // the response to the client, if no close code determines it
 }
 
-// attach makes t delay its upgrade until the backend has answered.
+// attach links the pending socket to a client's transport, which then delays its response to the upgrade until the backend has answered.
 func (p *pendingSocket) attach(t *agentWS) {
 	p.t = t
 	t.c.hs.socket = p
 	t.unswitched = true
 }
 
-// joinRoom is like Router.Join, but also waits for the backend's answer to the upgrade.
+// joinRoom passes a WebSocket upgrade to its room, waits for the backend's answer, and returns the session or the refusal. At /agent/, it
+// falls back to an ordinary join without a subprotocol if the agent or the cluster takes no requests.
 func (p *pendingSocket) joinRoom(ctx context.Context, plain entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	session, f := p.run(plain)
 	switch {
@@ -168,7 +169,7 @@ type upgradeAnswer struct {
 	refusal  []byte            // the backend's response, if that is not 101
 }
 
-// decide calls f unless the answer is decided, and reports whether the WebSocket is open.
+// decide runs f to settle the upgrade's outcome, unless an earlier call has settled it. It reports whether the upgrade was accepted.
 func (a *upgradeAnswer) decide(f func()) (accepted bool) {
 	a.once.Do(func() {
 		defer close(a.decided)
@@ -181,7 +182,8 @@ func (a *upgradeAnswer) end(why *entrance.Refusal) (accepted bool) {
 	return a.decide(func() { a.why = why })
 }
 
-// read handles the backend's first message. It completes an accepted upgrade at once, because the next message is for the WebSocket.
+// read parses the backend's first message as the response to a WebSocket upgrade. Status 101 completes the upgrade at once, because the
+// next message is for the WebSocket. Any other response is recorded as a refusal.
 func (a *upgradeAnswer) read(message []byte) {
 	p := a.socket
 	header := http.Header{}
@@ -246,7 +248,8 @@ func (o *socketOut) DeliverShared(m *memory.Shared, unreliable bool) {
 	}
 }
 
-// Waiting is like client.Waiting, but does nothing until the client has joined, because watchClient has the connection until then.
+// Waiting makes the server answer the client's pings while its reader is blocked. It does nothing until the client has joined, because
+// watchClient has the connection until then.
 func (o *socketOut) Waiting() {
 	if o.hs == nil {
 		o.client.Waiting()
@@ -267,7 +270,7 @@ func (o *socketOut) Kick(code wire.Code, reason string) {
 	}
 }
 
-// endPending ends an attempt that has no answer yet, and reports whether the WebSocket is open instead.
+// endPending fails an attempt at an upgrade that the backend has not answered yet. It returns true if the WebSocket is already open.
 func (o *socketOut) endPending(why entrance.Refusal) (isOpen bool) {
 	a := o.pending.Load()
 	if a == nil {

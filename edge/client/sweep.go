@@ -172,7 +172,7 @@ func (c *client) measureSoon() {
 	}
 }
 
-// measureIfCheap is like measureSoon for a client that may be idle, and does nothing if maxIdleProbes clients are already queued.
+// measureIfCheap queues a possibly idle client for a ping that measures its round trip, unless maxIdleProbes clients are already queued.
 func (c *client) measureIfCheap() {
 	if c.srv.probes.length.Load() < maxIdleProbes {
 		c.measureSoon()

@@ -49,13 +49,13 @@ type nativeControl interface {
 	hasFeature(wire.Features) bool
 	// queueControl queues a control frame.
 	queueControl(wire.Frame)
-	// acknowledge implements Out.Acked.
+	// acknowledge tells the client that the backend has handled its messages up to seq. See entrance.Out.Acked.
 	acknowledge(seq uint64) (mustFlush bool)
-	// requestRepeat implements Out.Repeat.
+	// requestRepeat asks the client to resend its messages, starting at next.
 	requestRepeat(next uint64)
-	// repeatPending implements Out.RepeatPending.
+	// repeatPending reports whether the client has yet to act on a request to resend.
 	repeatPending() bool
-	// reportWait implements entrance.Out.ReportWait.
+	// reportWait queues the reason why the room waits, and reports whether the caller must flush. See entrance.Out.ReportWait.
 	reportWait(wire.WaitReason) (queued bool)
 	// announceNodes sends the addresses of the cluster's nodes, if the client has asked for them and they have changed.
 	announceNodes()

@@ -94,10 +94,10 @@ func (u *upgradeRouter) rejectNotFound() {
 	u.rejectHTTP(http.StatusNotFound, "not_found", "")
 }
 
-// discardHead recycles the buffer that raw and head point into.
+// discardHead drops the upgrade request's head from the read buffer, after which u.raw and u.head are invalid.
 func (u *upgradeRouter) discardHead() { u.rd.Discard(len(u.raw)) }
 
-// serveConnect serves a native client, or one of revision D.
+// serveConnect serves a WebSocket at /connect/{appID}: it completes the upgrade, and joins a native client or one of Hathora's revision D.
 func (u *upgradeRouter) serveConnect(ctx context.Context, app wire.AppID) {
 	isBrowser := u.head.Get("Origin") != nil
 	u.serveWebSocket(ctx, app, subprotocol, func(hs *handshake, t *legacyWS) {
@@ -131,7 +131,7 @@ func (u *upgradeRouter) serveRevisionE(ctx context.Context, room string) {
 	})
 }
 
-// serveEcho serves /ws, where Hathora's clients measure latency.
+// serveEcho serves the WebSocket at /ws, which sends each message back so that Hathora's clients can measure latency.
 func (u *upgradeRouter) serveEcho(ctx context.Context) {
 	u.serveWebSocket(ctx, wire.AppID{}, "", func(hs *handshake, t *legacyWS) {
 		hs.reportRTT(hs.pc.RTT())
@@ -302,7 +302,8 @@ func (u *upgradeRouter) serveRoom(ctx context.Context, site gateway.Site) {
 	hs.join(ctx)
 }
 
-// newPendingSocket lets net/http parse the head, so that an upgrade reaches a backend by the same rules as a request.
+// newPendingSocket parses and checks an upgrade request, and returns the pendingSocket that will wait for the backend's answer. net/http
+// parses the head, so that an upgrade reaches a backend by the same rules as a request.
 func (u *upgradeRouter) newPendingSocket(ctx context.Context) (*pendingSocket, *gateway.Problem) {
 	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(u.raw), len(u.raw)))
 	if err != nil {

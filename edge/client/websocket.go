@@ -96,13 +96,14 @@ func (s *webSocket) handleClose(payload []byte) {
 		s.c.Close(code, "")
 		return
 	}
-	// An SDK client that leaves sends a Close frame first. Without one, it has given up a silent connection, and will resume.
+	// Record that a native client has given up a silent connection and will resume, if it closes the WebSocket without a code. An SDK
+	// client that really leaves sends a native Close frame first.
 	s.c.gaveUp.Store(s.c.transport.isNative() && len(payload) == 0 && s.c.leaveCode == 0)
 	s.c.closeWithLabel(code, "", labelClient)
 }
 
-// reject is like client.rejectMessage, for a WebSocket message. A native client's WebSocket message has a fixed size limit, because the
-// app's limit applies to the frames inside it.
+// reject closes the connection after an invalid WebSocket message. If a native client's message is too large, the reason names a fixed
+// size limit, because the app's limit applies to the frames inside it.
 func (s *webSocket) reject(code wire.Code, limit int) {
 	if s.c.transport.isNative() && code == wire.CodeTooBig {
 		s.c.Close(code, fmt.Sprintf("WebSocket message exceeds the fixed limit of %d bytes; put fewer frames in each", limit))
