@@ -34,10 +34,11 @@ type byTrace struct {
 	heardAt time.Time     // the backend's last heartbeat, answer to a probe or Trace frame, or zero before the first; guarded by mu
 }
 
-// hasFeature reports whether the backend knows Trace frames.
+// hasFeature reports whether the backend supports Trace frames, with which it reports the calls of a room's handlers.
 func (x *byTrace) hasFeature() bool { return x.conn.Conn.Features()&wire.FeatureTrace != 0 }
 
-// isOn reports whether the tunnel's crash is judged by its trace, and not by byAcks. It may become true while the tunnel runs.
+// isOn reports whether a crash of this backend is blamed on the handler calls that it has reported, and not on its unacknowledged messages
+// (byAcks). That needs the backend's support and placement.CrashesLevel, so it may become true while the tunnel runs.
 func (x *byTrace) isOn() bool {
 	return x.hasFeature() && x.conn.env.Table.Level() >= placement.CrashesLevel
 }
@@ -121,14 +122,15 @@ func (x *byTrace) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
 	}
 }
 
-// announcePostponement tells the backend that a room's suspect call is postponed until tryAt.
+// announcePostponement tells the backend that a room's handler call, which is suspected of causing crashes, is postponed until tryAt.
 func (x *byTrace) announcePostponement(id wire.RoomID, epoch wire.Epoch, tryAt time.Time) {
 	handler := x.lookup(id).Suspect.Handler
 	wait := max(time.Until(tryAt), 0)
 	x.send(tunnel.Trace{Kind: wire.TracePostponed, Room: id, Epoch: epoch, Code: uint16(handler), Index: uint64(wait.Milliseconds())})
 }
 
-// callIn returns the call that a backend's frame announces.
+// callIn returns the identity of the handler call that a backend's Trace frame announces: the handler, and the user, alarm, message or
+// request that has caused the call.
 func (x *byTrace) callIn(f tunnel.Trace) crashes.Call {
 	c := crashes.Call{Handler: max(wire.Handler(f.Code), 1)} // the zero Call would mean no call
 	switch {
@@ -147,14 +149,14 @@ func (x *byTrace) callIn(f tunnel.Trace) crashes.Call {
 	return c
 }
 
-// answerAsk answers TraceGoOn to a room that waits for permission to continue. A room asks only if an older node told it to, before the
-// backend attached to this node.
+// answerAsk sends the backend TraceGoOn for a room that waits for permission to run its next handler. A room asks only if an older node
+// told it to, before the backend attached to this node.
 func (x *byTrace) answerAsk(f tunnel.Trace) {
 	x.send(tunnel.Trace{Kind: wire.TraceGoOn, Room: f.Room, Epoch: f.Epoch})
 	x.conn.Conn.Flush()
 }
 
-// started records the call that a TraceStart frame announces.
+// started records that a room's handler call has begun. If that call is suspected of an earlier crash, it probes the backend soon after.
 func (x *byTrace) started(f tunnel.Trace) {
 	call := x.callIn(f)
 	x.mu.Lock()
@@ -223,8 +225,8 @@ func (x *byTrace) report(orderly bool) {
 	x.reports.publish(report)
 }
 
-// judgeCrash returns the records for the rooms that may have caused the tunnel's end. A backend that was silent before that end counts
-// as blocked since its last frame.
+// judgeCrash returns the crash records of the rooms whose handler calls may have caused the tunnel's end. A backend that was silent for
+// more than maxRenewalGap before that end counts as blocked since its last frame.
 func (x *byTrace) judgeCrash() []crashes.Record {
 	c := x.conn
 	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: c.Backend, OnlySuspects: c.env.Config.NameCrashesOnly}
@@ -241,7 +243,8 @@ func (x *byTrace) judgeCrash() []crashes.Record {
 	return x.trace.Crash(end, x.lookup)
 }
 
-// callOf returns the call that opening a session causes, or the zero Call.
+// callOf returns the identity of the handler call that opening a session causes: the user's join, or a request, which is identified by its
+// user, method, target and Idempotency-Key. For nil or a request from a node, it returns the zero Call.
 func callOf(s *tunnel.Session) crashes.Call {
 	if s == nil || s.Kind.IsFromNode() {
 		return crashes.Call{}
@@ -258,7 +261,8 @@ func callOf(s *tunnel.Session) crashes.Call {
 	return crashes.Call{Handler: wire.HandlerRequest, Source: [16]byte(sum[:])}
 }
 
-// joinCall returns the call for a user's join. It ignores the client ID, because a user who reloads a page returns with a new one.
+// joinCall returns the identity under which crashes are blamed on a user's join of a room. It ignores the client ID, because a user who
+// reloads a page returns with a new one.
 func joinCall(id wire.RoomID, user string) crashes.Call {
 	return crashes.Call{Handler: wire.HandlerJoin, Source: room.SenderOf(&tunnel.Session{Room: id, User: user})}
 }

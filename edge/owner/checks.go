@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// checkTTL is how long a node keeps a check whose answer nobody fetches.
+// checkTTL is how long a node keeps a rollout's question to a backend, and its answer, if nobody fetches that answer.
 const checkTTL = 15 * time.Minute
 
 var errNoTunnel = errors.New("the backend has no tunnel; check 'trunkline backends' and retry")
@@ -23,13 +23,13 @@ type CheckQuestion struct {
 	ID    uint64 // chosen by the operator, so that a new question does not get the answer to an earlier one
 }
 
-// A CheckAnswer is a backend's answer to a CheckQuestion.
+// A CheckAnswer has the outcome and the details with which a backend has answered a rollout's request to check its rooms.
 type CheckAnswer struct {
 	Outcome wire.CheckOutcome
 	Body    []byte
 }
 
-// Abilities says what a backend can do in a rollout.
+// Abilities says what a backend can do in a rollout: whether its rooms move with their state, and whether it answers checks.
 type Abilities struct {
 	Saves  bool // its rooms move with their state
 	Checks bool // it answers a CheckQuestion

@@ -22,8 +22,8 @@ type CreateReply struct {
 	Reason string    // the backend's text for the creator; only with wire.CodeUnknownKind or an agent's refusal
 }
 
-// replyOf returns the result for a backend's RoomRefuse. It passes on only wire.CodeUnknownKind and an agent's refusals. Other codes could
-// be mistaken for the node's own, and other reasons are not meant for the creator.
+// replyOf returns the result of a create that the backend has refused. It keeps the code and reason of wire.CodeUnknownKind and an agent's
+// refusals. Any other becomes wire.CodeTryLater: its code could be mistaken for the node's own, and its reason is not for the creator.
 func replyOf(code wire.Code, reason []byte) CreateReply {
 	if code == wire.CodeUnknownKind || code.IsAgentRefusal() {
 		return CreateReply{code, string(reason)}
@@ -49,7 +49,7 @@ func (c *PendingCreates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code
 	return c.Refuse(id, epoch, CreateReply{Code: code})
 }
 
-// Refuse is like Finish, with a reason.
+// Refuse passes a code and a reason to the pending Create call for the room and epoch. It reports whether such a call existed.
 func (c *PendingCreates) Refuse(id wire.RoomID, epoch wire.Epoch, reply CreateReply) bool {
 	done, ok := c.callbacks.LoadAndDelete(wire.Held{Room: id, Epoch: epoch})
 	if ok {
@@ -58,7 +58,8 @@ func (c *PendingCreates) Refuse(id wire.RoomID, epoch wire.Epoch, reply CreateRe
 	return ok
 }
 
-// Create implements Creator. If the backend sends no acknowledgements, Create reports success once it has flushed the frame.
+// Create sends a new room and its data to the backend, and calls done with the backend's reply, or at once if the room cannot be sent. If
+// the backend sends no acknowledgements, Create reports success once it has flushed the frame.
 func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply)) {
 	if t.maxMessage > 0 && len(data) > t.maxMessage {
 		done(CreateReply{Code: wire.CodeTooBig})

@@ -40,14 +40,14 @@ type creation struct {
 	accepted  bool      // the backend has the room
 }
 
-// NoteCommit records that a create has committed a firm row for the tunnel of generation gen.
+// NoteCommit records that a new room's firm row is committed. It does nothing unless that row names this node and tunnel generation gen.
 func (c *Creations) NoteCommit(key room.Key, epoch wire.Epoch, gen wire.Gen) {
 	if row := c.rooms.Row(key); row.Node == c.env.Node && row.Gen == gen {
 		c.update(assignment{key, epoch}, gen, func(e *creation) { e.committed = true })
 	}
 }
 
-// begin makes the room wait for its backend's answer. It reports false if the room has begun to leave that backend.
+// begin marks a new room as waiting for its backend's acceptance. It returns false if the room has begun to leave that backend.
 func (c *Creations) begin(conn *backendConn, a assignment) bool {
 	c.update(a, conn.Gen, func(e *creation) { e.waits = true })
 
@@ -98,7 +98,7 @@ func (c *Creations) update(a assignment, gen wire.Gen, change func(*creation)) {
 	}
 }
 
-// remove deletes an entry, and keeps c.waiting in step. The caller must hold c.mu.
+// remove stops tracking a room's creation, and lowers the count of waiting rooms if the room was one. The caller must hold c.mu.
 func (c *Creations) remove(a assignment) {
 	if e := c.entries[a]; e != nil && e.waits {
 		c.waiting.Add(-1)
@@ -140,7 +140,8 @@ func (c *Creations) sweep() {
 	}
 }
 
-// takeOld removes and returns the entries that have ended. It also returns the unfinished entries, which stay until their row is gone.
+// takeOld removes and returns the tracked creations that have ended, because their row has changed or they were not committed in time. It
+// also returns the committed ones that are overdue, as unfinished. Those stay tracked until their row is gone.
 func (c *Creations) takeOld() (ended, unfinished []assignment) {
 	cfg := &c.env.Config
 	c.mu.Lock()

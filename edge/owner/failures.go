@@ -52,8 +52,8 @@ func (r *failureReports) propose(failed failure) (isNews bool) {
 	return true
 }
 
-// begin reports whether a failure should be proposed: it was not proposed recently, and the room has no proposal in flight. If so, the
-// caller must call finish.
+// begin reports whether a handler's failure should be proposed: it was not proposed recently, and the room has no proposal in flight. If
+// so, it records the proposal as in flight, and the caller must call finish.
 func (r *failureReports) begin(failed failure) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

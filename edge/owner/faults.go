@@ -44,7 +44,7 @@ func (f *Faults) Of(key room.Key) (Fault, bool) {
 	return f.rooms.Get(key)
 }
 
-// refused records a backend's refusal to load a room. If the load has not failed, the game refused on purpose, which ends any fault.
+// refused records a Fault for a room whose load has failed. If the game has refused the room on purpose instead, it clears any Fault.
 func (f *Faults) refused(key room.Key, epoch wire.Epoch, hasFailed bool) {
 	if !hasFailed {
 		f.end(key, epoch)

@@ -83,7 +83,7 @@ func (r *fetchRelay) begin(part tunnel.FetchPart) {
 	r.open[part.ID] = fetch
 }
 
-// start answers a complete request on another goroutine.
+// start performs a room's complete HTTP request on another goroutine, and sends the response or the error back to the backend.
 func (r *fetchRelay) start(id uint64, fetch *relayedFetch, request []byte) {
 	ctx, cancel := context.WithCancel(context.Background())
 	fetch.cancel = cancel

@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// failedFollowDelay multiplies Config.FollowAfter after a failed move, because each try may pause the room.
+// failedFollowDelay is the factor by which Config.FollowAfter is multiplied to delay the next try, after a room has failed to move to its
+// players' region. Each try may pause the room.
 const failedFollowDelay = 10
 
 // ErrNoTarget is returned by Deps.Follow if the region has no backend for the room.
@@ -64,7 +65,7 @@ func (f *follower) sweep() {
 	}
 }
 
-// observeRooms updates the majority of each room, and returns the rooms that are due to move, with their regions.
+// observeRooms records which region has most of each room's users, and returns the rooms that are due to move, with their new regions.
 func (f *follower) observeRooms(backends []*backend) map[*HostedRoom]string {
 	due := map[*HostedRoom]string{}
 	for _, b := range backends {
@@ -89,7 +90,8 @@ func (f *follower) observeRooms(backends []*backend) map[*HostedRoom]string {
 	return due
 }
 
-// moveOneRoom tries to move the first room that has a target. The other rooms stay due.
+// moveOneRoom tries to move one of the due rooms to its players' region. A room for which that region has no backend is postponed, and the
+// next one is tried. A failed move is logged, and postponed for longer. The untried rooms stay due.
 func (f *follower) moveOneRoom(ctx context.Context, due map[*HostedRoom]string) {
 	for h, region := range due {
 		err := f.deps.Follow(ctx, FollowRequest{h.room.Key, h.epoch, region})

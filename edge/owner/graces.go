@@ -49,8 +49,8 @@ func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool
 // startGrace marks the backend as gone after grace, unless the backend has started to register again. A silent backend may
 // keep its rooms for longer, while it has no replacement.
 func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration) {
-	// A grace period can start just before a registered tunnel attaches. It must not count for the end of that tunnel, because
-	// the lease from the tunnel would outlast it.
+	// Note how many tunnels have ended, so that this grace period has no effect if another one ends. It can start just before a registered
+	// tunnel attaches, and the lease from that tunnel would outlast it.
 	ended := b.endedTunnels.Load()
 	b.runningGraces.Add(1)
 	g.env.Go(func(ctx context.Context) {

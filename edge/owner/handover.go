@@ -16,11 +16,12 @@ import (
 const (
 	// maxHandledBytes limits one room's list of handled messages, so that its JSON fits in one call between nodes.
 	maxHandledBytes = 128 << 10
-	// handledOverhead is the size that is charged for an entry, in addition to its user ID.
+	// handledOverhead is the size in bytes that each client's last handled message counts against maxHandledBytes, besides its user ID.
 	handledOverhead = 32
-	// maxHandoverBytes limits the lists that a node keeps for one app.
+	// maxHandoverBytes limits the total size of the lists of handled messages that a node keeps for one app's moved rooms.
 	maxHandoverBytes = 16 << 20
-	// handoverTTL is how long a node keeps a list for a room without sessions. The Go SDK remembers ended sessions as long.
+	// handoverTTL is how long a node keeps a moved room's list of handled messages while no session opens. The Go SDK remembers ended
+	// sessions as long.
 	handoverTTL = 10 * time.Minute
 )
 
@@ -129,7 +130,7 @@ func newHandovers() *handovers {
 	return s
 }
 
-// put replaces the room's list. It drops q if the app has reached maxHandoverBytes.
+// put stores a moved room's list of handled messages in place of any older one. It drops the list if the app would exceed maxHandoverBytes.
 func (s *handovers) put(q Handover) {
 	kept := keptHandover{to: q.To}
 	for _, h := range q.Handled {
@@ -148,7 +149,7 @@ func (s *handovers) put(q Handover) {
 	}
 }
 
-// take removes and returns a room's list, if the list is meant for the given backend.
+// take removes and returns a moved room's list of handled messages, if the list is meant for the given backend.
 func (s *handovers) take(key room.Key, to wire.BackendID) []tunnel.Handled {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -77,18 +77,18 @@ func (o *Owner) HostedRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *H
 	return h
 }
 
-// Stale implements room.HostedRoom. If the backend has moved to another node, h becomes stale only once the old tunnel has
-// ended. Clients therefore receive the old tunnel's messages before those of the new tunnel.
+// Stale reports whether the room's row no longer assigns it to this backend, epoch and node. If only the backend's node has changed, Stale
+// is false until the old tunnel has ended. Clients therefore receive the old tunnel's messages before those of the new tunnel.
 func (h *HostedRoom) Stale(row room.Row) bool {
 	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
 }
 
-// Idle implements room.HostedRoom.
+// Idle reports whether the hosted room is unused: it has no sessions or local path, is not loading, moving or saving, and does not linger.
 func (h *HostedRoom) Idle() bool {
 	return len(h.sessions) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer() && !h.room.Lingers()
 }
 
-// TunnelChanged implements room.HostedRoom.
+// TunnelChanged reports whether the room's tunnel is no longer the one that it should use, so that SwitchTunnel is due.
 func (h *HostedRoom) TunnelChanged() bool { return h.tunnel != h.usableTunnel() }
 
 func (h *HostedRoom) usableTunnel() *Tunnel {
@@ -98,7 +98,7 @@ func (h *HostedRoom) usableTunnel() *Tunnel {
 	return h.backend.tunnel.Load()
 }
 
-// SwitchTunnel implements room.HostedRoom.
+// SwitchTunnel takes the room off its old tunnel. If the backend has a usable tunnel, it then opens the room's sessions on that one.
 func (h *HostedRoom) SwitchTunnel() {
 	h.leaveTunnel()
 	t := h.usableTunnel()
@@ -147,14 +147,15 @@ func (h *HostedRoom) Sessions() []*HostedSession {
 	return slices.SortedFunc(maps.Values(h.sessions), func(a, b *HostedSession) int { return cmp.Compare(a.serial, b.serial) })
 }
 
-// KickAll implements room.HostedRoom.
+// KickAll closes all sessions of the room, and disconnects their clients with code and reason.
 func (h *HostedRoom) KickAll(code wire.Code, reason string) {
 	for _, s := range h.Sessions() {
 		s.Kick(code, reason)
 	}
 }
 
-// End implements room.HostedRoom. The caller must still close or discard each session to report it to Departures.
+// End detaches the hosted room from its room, backend and tunnel, and evicts the peers' sessions. The caller must still close or discard
+// each session to report it to Departures.
 func (h *HostedRoom) End() {
 	h.room.Hosted = nil
 	h.ended.Store(true)
@@ -241,19 +242,19 @@ func (h *HostedRoom) findSessions(matches func(*HostedSession) bool) (found []*H
 	return found
 }
 
-// requests returns a waiter for the room's requests. It does not require the room's lock.
+// requests returns a requestWaiter, which can pause the room's new requests and wait for its open ones. It needs no lock.
 func (h *HostedRoom) requests() requestWaiter {
 	return requestWaiter{rooms: func() []*HostedRoom { return []*HostedRoom{h} }, pauses: &h.requestPauses, lastSerial: h.owner.lastSerial.Load()}
 }
 
-// isMoving reports whether the room has a move. It locks the room.
+// isMoving reports whether the room is moving to another backend. It locks the room.
 func (h *HostedRoom) isMoving() bool {
 	h.room.Lock()
 	defer h.room.Unlock()
 	return h.move != nil
 }
 
-// WaitReason implements room.Path.
+// WaitReason returns why the room waits: its whole backend waits, the room is moving, or it has stalled.
 func (l localPath) WaitReason() wire.WaitReason {
 	if reason := wire.WaitReason(l.hosted.backend.reportedWait.Load()); reason != wire.NotWaiting {
 		return reason

@@ -134,14 +134,15 @@ func (s *HostedSession) Returns() bool { return s.info.Resumed || s.announced }
 // IsWaiting reports whether the session has yet to be opened on its room's tunnel.
 func (s *HostedSession) IsWaiting() bool { return s.state == sessionWaiting }
 
-// Loaded forwards the messages of a session that has waited for its room to load.
+// Loaded lets a session's messages flow to the backend, if the session has waited for its room to load.
 func (s *HostedSession) Loaded() {
 	if s.state == sessionLoading {
 		s.resume()
 	}
 }
 
-// Open opens the session on its room's tunnel. If sendFrame is false, the backend is not told.
+// Open opens the session on its room's tunnel, unless a request has to wait, or the room's record of crashes forbids it. A reopened
+// session first deals with the messages that the previous tunnel may have lost. If sendFrame is false, the backend is not told.
 func (s *HostedSession) Open(sendFrame bool) {
 	h := s.hosted
 	if s.info.Kind != tunnel.Player {
@@ -252,7 +253,8 @@ func (s *HostedSession) Kick(code wire.Code, reason string) {
 	s.client.Kick(code, reason)
 }
 
-// Close implements room.Channel.
+// Close removes the session from its room, and tells the backend that the session has ended: at once if possible, and otherwise through
+// Leaves. It sends nothing if the backend never knew the session, or will end it by itself unless the client resumes.
 func (s *HostedSession) Close(code wire.Code) {
 	h := s.hosted
 	b := h.backend
@@ -282,7 +284,7 @@ func (s *HostedSession) Close(code wire.Code) {
 	}
 }
 
-// Discard implements room.Channel.
+// Discard removes the session from its room without telling the backend, unless the session has already closed.
 func (s *HostedSession) Discard() {
 	if s.state != sessionClosed {
 		s.remove()

@@ -33,7 +33,7 @@ type Leaves struct {
 	ledgers map[Process]*ledger // guarded by mu, as are the values; sweep removes the empty ones
 }
 
-// ledger has the notifications for one backend process.
+// ledger has the pending leave notifications for one backend process, by room.
 type ledger struct {
 	rooms   map[wire.RoomID]map[leaveKey]*Leave // has no empty entry
 	loading map[wire.RoomID]bool                // rooms whose notifications stay queued
@@ -52,7 +52,7 @@ type Leave struct {
 	Since   time.Time // when the notification was queued or last sent
 }
 
-// ledgerOf returns or creates the ledger of p. The caller holds q.mu.
+// ledgerOf returns the record of a backend process's pending leave notifications, and creates it if necessary. The caller holds q.mu.
 func (q *Leaves) ledgerOf(p Process) *ledger {
 	if q.ledgers[p] == nil {
 		q.ledgers[p] = &ledger{rooms: make(map[wire.RoomID]map[leaveKey]*Leave), loading: make(map[wire.RoomID]bool)}
@@ -68,7 +68,7 @@ func (l *ledger) remove(id wire.RoomID, key leaveKey) {
 	}
 }
 
-// Add queues a notification, unless it is already queued or p has too many.
+// Add queues a leave notification for a backend process, unless it is already queued or the process has too many.
 func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo TunnelID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -86,7 +86,7 @@ func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo TunnelID) {
 	l.count++
 }
 
-// Cancel removes the notification for all sessions of a user.
+// Cancel removes the pending notification that tells a backend process that a user has left a room altogether.
 func (q *Leaves) Cancel(p Process, id wire.RoomID, user string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

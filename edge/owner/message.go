@@ -24,7 +24,8 @@ type Audience interface {
 	Resume()
 }
 
-// Downlink implements room.Channel.
+// Downlink returns the downlink on which the client's messages may be sent now. It returns nil while the session is not open, waits for
+// the retry of a call that is suspected of crashes, or is paused by a move.
 func (s *HostedSession) Downlink() *room.Downlink {
 	if s.state != sessionOpen || s.onProbation {
 		return nil
@@ -41,8 +42,9 @@ func (s *HostedSession) ShouldDrop(seq uint64) bool {
 	return s.state == sessionClosed || s.state == sessionOpen && s.toBackend.Offer(seq) == delivery.Skip
 }
 
-// AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspect, and the caller must call AwaitTurn
-// again when the channel is closed. Each node isolates only its own clients, so the owner node isolates them from each other.
+// AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspected of a crash and must be sent alone, and the
+// caller must call again when the returned channel is closed. Each node isolates only its own clients, so the owner node isolates the
+// clients of different nodes from each other.
 func (s *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
 	if s.toBackend.Offer(seq) != delivery.Isolate || s.Downlink() == nil {
 		return nil
@@ -50,7 +52,7 @@ func (s *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
 	return s.hosted.tunnel.byAcks.awaitTurn(&s.turn, seq)
 }
 
-// Send implements room.Channel.
+// Send queues a client's message on the tunnel, and records a reliable one as sent. It drops a message that the filter finds duplicate.
 func (s *HostedSession) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		s.toBackend.Sent(seq)
@@ -69,7 +71,7 @@ func (s *HostedSession) Send(seq uint64, payload []byte, unreliable bool) {
 	s.hosted.downlink.Data(s.info, seq, payload, unreliable)
 }
 
-// Ack implements room.Channel.
+// Ack sends the backend the client's acknowledgement of its messages up to seq, if the session is open.
 func (s *HostedSession) Ack(seq uint64) {
 	if h := s.hosted; s.state == sessionOpen {
 		h.downlink.Ack(s.info, seq)
@@ -77,7 +79,8 @@ func (s *HostedSession) Ack(seq uint64) {
 	}
 }
 
-// Repeat implements room.Channel. Without a tunnel it does nothing, because the next channel starts with the backend's sequence number.
+// Repeat asks the backend to resend its messages from number first on. Without a tunnel it does nothing, because the next channel starts
+// with the backend's sequence number.
 func (s *HostedSession) Repeat(first uint64) {
 	if h := s.hosted; s.state == sessionOpen {
 		h.downlink.Repeat(s.info, first)
@@ -229,7 +232,7 @@ func (t *Tunnel) Lost(channel uint32, seq uint64) {
 	t.updateSession(channel, func(s *HostedSession) { s.client.Lost(&t.batch, seq) })
 }
 
-// AckNow implements room.Channel.
+// AckNow asks the backend to acknowledge the client's message seq promptly, if the session is open.
 func (s *HostedSession) AckNow(seq uint64) {
 	if h := s.hosted; s.state == sessionOpen {
 		h.downlink.AckNow(s.info, seq)
@@ -240,7 +243,7 @@ func (s *HostedSession) AckNow(seq uint64) {
 // KeepRoundTrip records the client's round trip, which is sent to the backend after each later Open of the session. It needs no lock.
 func (s *HostedSession) KeepRoundTrip(micros uint32) { s.roundTrip.Store(micros) }
 
-// RoundTrip implements room.Channel.
+// RoundTrip records the client's round trip in microseconds, and sends it to the backend if the session is open.
 func (s *HostedSession) RoundTrip(micros uint32) {
 	s.KeepRoundTrip(micros)
 	if h := s.hosted; s.state == sessionOpen {

@@ -110,7 +110,7 @@ type move struct {
 	loaded  bool        // the backend has loaded the room during the move, so it may have handled requests
 }
 
-// advance applies an event, and reports whether it was possible.
+// advance takes the move to the state that follows an event. If the event is not possible in the current state, it returns false.
 func (m *move) advance(event moveEvent) bool {
 	next := m.state.next(event)
 	if next == m.state {
@@ -208,8 +208,8 @@ func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	return nil
 }
 
-// waitsForRequests reports whether the move lets the open requests on source finish. A move that would lose state does not, because
-// start refuses it.
+// waitsForRequests reports whether a move first lets the open requests on the source tunnel finish. A forced move does not. Nor does one
+// that would lose state without DiscardState, because start refuses it.
 func (q MoveRequest) waitsForRequests(source *Tunnel) bool {
 	return source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn))
 }
@@ -221,8 +221,8 @@ type requestWait struct {
 	before room.Row
 }
 
-// checkAfterWait returns an error if a move must not go on after its wait for requests. atTarget reports that another move has taken
-// the room to q.To meanwhile, so that nothing is left to do.
+// checkAfterWait returns an error if a move must not go on after its wait for requests: the room has gone to a third backend, a request
+// must not be cut, ctx has ended, or the target has failed. atTarget reports that another move has taken the room to q.To meanwhile.
 func (mv *mover) checkAfterWait(ctx context.Context, q MoveRequest, wait requestWait, checkTarget func() error) (atTarget bool, err error) {
 	if now := mv.rooms.Row(q.Key).Backend; wait.before.Epoch == q.Epoch && now != wait.before.Backend && now != 0 {
 		if now == q.To {
@@ -343,7 +343,7 @@ func (mv *mover) awaitPeers(ctx context.Context, h *HostedRoom, m *move) {
 	}
 }
 
-// awaitOrCancel waits until done is closed or m is decided. After the timeout, it cancels m with timeoutErr.
+// awaitOrCancel waits until done is closed, or the move is released or canceled. After the timeout, it cancels the move with timeoutErr.
 func (mv *mover) awaitOrCancel(ctx context.Context, h *HostedRoom, m *move, done <-chan struct{}, timeout time.Duration, timeoutErr error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
 	defer cancel()
@@ -369,8 +369,8 @@ func (mv *mover) saveContext(ctx context.Context, force bool) (context.Context, 
 	return ctx, cancel
 }
 
-// save makes the backend give up the room. It returns when m is decided: by Tunnel.RoomReleased in release.go, by Tunnel.SaveFailed,
-// by forceRelease, or by a cancellation.
+// save sends the backend SaveRoom, and waits until the move is decided: by Tunnel.RoomReleased in release.go, by Tunnel.SaveFailed, by
+// forceRelease, or by a cancellation, as after storeTimeout. It returns the move's error.
 func (mv *mover) save(ctx context.Context, h *HostedRoom, m *move) error {
 	h.room.Update(func() {
 		isSaving := m.advance(saveAsked)
@@ -461,7 +461,8 @@ func (mv *mover) reassign(ctx context.Context, h *HostedRoom, m *move, handover 
 	return nil
 }
 
-// abortMove cancels m, unless it is decided. The caller must not hold the room's lock.
+// abortMove cancels a move, unless the move is already released or canceled. If the backend's refusal of the room had started the move,
+// that refusal now takes effect. The caller must not hold the room's lock.
 func (h *HostedRoom) abortMove(m *move, err error) {
 	h.room.Update(func() {
 		if m.state.isDecided() {
@@ -516,8 +517,8 @@ func (h *HostedRoom) releaseForMove() {
 	h.freezeForTransfer()
 }
 
-// freezeForTransfer decides the move, so that reassign can commit the room's next assignment. The room stays frozen until run has
-// seen the result.
+// freezeForTransfer marks the moving room as released by its backend, so that reassign can commit its next assignment. It also freezes the
+// room, which pauses its sessions and joins until run has seen the result.
 func (h *HostedRoom) freezeForTransfer() {
 	h.move.advance(roomReleased)
 	close(h.move.decided)
@@ -532,7 +533,8 @@ func (h *HostedRoom) isSavingOn(t *Tunnel) bool {
 	return h.tunnel == t && h.move != nil && h.move.state.awaitsBackend()
 }
 
-// endSave handles the backend's response to SaveRoom. It calls decide inside Room.Update, and reports whether a move was waiting.
+// endSave records that the backend has answered SaveRoom. If a move still waits for that answer, endSave calls decide inside Room.Update,
+// and returns true.
 func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *HostedRoom)) (waiting bool) {
 	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {
@@ -548,8 +550,8 @@ func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Hosted
 	return waiting
 }
 
-// SaveFailed ends a move's wait, because the backend could not save the room. Without a move, the backend reports that its store
-// keeps rejecting the room's commits.
+// SaveFailed handles a backend's report that it could not save a room. That cancels an ordinary move, and makes a forced one go on. If no
+// move has asked for the save, the report means that the store keeps rejecting the room's commits, and is passed to commitsRejected.
 func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
 	asked := false
 	if h := t.backend.hostedRoom(id); h != nil {
@@ -579,7 +581,7 @@ func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Ha
 	}
 }
 
-// whyCannotSave returns the refusal of a move from a backend that does not save its rooms.
+// whyCannotSave returns the error for a move from a backend that does not save its rooms: one for an agent, and another for any other.
 func whyCannotSave(conn tunnel.Tunnel) error {
 	if conn.Features()&wire.FeatureProxy != 0 {
 		return errAgentRoom

@@ -74,7 +74,8 @@ func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
 		mv.returnFromTrial(h)
 	}
 
-	// Any code other than CodeInternal is a deliberate refusal by the user's handler. Such a refusal stands, except in a trial.
+	// Keep the room here if the user's handler has refused it on purpose, which any code other than CodeInternal means. The exception is a
+	// room that is already returning to its former backend in a rollout.
 	if why.code != wire.CodeInternal && (h.move == nil || !h.move.endsTrial) {
 		return false
 	}
@@ -91,7 +92,7 @@ func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
 	return true
 }
 
-// commitsFailed handles a backend's report that its store keeps rejecting the commits of one room.
+// commitsFailed tries to move a room to another backend, after its backend has reported that the store keeps rejecting the room's commits.
 func (mv *mover) commitsFailed(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 	mv.updateUnmovedRoom(t, id, epoch, func(h *HostedRoom) { mv.takeFromBackend(h, false, true) })
 }
@@ -135,7 +136,8 @@ func (mv *mover) handlerFailed(t *Tunnel, failed failure) {
 	})
 }
 
-// moveWithRelease turns the release that follows a handler's failure into a move. The backend first commits what it can.
+// moveWithRelease moves a room whose handler keeps failing to a healthy backend, if there is one. It waits for the release that follows
+// the failure, so that the old backend first commits what it can.
 func (mv *mover) moveWithRelease(h *HostedRoom, handler wire.Handler) {
 	f := mv.beginMoveToHealthy(h, "a room's handler "+handler.String()+" keeps failing", false)
 	if f == nil {
@@ -175,8 +177,8 @@ type failureMove struct {
 	handover Handover // for the next backend; its field To is not set yet
 }
 
-// beginFailureMove makes the room's new sessions wait. The room must be locked, and have a tunnel and no move. The caller must pass the
-// result to runFailureMove or runAfterUnlock.
+// beginFailureMove begins a forced move of a room that has failed on its backend, so that its sessions wait. The room must be locked, and
+// have a tunnel and no move. The caller must pass the result to runFailureMove or runAfterUnlock.
 func (h *HostedRoom) beginFailureMove(fault string) *failureMove {
 	return &failureMove{
 		hosted:   h,
@@ -236,8 +238,8 @@ func (mv *mover) moveTo(ctx context.Context, f *failureMove, to wire.BackendID, 
 	return mv.reassign(ctx, h, m, handover, mv.deps.Targets.HandOver)
 }
 
-// beginMoveToHealthy is like beginFailureMove, but returns nil if the room cannot move, or has no healthy backend left to try.
-// unproven means that no backend has ever loaded the room.
+// beginMoveToHealthy begins to move a failed room to a healthy backend. It returns nil if the room cannot move, or has no healthy backend
+// left to try. unproven means that no backend has ever loaded the room.
 func (mv *mover) beginMoveToHealthy(h *HostedRoom, fault string, unproven bool) *failureMove {
 	key := h.room.Key
 	if mv.deps.Targets == nil || !mv.canTransfer(key) || mv.deps.RoomsEnd(key.App) {
@@ -287,7 +289,7 @@ func (mv *mover) findTarget(ctx context.Context, source wire.BackendID, probe Ha
 	return 0, errNoHealthyTarget
 }
 
-// nextTarget records that the room has tried a backend, and returns the next one, or 0.
+// nextTarget records that a room has failed on a backend, and returns a healthy one that it has not tried, or 0 if its tries are used up.
 func (mv *mover) nextTarget(key room.Key, failed wire.BackendID) wire.BackendID {
 	tried, ok := mv.tried.add(key, failed)
 	if !ok || len(tried) >= maxTriedBackends {
@@ -376,7 +378,7 @@ func newHandlerFailures() *handlerFailures {
 	return s
 }
 
-// update changes and renews a room's series, and returns it.
+// update applies change to a room's series of handler failures, restarts the series' expiry with the handler's gap, and returns the series.
 func (s *handlerFailures) update(key room.Key, handler wire.Handler, change func(*failureSeries)) failureSeries {
 	s.mu.Lock()
 	defer s.mu.Unlock()

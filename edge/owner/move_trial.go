@@ -17,8 +17,8 @@ func (mv *mover) isOnTrial(h *HostedRoom) bool {
 	return isLive
 }
 
-// joinFailed handles a backend's close of a rejoining session. It reports whether the session stays open, because its room returns to
-// the previous backend. The room must be locked.
+// joinFailed handles a backend's close of a rejoining session. If the join's handler has failed on a rollout's new backend, it moves the
+// room back to the previous one, and returns true so that the session stays open. The room must be locked.
 func (mv *mover) joinFailed(s *HostedSession, code wire.Code) (isLeaving bool) {
 	h := s.hosted
 	if code != wire.CodeInternal || s.accepted || !s.Returns() || s.info.Kind.IsRequest() {
@@ -38,7 +38,8 @@ func (mv *mover) joinFailed(s *HostedSession, code wire.Code) (isLeaving bool) {
 	return true
 }
 
-// returnFromTrial begins to move a room back. The room must be locked, and have a tunnel and no move.
+// returnFromTrial begins to move a room back to its previous backend, after a rollout's new backend has failed to take it over. The room
+// must be locked, and have a tunnel and no move.
 func (mv *mover) returnFromTrial(h *HostedRoom) {
 	key := arrivalKey{h.room.Key, h.backend.id}
 	source := mv.arrivals.expected.Take(key).returnTo // a room returns once
@@ -51,7 +52,7 @@ func (mv *mover) returnFromTrial(h *HostedRoom) {
 	})
 }
 
-// sourceOfTrial returns the backend to which a room would return, or 0 if the room is not on trial or has been loaded.
+// sourceOfTrial returns the backend that gets a room back if a rollout's new one refuses it. It is 0 if there is none, or after the load.
 func (s *arrivals) sourceOfTrial(key arrivalKey) wire.BackendID {
 	a, ok := s.expected.Get(key)
 	if !ok || errors.Is(context.Cause(a.outcome), errArrived) {

@@ -85,12 +85,12 @@ func (u unstartedMover) ask(q unstartedRoom) {
 			return
 		}
 
-		// The process must start even if no client waits. If this fails, the room's first client starts it.
+		// Have the new backend start the room's process, even if no client waits. If this fails, the room's first client starts it.
 		_ = mv.deps.StartTargets.AwaitArrival(ctx, MoveRequest{Key: q.Key, Epoch: q.epoch, To: to})
 	})
 }
 
-// move moves the room and returns its new backend, or 0 if the room has not moved.
+// move moves a room whose process has failed to start to another agent, and returns that backend, or 0 if the room has not moved.
 func (u unstartedMover) move(ctx context.Context, q unstartedRoom) (to wire.BackendID) {
 	mv := u.mover
 	f := u.begin(q)
@@ -111,7 +111,8 @@ func (u unstartedMover) move(ctx context.Context, q unstartedRoom) (to wire.Back
 	return to
 }
 
-// begin starts the room's failureMove. It returns nil if the room may not move, or no backend can take it.
+// begin begins the move of a room whose process has failed to start. It returns nil if the room has used up its tries or its time, may not
+// move, or has no backend with a free place.
 func (u unstartedMover) begin(q unstartedRoom) (f *failureMove) {
 	mv := u.mover
 	mayTry := q.note != nil && len(q.tried)+1 < maxStarts && q.waited < triedTTL
@@ -129,8 +130,9 @@ func (u unstartedMover) begin(q unstartedRoom) (f *failureMove) {
 	return f
 }
 
-// findTarget returns a backend that has taken the room's note. Each try that fails may cost the clients a whole --start-timeout. So
-// the backends that have started a room come first, and then the oldest, which are the least likely to belong to the same rollout.
+// findTarget offers the room's Note to the backends with a free place, and returns the first that takes it. Each failed start may cost the
+// clients a whole --start-timeout. So the backends that have started a room come first, and then the oldest, which are the least likely
+// to belong to the same rollout.
 func (u unstartedMover) findTarget(ctx context.Context, q unstartedRoom) (wire.BackendID, error) {
 	targets := u.freeTargets(ctx, q)
 	for _, proven := range []bool{true, false} {
@@ -144,7 +146,8 @@ func (u unstartedMover) findTarget(ctx context.Context, q unstartedRoom) (wire.B
 	return 0, errNoFreeTarget
 }
 
-// freeTargets returns the backends that can take the room. If one has another version, it waits for versionWait and looks again.
+// freeTargets returns the untried backends that have a free place for the room. If one has another version than the room's backend, it
+// waits for versionWait and looks again, so that a client's version requirement can reach the row first.
 func (u unstartedMover) freeTargets(ctx context.Context, q unstartedRoom) []wire.BackendID {
 	mv := u.mover
 	targets := mv.deps.StartTargets.FreeTargets(q.Key, q.tried)
@@ -207,7 +210,8 @@ func (u unstartedMover) prove(key room.Key, failed []wire.BackendID, took time.D
 	}
 }
 
-// AcceptProof passes a proof to a backend of this node, which then decides whether to take further rooms.
+// AcceptProof tells an agent on this node that a room which it failed to start has started elsewhere, and reports that to OnProcess. The
+// agent then decides whether to take further rooms.
 func (u unstartedMover) AcceptProof(q Proof) error {
 	t := u.mover.backends.Tunnel(q.Failed)
 	if t == nil || t.backend.App != q.App || !tunnel.SupportsProcesses(t.Conn) {

@@ -94,7 +94,7 @@ func (nativeRoom) Sending()                      {}
 func (nativeRoom) Heard(bool)                    {}
 func (nativeRoom) Answered()                     {}
 
-// Stop leaves the downlink open, because it must keep its flow-control credit while the backend has the room.
+// Stop does nothing: the room's downlink stays open, because it must keep its flow-control credit while the backend has the room.
 func (nativeRoom) Stop() {}
 
 // CloseLate ends a session that was open on an earlier connection. It reopens the session first, because a CLOSE frame

@@ -301,7 +301,7 @@ func (o *Owner) ProtocolOf(p Process) Protocol {
 	return o.Legacy
 }
 
-// TraitsOf returns the traits of a backend in the table.
+// TraitsOf returns what the node can expect of a backend's protocol, such as acknowledgements, epochs and heartbeats.
 func (o *Owner) TraitsOf(entry *placement.Backend) Traits {
 	return o.ProtocolOf(ProcessOf(entry)).Traits()
 }
@@ -317,7 +317,7 @@ func (o *Owner) ReportedAlarm(key room.Key) *int64 {
 
 var errPanicked = errors.New("the node has run into a bug; see its log, and retry")
 
-// try returns errPanicked if f panics, so that the caller undoes its work as after any other error.
+// try calls f and returns its error. It turns a panic into errPanicked, so that the caller undoes its work as after any other error.
 func try(e *env.Env, f func() error) (err error) {
 	defer e.Recover(func() { err = errPanicked })
 	return f()

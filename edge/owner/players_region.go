@@ -42,7 +42,8 @@ func (p *playerRegions) noteChange(h *HostedRoom) {
 	p.changed[h] = struct{}{}
 }
 
-// sweep commits the homes that have changed, in one proposal at a time.
+// sweep counts the players of the changed rooms, and proposes a new home region for those whose players are now mostly elsewhere. It runs
+// one proposal at a time, and has the rooms counted again if that fails.
 func (p *playerRegions) sweep() {
 	isOn := p.env.Table.Level() >= placement.HomesLevel && p.env.Table.SpansRegions()
 	wasOn := p.isOn.Swap(isOn)

@@ -17,7 +17,7 @@ type probation struct {
 
 func (p *probation) isRunning() bool { return p.timer != nil }
 
-// start calls end at tryAt, unless stop comes first. update must run its argument under the room's lock.
+// start sets a timer that calls end at tryAt, unless stop comes first. update must run its argument under the room's lock.
 func (p *probation) start(tryAt time.Time, update func(func()), end func()) {
 	var timer *time.Timer
 	timer = time.AfterFunc(time.Until(tryAt), func() {
@@ -39,8 +39,8 @@ func (p *probation) stop() {
 	}
 }
 
-// passCrashCheck reports whether the room's record of crashes lets the session open on its tunnel. If not, it has closed the session, or
-// the session waits for the end of the room's probation.
+// passCrashCheck reports whether the room's record of crashes lets the session open on its tunnel. If not, it either closes the session
+// with wire.CodeTryLater, or leaves it waiting until the handler call that is suspected of the crashes may run again.
 func (s *HostedSession) passCrashCheck() bool {
 	h := s.hosted
 	c := h.tunnel.byTrace.clearToLoad(h.room.ID, h.epoch, s.info)
@@ -54,7 +54,7 @@ func (s *HostedSession) passCrashCheck() bool {
 	return c.allowsFrame()
 }
 
-// startProbation tells the backend of the wait, and schedules the room's sessions to continue at tryAt.
+// startProbation tells the backend that a call suspected of crashes is postponed, and schedules the room's sessions to continue at tryAt.
 func (h *HostedRoom) startProbation(tryAt time.Time) {
 	h.tunnel.byTrace.announcePostponement(h.room.ID, h.epoch, tryAt)
 	h.room.FlushLater(h.downlink.Conn)

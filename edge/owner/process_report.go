@@ -6,7 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ProcessReport is a tunnel.ProcessReport with its sender. The room may have left that backend, or never have been there.
+// ProcessReport is an agent's report about a room's process, together with the app and the backend that sent it. The room may have left
+// that backend, or never have been there.
 type ProcessReport struct {
 	App         wire.AppID
 	BackendName string

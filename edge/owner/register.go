@@ -218,7 +218,8 @@ func (r *registrar) commitRegistration(ctx context.Context, p Process, q placeme
 
 func (r *registrar) isRegistering(p Process) bool { return r.registering.Used(p) > 0 }
 
-// replacePreviousTunnel lets a backend's new tunnel take over, or returns the reason to reject the new tunnel.
+// replacePreviousTunnel lets a backend's new tunnel take over, and closes the previous one if that is on this node. It returns the reason
+// to reject the new tunnel instead if the backend's protocol keeps the previous one, or if ctx ends first.
 func (r *registrar) replacePreviousTunnel(ctx context.Context, previous *placement.Backend) (refusal string) {
 	p := ProcessOf(previous)
 	onPeer := r.deps.Remote.IsPeer(previous.Node)

@@ -122,14 +122,14 @@ func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.Rest
 	})
 }
 
-// commit commits the release of a frozen room, and sends the result to the backend.
+// commit proposes the removal of an unloaded room's row, with retries, and sends the result to the backend. The room must be frozen.
 func (rl *releaser) commit(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	c := rl.conn
 	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.ReleaseAttached(ctx, c.process.App, id, epoch, c.Gen) })
 	rl.answer(id, epoch, err)
 }
 
-// commitWithReminder is like commit, but also sets the reminder's times.
+// commitWithReminder proposes an unloaded room's release together with the times of its reminder, and sends the result to the backend.
 func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoch wire.Epoch, times placement.RestTimes) {
 	c := rl.conn
 	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.Rest(ctx, c.process.App, id, epoch, c.Gen, times) })
@@ -137,8 +137,8 @@ func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoc
 	rl.answer(id, epoch, err)
 }
 
-// settle repeats propose until it succeeds, or until no earlier proposal can remove the row any more. A failed proposal may still commit.
-// If the backend had loaded the room again by then, that commit would give the room to a second backend.
+// settle repeats the proposal of a room's release until it succeeds, or until no earlier one can remove the row any more. A failed proposal
+// may still commit. If the backend had loaded the room again by then, that commit would give the room to a second backend.
 //
 // An app that serves without a quorum accepts this risk, so its room does not wait.
 func (rl *releaser) settle(ctx context.Context, id wire.RoomID, epoch wire.Epoch, propose func() error) error {
@@ -211,7 +211,8 @@ func (rl *releaser) forgetHomeIfDeleted(ctx context.Context, id wire.RoomID, epo
 	}
 }
 
-// untaint records that the backend has dropped its stale copy of a room that has moved.
+// untaint proposes to clear the row's mark that this backend has a stale copy of a moved room, because the backend has dropped that copy.
+// If the mark names another backend, it only counts a dropped frame.
 func (rl *releaser) untaint(id wire.RoomID, row room.Row) {
 	c := rl.conn
 	if row.Taint != c.process.Name {

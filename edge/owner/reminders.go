@@ -65,7 +65,8 @@ func (a *alarmState) endPin(committed bool) {
 	}
 }
 
-// PinReminder commits a pinned reminder, unless the table has it, and then echoes the frame.
+// PinReminder handles a backend's request to pin a room's reminder: it commits the pin, unless the table has it, and then echoes the frame.
+// If the room is not assigned to the backend, it tells the backend to drop the room.
 func (r *reminders) PinReminder(id wire.RoomID, epoch wire.Epoch) {
 	c := r.conn
 	switch row := c.row(id); {
@@ -158,8 +159,8 @@ func (r *reminders) takeRest(id wire.RoomID, epoch wire.Epoch) (times *placement
 	return times
 }
 
-// beginRest blocks the room's pins until endRest, while a release with a time is committed. If a pin is being committed, it returns a
-// channel that is closed when that commit has ended.
+// beginRest blocks requests to pin the room's reminder until endRest, while a release that sets the reminder's time is committed. If a pin
+// is being committed, it returns a channel that is closed when that commit has ended.
 func (r *reminders) beginRest(id wire.RoomID, epoch wire.Epoch) (pinning <-chan struct{}) {
 	r.alarms.update(id, epoch, func(a *alarmState) {
 		a.resting = true

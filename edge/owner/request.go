@@ -67,7 +67,8 @@ func (s *HostedSession) AwaitBody() bool {
 	return s.bodyPending
 }
 
-// endRequest closes an open request whose tunnel has ended or has lost the room.
+// endRequest closes an open request whose tunnel has ended or has lost the room. The code is wire.CodeUnhandled if the body was never
+// sent, so that no handler has seen the request, and otherwise wire.CodeUndelivered.
 func (s *HostedSession) endRequest() {
 	code := wire.CodeUndelivered
 	if s.toBackend.Next() == 1 { // the body was never sent, so no handler has seen the request
@@ -86,7 +87,7 @@ func (h *HostedRoom) returnRequests(c *backendConn) {
 	}
 }
 
-// isFiniteRequest reports whether s is an open request, but neither a wake nor an endless stream.
+// isFiniteRequest reports whether s is an open request, but neither the node's request that wakes a room nor an endless stream.
 func (s *HostedSession) isFiniteRequest() bool {
 	isEndless := s.info.Kind == tunnel.SafeRequest && s.response.endless.Load()
 	return s.state == sessionOpen && s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake && !isEndless

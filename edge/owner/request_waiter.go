@@ -44,8 +44,8 @@ func (w requestWaiter) find(matches func(*HostedSession) bool) (found []*HostedS
 	return found
 }
 
-// finish pauses and serves new requests as StopTime.step directs, until that says to stop or ctx ends. It returns with one pause in
-// force, which the caller ends with resume.
+// finish waits for the open requests until StopTime.step says to stop or ctx ends. Meanwhile it pauses or serves new requests, as that
+// function directs. It returns with new requests paused, and the caller ends that pause with resume.
 func (w requestWaiter) finish(ctx context.Context, stop StopTime) {
 	seen := make(map[*HostedSession]time.Time)
 	for {
@@ -61,7 +61,8 @@ func (w requestWaiter) finish(ctx context.Context, stop StopTime) {
 	}
 }
 
-// awaitChange returns the first step that differs from current, or stopNow when ctx ends.
+// awaitChange polls the open requests until StopTime.step decides on another step than current: to stop, or to pause or serve new requests.
+// It returns that step, or stopNow when ctx ends.
 func (w requestWaiter) awaitChange(ctx context.Context, stop StopTime, seen map[*HostedSession]time.Time, current stopStep) stopStep {
 	searched := time.Now()
 	for {
@@ -91,7 +92,7 @@ func (w requestWaiter) noteRequests(seen map[*HostedSession]time.Time) {
 	}
 }
 
-// stillOpen describes the requests in seen, and deletes those that have ended.
+// stillOpen returns the kind and first sighting of each request in seen that is still open, and deletes the others from seen.
 func (w requestWaiter) stillOpen(seen map[*HostedSession]time.Time) (open []openRequest) {
 	for s, at := range seen {
 		if checkLocked(s, (*HostedSession).isFiniteRequest) {

@@ -21,7 +21,7 @@ type roomState[S any] struct {
 	value S
 }
 
-// update calls change under the lock. It first creates the state, or replaces one of an older epoch.
+// update calls change with a room's state for an epoch, under the lock. It first creates the state, or replaces one of an older epoch.
 func (s *roomStates[S]) update(id wire.RoomID, epoch wire.Epoch, change func(*S)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,7 +36,7 @@ func (s *roomStates[S]) update(id wire.RoomID, epoch wire.Epoch, change func(*S)
 	}
 }
 
-// ifKnown is like update, but does nothing unless the state exists.
+// ifKnown calls change with a room's state under the lock. It does nothing unless the room has a state for exactly that epoch.
 func (s *roomStates[S]) ifKnown(id wire.RoomID, epoch wire.Epoch, change func(*S)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

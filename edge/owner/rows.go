@@ -133,7 +133,8 @@ func (k *rowKeeper) takeExpired(now time.Time) (expired []room.Key) {
 	return expired
 }
 
-// fillStore records the store of a backend that has attached before the cluster reached placement.MemosLevel.
+// fillStore proposes to add a backend's store to its entry in the table. The entry lacks it if the backend has attached before the
+// cluster reached placement.MemosLevel.
 func (k *rowKeeper) fillStore(c *backendConn) {
 	entry, live := k.env.LiveBackend(c.Backend)
 	if !live || entry.Store != 0 || !c.HasStore() || k.env.Table.Level() < placement.MemosLevel {

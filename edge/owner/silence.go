@@ -56,8 +56,8 @@ func (r *replacementSearch) await(ctx context.Context, b *backend, gen wire.Gen)
 		e.Placer.Report(b.id, wire.LoadDegraded, 0) // new rooms go to other backends meanwhile
 		found := r.probeSome(ctx, b)
 		if found {
-			// Backends on one machine pause and continue together. So if the replacement has only just appeared, the silent backend gets
-			// another grace period in which to continue too.
+			// If the replacement has only just appeared, wait for another grace period, in which the silent backend may continue too.
+			// Backends on one machine pause and continue together.
 			if waited {
 				chans.Sleep(ctx, e.Config.Grace)
 			}
@@ -141,7 +141,8 @@ type debugWait struct {
 	stopped atomic.Bool   // the backend has been silent since that heartbeat
 }
 
-// heard ends the silence at a heartbeat. It keeps the table's index, by which isReplaced recognizes backends that attach later.
+// heard marks the backend as no longer silent after a heartbeat. It keeps the table's index, by which isReplaced recognizes backends that
+// attach later.
 func (d *debugWait) heard(index uint64) {
 	d.heardAt.Store(index)
 	d.stopped.Store(false)
@@ -150,10 +151,11 @@ func (d *debugWait) heard(index uint64) {
 // noteSilence marks the backend as silent, and reports whether it was not marked yet.
 func (d *debugWait) noteSilence() (isNew bool) { return !d.stopped.Swap(true) }
 
-// isStopped reports whether the node is waiting for the backend.
+// isStopped reports whether the backend is marked as silent, so that the node waits for it as for one that is stopped in a debugger.
 func (d *debugWait) isStopped() bool { return d.stopped.Load() }
 
-// isReplaced reports whether a candidate has attached since the last heartbeat. A backend's ID is the index of its first registration.
+// isReplaced reports whether one of the candidate backends has first registered after the silent backend's last heartbeat. It compares
+// their IDs with the table's index at that heartbeat, because a backend's ID is the index of its first registration.
 func (d *debugWait) isReplaced(candidates []placement.Candidate) bool {
 	return slices.ContainsFunc(candidates, func(c placement.Candidate) bool { return uint64(c.ID) > d.heardAt.Load() })
 }

@@ -63,5 +63,5 @@ func (r *startReports) askForMove(n tunnel.Unstarted) {
 	r.mover.ask(q)
 }
 
-// endMove releases the bytes charged for a note. It must follow each call of unstartedMover.ask.
+// endMove returns a moving room's note to the tunnel's budget of maxNoteBytes. It must follow each call of unstartedMover.ask.
 func (r *startReports) endMove(note []byte) { r.noteBytes.Add(-int64(len(note) + noteOverhead)) }

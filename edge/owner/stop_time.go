@@ -24,7 +24,7 @@ type StopTime struct {
 	end    time.Time
 }
 
-// StopWithin returns a stop time that begins now.
+// StopWithin returns a StopTime that gives requests the duration d from now, but at most tunnel.MaxFinishTime.
 func StopWithin(d time.Duration) StopTime {
 	d = min(d, tunnel.MaxFinishTime)
 	return StopTime{length: d, end: time.Now().Add(d)}
@@ -68,7 +68,8 @@ func (s StopTime) step(now time.Time, open []openRequest) (step stopStep) {
 	return step
 }
 
-// step returns the step that r needs at the given age. total is the whole stop time, and left is what remains of it.
+// step decides for one open request of the given age whether a planned stop proceeds now, waits and pauses new requests, or waits and
+// serves them. total is the whole stop time, and left is what remains of it.
 func (r openRequest) step(age, left, total time.Duration) stopStep {
 	maxAge := [...]time.Duration{repeatableGet: shortPause, lastBackendGet: longPause, longPoll: pollWait}
 	reserve := min(total/2, longPause) // the time that the last new request gets

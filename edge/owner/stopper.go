@@ -57,7 +57,7 @@ type stopper struct {
 	gap           backoff.Pause // follows a pause that has delayed requests in vain; belongs to the goroutine that has set pausing
 }
 
-// requests returns a waiter for the tunnel's requests, for which the stop begins now.
+// requests returns a requestWaiter for all rooms of the tunnel. It treats the requests that exist now as begun before the stop.
 func (s *stopper) requests() requestWaiter {
 	return requestWaiter{rooms: s.rooms, pauses: &s.requestPauses, lastSerial: s.lastSerial()}
 }
@@ -86,7 +86,8 @@ func (s *stopper) PrepareStop(done func()) {
 	})
 }
 
-// awaitStop waits for the requests, and moves the idle rooms meanwhile.
+// awaitStop waits until a stopping backend's requests have finished or their time is up, and moves its idle rooms to other backends
+// meanwhile. It then waits for the ends of responses to leave for other nodes.
 func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 	waiting, finished := context.WithCancel(ctx)
 	defer finished()
@@ -139,7 +140,7 @@ func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, new
 	}
 }
 
-// successor returns a backend that can take the room, or 0.
+// successor returns another healthy backend that can take a room from the stopping one, or 0.
 func (s *stopper) successor(h *HostedRoom) wire.BackendID {
 	if s.deps.Targets == nil {
 		return 0
@@ -267,7 +268,7 @@ func (s *stopper) resumeAfterGoAway(ctx context.Context) {
 	s.requests().resume()
 }
 
-// awaitTails waits for the responses that have ended on the tunnel, but still wait for a link.
+// awaitTails waits for at most tailWait until no more of the backend's bytes, such as the ends of responses, are queued for other nodes.
 func (s *stopper) awaitTails(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, tailWait)
 	defer cancel()

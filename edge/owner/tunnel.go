@@ -53,8 +53,8 @@ type Tunnel struct {
 	lastRoom *HostedRoom // the last lookup, because consecutive frames usually address the same room; may be nil or ended
 }
 
-// bind gives t its backend, once the registration is committed. grace is what the backend has asked for, and moved reports whether
-// it comes from another node.
+// bind connects a tunnel to its backend once the registration is committed, and sets its ID, grace period, stopper and driver. grace is
+// what the backend has asked for, and moved reports whether it comes from another node.
 func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool) {
 	t.backend = b
 	t.byAcks.departed = &b.departed
@@ -220,8 +220,8 @@ func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	})
 }
 
-// CloseUser disconnects all sessions of a user. If the room's row is still tentative, the call means that the backend did not
-// find the room.
+// CloseUser disconnects all sessions of a user from a room. If the room's row is still tentative, the call means that the backend did not
+// find the room, so CloseUser also removes the row, unless the room still has sessions.
 func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	h := t.backend.hostedRoom(id)
 	if h == nil {
@@ -328,7 +328,8 @@ func (t *Tunnel) sweep() {
 	t.owner.rowKeeper.fillStore(&t.backendConn)
 }
 
-// Traced handles the backend's report that a room's handler starts, has ended or has failed.
+// Traced handles the backend's report about a room's handler. It passes a start or an end to byTrace, which finds the cause of crashes, and
+// records a failure. A room that asks for permission to continue gets it.
 func (t *Tunnel) Traced(f tunnel.Trace) {
 	if !t.byTrace.hasFeature() {
 		return
@@ -349,7 +350,8 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	}
 }
 
-// Noticed passes the backend's notice to the part of the tunnel that it concerns.
+// Noticed passes a backend's notice to the part of the tunnel that handles it: a measurement of activity, the answer to a rollout's check,
+// or an agent's report about a room's process or its start.
 func (t *Tunnel) Noticed(n tunnel.Notice) {
 	if !t.byTrace.hasFeature() {
 		return
@@ -368,7 +370,8 @@ func (t *Tunnel) Noticed(n tunnel.Notice) {
 	}
 }
 
-// handlerFailed handles the backend's announcement that it gives up a room, because a handler has failed.
+// handlerFailed handles the backend's announcement that it gives up a room because a handler has failed. Unless that is a repetition, it
+// proposes the failure for the table, and counts it towards a move to another backend.
 func (t *Tunnel) handlerFailed(failed failure) {
 	isNews := t.failures.propose(failed)
 	if isNews {
@@ -376,7 +379,7 @@ func (t *Tunnel) handlerFailed(failed failure) {
 	}
 }
 
-// commitsRejected handles the backend's report that its store keeps rejecting the commits of one room.
+// commitsRejected records a Fault for a room whose commits the backend's store keeps rejecting, and tries to move it to another backend.
 func (t *Tunnel) commitsRejected(id wire.RoomID, epoch wire.Epoch) {
 	if t.isAssigned(id, epoch) {
 		t.owner.Faults.commitsRejected(t.key(id), epoch)

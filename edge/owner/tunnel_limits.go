@@ -26,7 +26,8 @@ func newTunnelLimits(cfg *env.Config) *tunnelLimits {
 	return &tunnelLimits{config: cfg, rate: ratelimit.NewBuckets[wire.AppID](registerRate, 2*max(cfg.TunnelsPerApp, 2*registerRate))}
 }
 
-// within counts a tunnel while serve runs, and returns serve's result. Above a limit, it returns the reason instead.
+// within counts a tunnel against the limits of its app, its address and the unlisted apps while serve runs, and returns serve's result.
+// Above one of these limits or the app's rate of registrations, it returns the reason for the refusal without calling serve.
 func (l *tunnelLimits) within(app wire.AppID, isListed bool, addr netip.Addr, serve func() (refusal string)) (refusal string) {
 	cfg := l.config
 	ok := l.perApp.Acquire(app, cfg.TunnelsPerApp)
