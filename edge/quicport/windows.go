@@ -27,7 +27,7 @@ type window struct {
 	grown bool
 }
 
-// add tracks conn until ctx ends.
+// add records a connection's address until ctx ends, so that the growth of its receive window can count against that address.
 func (l *windowLimiter) add(ctx context.Context, conn *quic.Conn, addr netip.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
