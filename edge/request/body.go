@@ -80,7 +80,8 @@ func (b *body) init(r *request) {
 	b.pace = r.conn.requestPace()
 }
 
-// awaitPace counts the request against the rate limits, and waits if they are exceeded. isWanted is false for a refused request.
+// awaitPace counts the request against the rate limits, and sleeps if they are exceeded. Meanwhile it reserves memory for the arriving
+// body. For a refused request, isWanted is false, and a body in HTTP/2 is closed instead.
 func (b *body) awaitPace(isWanted bool) {
 	r := b.request
 	wait := b.pace.charge(r.srv, 1, len(r.http.RequestURI))

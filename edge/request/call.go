@@ -83,8 +83,8 @@ func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.Toke
 	return c.enterRoom(claims)
 }
 
-// enterAsBrowser is like enterRoom for a browser that has a login cookie, or follows a link with a token. For a link, it returns the
-// redirect that sets the cookie, so no room sees that request.
+// enterAsBrowser admits a browser to the call's room by its login cookie, or by the token in a link. For a link, it returns the redirect
+// that sets the cookie, so no room sees that request.
 func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
 	if p := checkBrowserClaims(&claims); p != nil {
 		return p
@@ -134,7 +134,8 @@ func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p
 	return claims, gateway.Unauthorized(cmp.Or(refusal.Reason, "The token is invalid. Log in again."))
 }
 
-// enterRoom admits the claims to the call's room.
+// enterRoom checks that a token's claims may enter the call's room, and prepares the call's join request and limits. Otherwise it returns
+// the error response.
 func (c *call) enterRoom(claims entrance.Claims) *gateway.Problem {
 	admitted, refusal := c.srv.deps.Admitter.AdmitAt(c.Route, claims)
 	if refusal != nil {
@@ -166,7 +167,8 @@ func (c *call) enterRoom(claims entrance.Claims) *gateway.Problem {
 	return nil
 }
 
-// problemOfAdmission returns the response to a valid token that does not open the room.
+// problemOfAdmission returns the error response to a valid token that does not open the room. That is status 403, except for an invalid
+// room name (400) and for an unknown app, which gets the usual response for its code.
 func problemOfAdmission(why *entrance.Refusal) *gateway.Problem {
 	switch why.Code {
 	case wire.CodeUnknownApp:
@@ -187,7 +189,7 @@ func (c *call) encodeHead(flags wire.RequestFlags, framing wire.Headers) []byte 
 	return head.Append(make([]byte, 0, 8+len(head.Method)+len(head.Target)+len(head.Headers)))
 }
 
-// places records the limits against which a call counts.
+// places records a call's share of the limits on open requests per address, app and room, so that release can return it.
 type places struct {
 	addr addrPlace          // zero for an upgrade
 	app  entrance.AppPlaces // zero for an upgrade
@@ -234,7 +236,7 @@ type Failure struct {
 	problem *gateway.Problem  // the cause as a response; nil if the client has left, or the backend has declined an upgrade
 }
 
-// Message returns the message of the node's response. The caller must have checked that Answer is not nil.
+// Message returns the text of the error response that the node sends for the failure. The caller must have checked that Answer is not nil.
 func (f *Failure) Message() string { return f.problem.Message }
 
 // Answer returns the node's response, or nil if the client has left or the backend has responded.
@@ -281,7 +283,8 @@ func (c *call) noChannel(why *entrance.Refusal) *Failure {
 // giveUp returns the Failure of a call whose context has ended, because the client has left or the node has stopped the call.
 func (c *call) giveUp() *Failure { return c.explain(c.fate.GiveUp(), refusalGone) }
 
-// explain builds the Failure for a verdict. If the call was stopped or its context has ended, that cause takes precedence over why.
+// explain returns the Failure of an attempt, with the error response for its cause. If the node has stopped the call or the client has
+// left, that cause takes precedence over why.
 func (c *call) explain(verdict delivery.Verdict, why *entrance.Refusal) *Failure {
 	f := &Failure{verdict: verdict, Why: why}
 	switch stopped := c.stopped.Load(); {

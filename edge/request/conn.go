@@ -217,7 +217,7 @@ func (c *Conn) discardInput() {
 	}
 }
 
-// reset ends the connection in a way that the client sees as an error.
+// reset closes the connection with a TCP reset, so that the client sees an error and not an orderly end.
 func (c *Conn) reset() {
 	if tc, ok := c.pc.Conn.(*net.TCPConn); ok {
 		_ = tc.SetLinger(0)

@@ -17,8 +17,8 @@ type Files interface {
 	Serves(*http.Request) bool
 }
 
-// isForFiles reports whether Deps.Files serves a request. It may serve a request for a room only if that is on the shared host and has no
-// token, because the node could only refuse such a request.
+// isForFiles reports whether the static site in Deps.Files serves a request, which must be on the shared host. A request for a room
+// qualifies only if it has no token, because the node could only refuse such a request.
 func (s *Server) isForFiles(r *http.Request, site gateway.Site, forRoom bool) bool {
 	if s.deps.Files == nil || site.Route != nil {
 		return false

@@ -93,8 +93,8 @@ func (c *Conn) isMisdirected(r *http.Request) bool {
 		return false
 	}
 
-	// Only a browser's direct request counts. An HTTP proxy sends all hosts over one connection on purpose, and would pass the status on.
-	// Clients other than browsers also name another host on purpose.
+	// Treat only a browser's direct request for another host than the TLS server name as misdirected. An HTTP proxy sends all hosts over
+	// one connection on purpose, and would pass the status on. Clients other than browsers also name another host on purpose.
 	isForwarded := r.Header["X-Forwarded-For"] != nil || r.Header["Forwarded"] != nil
 	isFromBrowser := r.Header["Sec-Fetch-Site"] != nil
 	return isFromBrowser && !isForwarded && hostroute.HostOf(r.Host) != hostroute.HostOf(c.tlsState.ServerName) && mayBeOtherSite(r.Host)

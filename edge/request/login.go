@@ -25,7 +25,8 @@ func (l *Login) HasEnded(now time.Time) bool {
 	return err != nil && !errors.Is(err, entrance.ErrKeysOutdated)
 }
 
-// checkBrowserClaims refuses a valid token that must not be used as a login cookie. The leeway for clock skew does not extend a login.
+// checkBrowserClaims refuses a valid token as a login cookie if it is not limited to one room, belongs to a server, or has expired. The
+// leeway for clock skew does not extend a login.
 func checkBrowserClaims(claims *entrance.Claims) *gateway.Problem {
 	switch {
 	case claims.Room == "" || claims.Server:

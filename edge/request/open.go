@@ -107,7 +107,7 @@ func (s *Server) LimitTransfers() {
 	}
 }
 
-// SendAllAway is like LimitTransfers, and also ends all streams.
+// SendAllAway ends all endless streams at once, and gives the open uploads and downloads Config.FinishWithin to finish.
 func (s *Server) SendAllAway() {
 	for _, r := range s.requests.allLong() {
 		r.sendAway()

@@ -129,7 +129,7 @@ func (r *request) run() *Failure {
 	return r.forward(r.attempt)
 }
 
-// runWhole reads the rest of the body and then calls run, for a backend that takes no streamed request.
+// runWhole reads the rest of the body, and then passes the request to its room in one piece, for a backend that takes no streamed request.
 func (r *request) runWhole() *Failure {
 	r.streams = false
 	p := r.body.readWhole()
@@ -200,7 +200,8 @@ func (r *request) head(streams bool) []byte {
 	return r.encodeHead(flags, r.body.framing(streams))
 }
 
-// exchange sends the body and writes the response. Afterwards, no other goroutine uses the body or the state machine.
+// exchange sends the request's body to the backend, writes the backend's response to the client, and then closes the attempt's channel.
+// Afterwards, no other goroutine uses the body or the state machine.
 func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, why *entrance.Refusal) {
 	defer func() {
 		if p := r.stopped.Load(); p != nil && p.Status == http.StatusRequestEntityTooLarge {
@@ -284,8 +285,8 @@ func (r *request) allowPreflight(credentials bool) {
 // body would precede the next request. In HTTP/2, net/http sends GOAWAY instead of the header.
 func (r *request) decideOnConnection(nodeLeaves bool) {
 	isUnread := r.http.ProtoMajor == 1 && !r.body.done.Load()
-	// net/http hides a Content-Length that accompanies chunked encoding, and chunked encoding in HTTP/1.0. In either case a proxy could
-	// disagree about where the body ends (RFC 9112 §6.1).
+	// Also close the connection after a proxy's request that is chunked or in HTTP/1.0. net/http hides a Content-Length that accompanies
+	// chunked encoding, and chunked encoding in HTTP/1.0, so the proxy could disagree about where the body ends (RFC 9112 §6.1).
 	isAmbiguous := r.From.ViaProxy && (len(r.http.TransferEncoding) > 0 || !r.http.ProtoAtLeast(1, 1))
 	if nodeLeaves || r.srv.deps.Draining() || isUnread || isAmbiguous {
 		r.w.Header().Set("Connection", "close")
@@ -310,8 +311,8 @@ func (r *request) abort() {
 	panic(http.ErrAbortHandler)
 }
 
-// abortWithoutStatus is like abort, but still lets net/http send the GOAWAY that decideOnConnection has asked for in HTTP/2. net/http does
-// that only when it tries to write a head, so the stream is reset first, which drops that head.
+// abortWithoutStatus aborts the handler without a response, but still lets net/http send the GOAWAY that decideOnConnection has asked for
+// in HTTP/2. net/http does that only when it tries to write a head, so the stream is reset first, which drops that head.
 func (r *request) abortWithoutStatus() {
 	if r.http.ProtoMajor == 2 {
 		controller := http.NewResponseController(r.w)
@@ -376,7 +377,7 @@ func (r *request) sendAway() {
 	}
 }
 
-// letStay cancels the time limit that sendAway has set.
+// letStay stops the timer with which sendAway has limited the request's remaining time, so that the request may continue.
 func (r *request) letStay() {
 	timer := r.sentAway.Swap(nil)
 	if timer != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// messageCost is what a message adds to response.unacked besides its bytes, so that tiny ones are acknowledged too.
+// messageCost is what each response message adds to the unacknowledged bytes besides its size, so that tiny ones are acknowledged too.
 const messageCost = 64
 
 // responsePart says what the backend's next message is.

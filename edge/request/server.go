@@ -173,7 +173,8 @@ func (s *Server) newHTTPServer(isHTTP2 bool) *http.Server {
 	}
 }
 
-// serveRequest is the handler for both versions of HTTP.
+// serveRequest routes each request of HTTP/1.1 or HTTP/2 to a room, the static site or the API, or gives the connection back for a
+// WebSocket upgrade. It first refuses oversized and misdirected requests, and all requests while the node stops.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	mayRun := s.deps.Tasks.Begin() // a handler can outlive its connection
 	if !mayRun {
