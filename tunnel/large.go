@@ -14,18 +14,21 @@ type largeMessage struct {
 	credited int             // credit that has returned for the other bytes; negative while earlier messages have some outstanding
 }
 
-// newLargeMessage returns nil for a message that needs no more credit than a room has. owed is the room's outstanding credit.
+// newLargeMessage returns the window in which a message of size bytes is sent, or nil if the message needs no more credit than a room
+// has. owed is the credit that the receiver has yet to return for the room's earlier messages.
 func newLargeMessage(size, owed int) *largeMessage {
 	if size <= window {
 		return nil
 	}
-	// The withheld bytes are the window's Headroom, because they make TCP's slow start grow although the window never counts them. A sender
-	// that falls behind slow start loses round trips, and later sends bursts that overflow a router's queue.
+	// The receiver withholds part of the message's credit until the end. Add those bytes to the window as Headroom, because they make TCP's
+	// slow start grow although the window never counts them. A sender that falls behind slow start loses round trips, and later sends
+	// bursts that overflow a router's queue.
 	withheld := withheldCredit(size)
 	return &largeMessage{window: inflight.Window{Initial: window - withheld, Grows: true, Headroom: withheld}, withheld: withheld, credited: -owed}
 }
 
-// mayOverdraw reports whether the next fragment may exceed the room's credit. Like the other methods, it accepts a nil receiver.
+// mayOverdraw reports whether the next fragment of a large message may exceed the room's credit, which it may while the message's window
+// has grown and is not full. Like the other methods, it accepts a nil receiver.
 func (l *largeMessage) mayOverdraw() bool {
 	return l != nil && l.window.HasGrown() && !l.window.IsFull()
 }

@@ -34,10 +34,11 @@ func (g *leaseGranter) isActive() bool { return g.nodeLimit > 0 }
 // setGrace makes all later leases end within the grace period for which the backend asks. With 0, only the node's own limit applies.
 func (g *leaseGranter) setGrace(grace time.Duration) { g.graceLimit = leaseLimit(grace) }
 
-// longest returns the lease that the backend gets while the node's own lease lasts long enough.
+// longest returns the longest lease that the node grants this backend: the node's limit, or less if the backend's grace period needs that.
 func (g *leaseGranter) longest() time.Duration { return min(g.nodeLimit, g.graceLimit) }
 
-// grant returns the lease for a heartbeat that has just arrived. It ends no later than the node's own lease.
+// grant returns the duration of the lease that the node grants for a backend's heartbeat that has just arrived, or 0 if the node grants
+// no leases. The backend's lease ends no later than the node's own.
 func (g *leaseGranter) grant(nodeLease lease.Permit) time.Duration {
 	if !g.isActive() {
 		return 0
@@ -45,8 +46,8 @@ func (g *leaseGranter) grant(nodeLease lease.Permit) time.Duration {
 	return nodeLease.Grant(g.longest())
 }
 
-// leaseRenewer applies the node's grants to the backend's lease. It has no I/O. It is set up before Attachment.Run, whose reader then
-// owns all fields except ignoresGrants.
+// leaseRenewer extends the backend's lease each time the node grants a renewal. It has no I/O. It is set up before Attachment.Run, whose
+// reader then owns all fields except ignoresGrants.
 type leaseRenewer struct {
 	deadline      *lease.Deadline // the backend's lease; nil without Attachment.Renew
 	longest       time.Duration   // within the shortest grace period that the tunnel may have; 0 if the node grants no leases
@@ -59,7 +60,7 @@ type leaseRenewer struct {
 // connection.
 type renewal struct{ sent, answered, granted time.Duration }
 
-// setGrace records the grace period for which the registration has asked.
+// setGrace records the grace period for which the backend has asked in its registration, and limits the backend's leases to fit it.
 func (l *leaseRenewer) setGrace(grace time.Duration) {
 	l.longest = min(l.longest, leaseLimit(grace))
 	l.grace = grace
@@ -71,8 +72,8 @@ func (l *leaseRenewer) fitGrace(least time.Duration) {
 	l.fitter = &graceFitter{least: least, asked: l.grace}
 }
 
-// extend extends the backend's lease by a grant, on a connection that began at start. It reports whether the renewal has also led to a
-// GraceChange, which the caller must announce.
+// extend extends the backend's lease by the time that the node has granted, on a connection that began at start. If the renewal's round
+// trip makes the backend change its grace period, extend returns that change, which the caller must announce to the node.
 func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, changed bool) {
 	takesGrants := l.deadline != nil && l.longest > 0 && !l.ignoresGrants.Load()
 	if !takesGrants || r.sent < 0 || r.sent > r.answered {
@@ -90,7 +91,7 @@ func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, c
 		return GraceChange{}, false
 	}
 
-	// Shorten the lease before anyone can learn of a shorter period.
+	// If the grace period shrinks, cut the backend's current lease to fit it, before any node can learn of the shorter period.
 	if change.To < change.From {
 		l.deadline.Shorten(sentAt, leaseLimit(change.To))
 	}
@@ -98,7 +99,7 @@ func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, c
 	return change, true
 }
 
-// end ends the lease with its tunnel.
+// end makes the backend's lease expire at once, because its tunnel has ended.
 func (l *leaseRenewer) end() {
 	if l.deadline != nil {
 		l.deadline.End()
@@ -119,10 +120,12 @@ func (a *Attachment) Renew(deadline *lease.Deadline) {
 	a.Flush()
 }
 
-// IgnoreGrants stops or resumes extending the lease. The lease that was already granted stays valid.
+// IgnoreGrants makes the backend ignore this node's renewals of its lease, or accept them again if ignore is false. The lease that was
+// already granted stays valid.
 func (a *Attachment) IgnoreGrants(ignore bool) { a.renewer.ignoresGrants.Store(ignore) }
 
-// handleGrant applies the grant in a HeartbeatAck. The frame's seq is the time at which the backend sent the heartbeat.
+// handleGrant extends the backend's lease by the time that the node grants in a HeartbeatAck, and tells the node if the backend's grace
+// period changes as a result. The frame's seq is the time at which the backend sent the heartbeat.
 func (a *Attachment) handleGrant(f *wire.Frame) {
 	r := renewal{sent: time.Duration(f.Seq), answered: a.c.age(), granted: time.Duration(f.Size) * time.Millisecond}
 	change, changed := a.renewer.extend(a.c.start, r)

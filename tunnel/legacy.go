@@ -198,7 +198,8 @@ func (t *legacy) RTT() time.Duration {
 	return 0
 }
 
-// Downlink implements [Tunnel]. The legacy protocol has no epochs, so the Downlink of an older epoch can still send.
+// Downlink returns the sender of a room's frames to the legacy backend, and creates one if the room has none for this epoch. The legacy
+// protocol has no epochs, so the Downlink of an older epoch can still send.
 func (t *legacy) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	b := t.w.Acquire()
 	defer t.w.Release(b)
@@ -341,7 +342,7 @@ func (r *legacyRoom) Released() {}
 
 func (r *legacyRoom) NotOwner() {}
 
-// End removes the room. Its frames are already in the connection's buffer and are still sent.
+// End removes the room from the legacy tunnel. The room's frames are already in the connection's buffer and are still sent.
 func (r *legacyRoom) End() {
 	b := r.t.w.Acquire()
 	if r.t.rooms[r.id] == r {

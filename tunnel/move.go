@@ -34,7 +34,8 @@ func handledOf(f *wire.Frame) Handled {
 	return Handled{User: string(f.User), Client: f.Client, Seq: f.Index}
 }
 
-// Handled reports a client's last handled message. Call it in reply to Handler.SaveRoom, before Release.
+// Handled tells the node the number of the last message of a client that the room has handled. Call it in reply to Handler.SaveRoom,
+// before Release.
 func (u Uplink) Handled(h Handled) { u.room.Handled(h) }
 
 // SaveFailed replies to Handler.SaveRoom that the backend could not save the room, and keeps the room.
@@ -45,14 +46,15 @@ func (a *Far) DrainRoom(room wire.RoomID, epoch wire.Epoch) {
 	a.sendControl(&wire.Frame{Type: wire.RoomStore, Room: room, Epoch: epoch})
 }
 
-// RoomDrained replies to NearSink.DrainRoom, after the room's queued messages.
+// RoomDrained tells the owner node that this node has stopped forwarding to a room, as NearSink.DrainRoom has asked. The frame follows
+// the room's queued messages.
 func (n *Near) RoomDrained(room wire.RoomID, epoch wire.Epoch) {
 	if r := n.findRoom(room); r != nil && r.epoch == epoch {
 		r.sendRoomStore()
 	}
 }
 
-// ResumeRoom cancels DrainRoom.
+// ResumeRoom lets the clients' node forward a room's messages again, after DrainRoom has stopped them.
 func (a *Far) ResumeRoom(room wire.RoomID, epoch wire.Epoch) {
 	a.sendControl(&wire.Frame{Type: wire.RoomAccept, Room: room, Epoch: epoch})
 }

@@ -76,7 +76,7 @@ func (m *mux) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{m.findOrCreateRoom(room, epoch)}
 }
 
-// Downlink is like Uplink, for the opposite direction.
+// Downlink returns the sender of a room's frames towards the backend. It treats epochs as Uplink does.
 func (m *mux) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	return m.findOrCreateRoom(room, epoch)
 }

@@ -73,7 +73,8 @@ func (t *native) GoAway() {
 	t.Flush()
 }
 
-// Probes reports whether a tunnel's backend probes the next node after AskToLeave.
+// Probes reports whether a tunnel's backend, when it is asked to leave, first tests that its next node can register it. A backend does
+// so if the tunnel has wire.FeatureLeave.
 func Probes(t Tunnel) bool { return t.Features()&wire.FeatureLeave != 0 }
 
 func (t *native) AskToLeave() {
@@ -85,5 +86,6 @@ func (t *native) AskToLeave() {
 	t.Flush()
 }
 
-// MustProbe reports whether the backend must probe its next node before it registers there, because this one has used AskToLeave.
+// MustProbe reports whether the backend must test that its next node is ready before it registers there. It must if its current node
+// has warned, with AskToLeave, that other nodes may be unable to take it.
 func (a *Attachment) MustProbe() bool { return a.mustProbe.Load() }

@@ -12,13 +12,14 @@ import (
 // NoteBurst is how many bytes of a note a sender queues before it waits for a round trip, because flow control does not limit notices.
 const NoteBurst = 256 << 10
 
-// A NoteSender is either end of a tunnel.
+// A NoteSender is either end of a tunnel, as SendNote needs it: it can send a notice, and wait for a round trip to the other end.
 type NoteSender interface {
 	SendNotice(Notice)
 	Probe(context.Context) error
 }
 
-// SendNote sends the part of a note that begins at offset. Unless that fits into one frame, it waits until the other end has read it.
+// SendNote sends note, which is the part of a room's note that begins at offset, as NotePart notices. If it needs more than one frame,
+// SendNote waits after each NoteBurst bytes, and at the end, until the other end has read them. A single frame is only queued.
 func SendNote(ctx context.Context, to NoteSender, room wire.RoomID, epoch wire.Epoch, offset int, note []byte) error {
 	for burst := range slices.Chunk(note, NoteBurst) {
 		for part := range slices.Chunk(burst, wire.MaxUser) {

@@ -6,7 +6,7 @@ import (
 
 // This file carries the frame Offer of wire.FeatureMore, in which each end of a tunnel lists the wire.MoreFeatures that it supports.
 
-// The features that each end offers.
+// These are the wire.MoreFeatures that a node and a backend list in their Offer frames.
 const (
 	nodeOffer    = wire.MoreRetries | wire.MoreFetch
 	backendOffer = wire.MoreRetries | wire.MoreFetch

@@ -4,7 +4,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 
 // This file carries the frame Post of wire.FeaturePosts: a room's batch of posts to another room, and the node's answer.
 
-// PostTry identifies one try of a room to send a batch of posts.
+// PostTry identifies one attempt of a room to send a batch of posts, so that the node's answer can be matched to that attempt.
 type PostTry struct {
 	Room  wire.RoomID
 	Epoch wire.Epoch
@@ -18,7 +18,8 @@ func (p PostTry) frame(payload []byte) *wire.Frame {
 // SupportsPosts reports whether the node supports wire.FeaturePosts. Without it, Uplink.Post ends the tunnel.
 func (a *Attachment) SupportsPosts() bool { return a.features&wire.FeaturePosts != 0 }
 
-// App returns the ID of the backend's app, which need not follow from its secret. It is zero without wire.FeaturePosts.
+// App returns the ID of the backend's app as the node has stated it, which may differ from the hash of the backend's secret. It is zero
+// without wire.FeaturePosts.
 func (a *Attachment) App() wire.AppID { return a.app }
 
 // Post asks the node to pass a batch of posts to another room. The reply is a call of Handler.PostAnswered.

@@ -22,7 +22,8 @@ const ReasonProbeOnly = "probe_only"
 // ErrNoProbes means that a node is running, but is too old to answer a probe.
 var ErrNoProbes = errors.New("the node does not support probes")
 
-// ProbeNode returns nil if the node on nc can register a backend at once. The caller then passes nc to Attach, or else closes it.
+// ProbeNode asks the node on nc whether it can register a backend at once, and returns nil if so. The caller then passes nc to Attach.
+// After an error, the caller closes nc.
 func ProbeNode(ctx context.Context, nc net.Conn) error {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	f, err := exchangeProbe(nc)
@@ -67,7 +68,8 @@ func exchangeProbe(nc net.Conn) (f wire.Frame, err error) {
 	return f, err
 }
 
-// answerProbe handles a probe, if one follows the hello, and returns the hello of the registration.
+// answerProbe tells a backend whether this node can register it, if the backend asks so with a Heartbeat after its hello. After a yes, it
+// reads and returns the backend's second hello, which begins the registration. Without a probe, it returns the first hello.
 func answerProbe(c *conn, r *pipe.Reader, theirs wire.Hello) (wire.Hello, error) {
 	hello, err := nodeHello().Negotiate(theirs)
 	if err != nil || hello.Features&wire.FeatureLeave == 0 {

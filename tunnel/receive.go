@@ -40,7 +40,8 @@ func (m *connMux) readLoop(handle func(*wire.Frame) error, flush func()) error {
 	}
 }
 
-// fill waits for at least n unread bytes and records the time of the read. It then waits for the node's lease.
+// fill waits for at least n unread bytes from the connection, records the time of the read, and returns the bytes. While the node's
+// lease is expired, fill blocks, so that no frame is handled.
 func (c *conn) fill(n int) ([]byte, error) {
 	c.handling.Store(false)
 	b, err := c.r.Fill(n)

@@ -7,8 +7,8 @@ import "github.com/trunkline-edge/trunkline/wire"
 // SupportsRequests reports whether a tunnel's backend takes sessions that have a wire.RequestHead.
 func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests != 0 }
 
-// closeRequest sends the Close of a request that this end has opened. If it merely replies to the peer's Close, it only frees the channel
-// number, so it waits for the next Open or control frame. That saves a write for each request.
+// closeRequest sends the Close frame of a request that this end has opened. A Close that merely replies to the peer's Close only frees the
+// channel number, so closeRequest keeps it back until the next Open or control frame. That saves a write for each request.
 func (r *muxRoom) closeRequest(f *wire.Frame) {
 	m := r.m
 	b := m.w.Acquire()
@@ -24,7 +24,7 @@ func (r *muxRoom) closeRequest(f *wire.Frame) {
 	m.w.Release(b)
 }
 
-// appendLateReplies moves the replies that closeRequest has kept to the batch. The caller holds the write lock.
+// appendLateReplies adds the Close frames that closeRequest has delayed to the outgoing batch. The caller holds the write lock.
 func (m *mux) appendLateReplies(b []byte) []byte {
 	if len(m.lateReplies) > 0 {
 		b = m.w.Append(b, m.lateReplies, nil)

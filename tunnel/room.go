@@ -184,7 +184,8 @@ func (r *muxRoom) Open(s *Session) {
 	r.sendFrame(&f)
 }
 
-// adaptJoin adds the client's region to a join, and removes its room rules, according to the peer's features. It reports any change.
+// adaptJoin fits a JoinBody to the peer's features. It adds the client's region if the peer supports regions, and removes the room rules
+// if the peer does not support them. It reports whether the body has changed.
 func (m *mux) adaptJoin(body *wire.JoinBody, region string) (changed bool) {
 	if m.sendsRegion && region != "" {
 		body.Region = []byte(region)
@@ -218,7 +219,8 @@ func (r *muxRoom) Repeat(s *Session, seq uint64) {
 	r.m.sendControl(&wire.Frame{Type: wire.Repeat, Channel: s.Channel, Seq: seq})
 }
 
-// RoundTrip implements [Downlink]. Its frame goes through the room's queue, so that it cannot overtake the session's Open.
+// RoundTrip tells the backend a client's round trip, unless that is 0 or the peer does not know the frame. The frame goes through the
+// room's queue, so that it cannot overtake the session's Open.
 func (r *muxRoom) RoundTrip(s *Session, micros uint32) {
 	if r.m.sendsRoundTrips && micros != 0 {
 		r.sendFrame(&wire.Frame{Type: wire.RoundTrip, Channel: s.Channel, Size: micros})

@@ -10,7 +10,8 @@ import (
 
 // This file implements the sending side of a native tunnel, which applies backpressure, and queues and flushes messages.
 
-// CheckSpace implements [Downlink].
+// CheckSpace returns nil if the room may send n more bytes. Otherwise it arranges a flush for when the connection has space, and returns
+// a channel that is closed when the sender should try again.
 func (r *muxRoom) CheckSpace(n int) <-chan struct{} {
 	wait := r.checkSpaceOnce(n)
 	if wait == nil {
@@ -23,8 +24,8 @@ func (r *muxRoom) CheckSpace(n int) <-chan struct{} {
 	return wait
 }
 
-// checkSpaceOnce returns nil if a message of n bytes fits. Otherwise it registers the sender and returns the channel to wait
-// on.
+// checkSpaceOnce returns nil if a message of n bytes fits into the queues of the room and the tunnel. Otherwise it registers the sender as
+// blocked, and returns the channel to wait on.
 func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
@@ -62,7 +63,8 @@ func (r *muxRoom) canStart(n int) bool {
 	return r.credit >= min(n+messageOverhead, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinishedBytes+n <= m.cfg.MaxAssembly/2
 }
 
-// spendable returns the room's credit plus its allowed overdraft. It applies to any frame that does not begin a fragmented message.
+// spendable returns the room's flow control credit, plus the bytes by which the room may exceed that credit. The result applies to any
+// frame that does not begin a fragmented message.
 func (r *muxRoom) spendable() int { return max(r.credit+int(r.overdraft.Load()), 0) }
 
 func (r *muxRoom) exceedsQueueLimits(room, tunnel int) bool {
@@ -324,7 +326,7 @@ func (r *muxRoom) markReady() {
 	r.m.needsSchedule.Store(true)
 }
 
-// requestSendQueued is like requestSend for the first queued frame. It returns false if there is none.
+// requestSendQueued reports whether the room's first queued frame may be sent now, as requestSend decides. An empty queue yields false.
 func (r *muxRoom) requestSendQueued() bool {
 	return r.head < len(r.queue) && r.requestSend(r.peekRecord())
 }

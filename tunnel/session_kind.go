@@ -2,7 +2,7 @@ package tunnel
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// SessionKind says what a channel carries.
+// SessionKind says whether a channel carries a player, a WebSocket upgrade or one of the kinds of HTTP request.
 type SessionKind uint8
 
 // The kinds from Request on are HTTP requests.
@@ -42,10 +42,10 @@ func (k SessionKind) IsRequest() bool { return k >= Request }
 // IsFromNode reports whether a node has made the request, so that no client waits for it and no request handler sees it.
 func (k SessionKind) IsFromNode() bool { return k == Wake || k == Post }
 
-// SendsEarly reports whether the body follows its Open over a link at once. Other requests wait until the owner node has opened
-// them. That costs a round trip, but shows whether a backend can have seen them.
+// SendsEarly reports whether a request's body follows its Open over a link at once, as it does for a GET, a HEAD or a wake. Other bodies
+// wait until the owner node has opened their request. That costs a round trip, but shows whether a backend can have seen them.
 func (k SessionKind) SendsEarly() bool { return k == SafeRequest || k == Wake }
 
-// ContinuesUpload reports whether message next belongs to a body whose handler may be running. Such a message passes while its
-// room moves, because the backend waits for that handler.
+// ContinuesUpload reports whether the message with the number next is a later part of a streamed request body, whose handler may thus be
+// running. Such a message is forwarded even while its room moves, because the backend waits for that handler.
 func (k SessionKind) ContinuesUpload(next uint64) bool { return k == StreamedRequest && next > 1 }

@@ -28,7 +28,8 @@ type Sink interface {
 	Load(load Load)
 	// GraceAsked is called when the backend asks for a new grace period, before the tunnel grants any lease that is based on it.
 	GraceAsked(grace time.Duration)
-	// Stalled is called when a room stands still, when the reason changes, and with wire.NotWaiting when the room goes on.
+	// Stalled is called when a room stops handling messages, when the reason for that changes, and with wire.NotWaiting when the room
+	// goes on.
 	Stalled(room wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string)
 	// Post is called when a room sends a batch of posts. Reply with Tunnel.AnswerPost.
 	Post(try PostTry, q wire.PostRequest)
@@ -52,7 +53,8 @@ type NearSink interface {
 	Resume(channel uint32)
 	// DrainRoom asks the sink to stop forwarding the messages of a room that moves. Reply with Near.RoomDrained.
 	DrainRoom(room wire.RoomID, epoch wire.Epoch)
-	// ResumeRoom cancels DrainRoom. It shares a frame with RoomAccepted, so each of the two calls may find nothing to do.
+	// ResumeRoom lets the sink forward a room's messages again after DrainRoom. One frame causes both this call and RoomAccepted, so
+	// each of the two may find nothing to do.
 	ResumeRoom(room wire.RoomID, epoch wire.Epoch)
 	// Leaving is called when the backend announces its shutdown.
 	Leaving()
@@ -93,7 +95,8 @@ type RoomSink interface {
 
 // AlarmSink handles a native backend's Alarm frames.
 type AlarmSink interface {
-	// PinReminder asks for a reminder that is due at once. Reply with Tunnel.AnswerPin or Downlink.NotOwner.
+	// PinReminder asks the node to commit a reminder for the room that is due at once, so that the room may store an alarm. Reply with
+	// Tunnel.AnswerPin or Downlink.NotOwner.
 	PinReminder(room wire.RoomID, epoch wire.Epoch)
 	// AlarmReport is called with the time of the alarm that the room has committed to its store.
 	AlarmReport(room wire.RoomID, epoch wire.Epoch, at int64)
@@ -105,11 +108,12 @@ type AlarmSink interface {
 
 // StopSink lets a native backend's requests finish before it stops or changes its tunnel.
 type StopSink interface {
-	// SetFinishTime is called with the time that the backend's requests get, which is at most MaxFinishTime.
+	// SetFinishTime is called with how long the backend's open requests may take to finish before a move or a stop: at most MaxFinishTime.
 	SetFinishTime(time.Duration)
-	// PrepareStop is called when the backend wants to stop. A call of done lets the backend go on.
+	// PrepareStop is called when the backend wants to stop. The sink waits for the backend's open requests, and then calls done, which
+	// tells the backend that it may stop.
 	PrepareStop(done func())
-	// PauseRequests is called when the backend wants to change its tunnel. It calls answer once, with whether no request is open
-	// and new ones wait.
+	// PauseRequests is called when the backend wants to change its tunnel. The sink calls answer once: with true if the open requests
+	// have ended and it holds back new ones, and otherwise with false.
 	PauseRequests(answer func(paused bool))
 }

@@ -9,8 +9,8 @@ import (
 // This file keeps the kernel's send queue of a tunnel short, because frames in that queue can neither take turns with the frames of other
 // rooms nor be dropped.
 
-// farRoundTrip is the round trip from which the kernel's queue is limited. A nearer connection empties that queue at once, and
-// needs it to stay busy between two flushes.
+// farRoundTrip is the shortest round trip at which a tunnel limits the unsent bytes in the kernel's send queue. A nearer connection gets
+// no limit, because it empties that queue at once, and needs a long queue to stay busy between two flushes.
 const farRoundTrip = 10 * time.Millisecond
 
 func (c *conn) limitUnsentIfFar() {

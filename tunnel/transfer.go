@@ -6,7 +6,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // That is safe because its own window limits the body, and its receiver returns the credit at once. Only the sender keeps this count,
 // and all other messages stay within the room's window.
 
-// plainTransfer is the most that a body has unacknowledged unless its window has grown.
+// plainTransfer is the most bytes of an HTTP body that can be unacknowledged in its initial window. Only bytes beyond it exceed the credit.
 const plainTransfer = max(wire.RequestWindow, wire.ResponseWindow) + wire.MaxFragment
 
 // transfer counts the unacknowledged bytes that this end has sent on a request's channel.
@@ -18,7 +18,8 @@ type transfer struct {
 
 func (t *transfer) overdraft() int { return max(t.unacked-plainTransfer, 0) }
 
-// add counts a sent message. It ignores the size of the first one, which is the only message of most requests and may be a whole body.
+// add counts a sent message of an HTTP body, and adds its size to the unacknowledged bytes. It ignores the size of the first message,
+// which is the only one of most requests and may be a whole body.
 func (t *transfer) add(size int) {
 	t.sent++
 	if t.sent > 1 {

@@ -54,7 +54,7 @@ type Registration struct {
 	Region string
 	// TakesNodeRegion means that the backend offers wire.FeatureNodeRegion.
 	TakesNodeRegion bool
-	// IsNear means that the caller of Accept has found the backend to be beside the node.
+	// IsNear means that the backend runs close to the node. The caller of Accept sets it if the TLS handshake was fast.
 	IsNear bool
 	// Version is the optional version of the backend program.
 	Version string
@@ -100,7 +100,8 @@ type Tunnel interface {
 	SendConnected(appID string)
 	// Features returns the features that both ends have offered. A legacy tunnel has none.
 	Features() wire.Features
-	// Supports is like Features for one further feature. It is false until the backend's first frame has arrived.
+	// Supports reports whether both ends have offered one of the wire.MoreFeatures. It is false until the backend's first frame has
+	// arrived.
 	Supports(wire.MoreFeatures) bool
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
@@ -127,11 +128,12 @@ type nativeCalls interface {
 	// then runs out, and its Stall frames do not arrive.
 	IsBlocked() bool
 
-	// AnswerPin queues the echo of a PinReminder, or AlarmRefused if refusal is not empty.
+	// AnswerPin tells the backend that the reminder for which it has asked with PinReminder is committed. If refusal is not empty, it
+	// sends AlarmRefused with that reason instead.
 	AnswerPin(room wire.RoomID, epoch wire.Epoch, refusal string)
-	// AnswerPost queues the result of a try.
+	// AnswerPost queues a frame that tells the backend the result of one attempt to send a batch of posts.
 	AnswerPost(try PostTry, result wire.PostResult)
-	// AnswerFetch writes an encoded response. It waits for space in the tunnel, until ctx ends.
+	// AnswerFetch sends the backend the encoded response to a room's fetch. It waits for space in the tunnel, until ctx ends.
 	AnswerFetch(ctx context.Context, id uint64, response []byte)
 	// AbortFetch queues the reason why a fetch gets no response.
 	AbortFetch(id uint64, reason string)
@@ -142,9 +144,10 @@ type nativeCalls interface {
 	// SendNotice queues a notice. It requires wire.FeatureTrace.
 	SendNotice(n Notice)
 
-	// FindRooms asks for the epochs of up to wire.MaxFindRooms rooms. It does nothing if the backend is too old, or has no store.
+	// FindRooms asks the backend for the last epochs that its store has of up to wire.MaxFindRooms rooms. It does nothing if the backend
+	// is too old, or has no store.
 	FindRooms(rooms []StoredRoom)
-	// FoundRooms has the answers. It keeps one, and drops further ones.
+	// FoundRooms returns the channel of the backend's answers to FindRooms. It buffers one answer, and further ones are dropped.
 	FoundRooms() <-chan []StoredRoom
 	// ProbeStore waits until the backend has had an answer from its store. It returns nil at once if FindRooms would do nothing.
 	ProbeStore(context.Context) error
@@ -167,7 +170,8 @@ type Downlink interface {
 	Ack(s *Session, seq uint64)
 	// Repeat asks the backend to resend its messages, starting at seq. Call it only after Sink.Sequence.
 	Repeat(s *Session, seq uint64)
-	// RoundTrip states the time between the client and its node. It does nothing for 0, or if the peer does not know the frame.
+	// RoundTrip tells the backend the round trip between a client and its node. It does nothing for 0, or if the peer does not know the
+	// frame.
 	RoundTrip(s *Session, micros uint32)
 	// AckNow asks the backend not to delay the acknowledgement of a message. It does nothing if the peer does not know the frame.
 	AckNow(s *Session, seq uint64)
@@ -176,7 +180,8 @@ type Downlink interface {
 	CheckSpace(n int) (wait <-chan struct{})
 	// SaveRoom asks the backend to save and release the room, after its queued messages. It requires [SupportsMoves].
 	SaveRoom()
-	// Handled reports what the room's previous backend has handled. It requires [SupportsMoves], and precedes the first Open.
+	// Handled tells the room's new backend the last message of a client that the previous backend has handled. It requires
+	// [SupportsMoves], and precedes the first Open.
 	Handled(h Handled)
 	// Released confirms to a native backend that the room was released, and removes the room from the tunnel.
 	Released()

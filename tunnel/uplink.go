@@ -93,7 +93,7 @@ func (u Uplink) Sequence(channel uint32, next, first uint64) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Sequence, Channel: channel, Seq: next, Index: first})
 }
 
-// Mute excludes a session from broadcasts until the next Join.
+// Mute asks the node to leave a session out of the room's broadcasts until the next Join.
 func (u Uplink) Mute(channel uint32) { u.Sequence(channel, 0, 0) }
 
 // Pause asks the client's node to stop forwarding a session's messages until the next Resume or Ack. It bypasses the room's
@@ -109,7 +109,7 @@ func (u Uplink) Resume(channel uint32) { u.Ack(channel, 0) }
 // message from Handler.Data.
 func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageOverhead) }
 
-// CheckSpace applies backpressure like [Downlink.CheckSpace].
+// CheckSpace returns nil if the room may send n more bytes. Otherwise the caller must wait for the returned channel to close, and retry.
 func (u Uplink) CheckSpace(n int) (wait <-chan struct{}) { return u.room.CheckSpace(n) }
 
 // End removes the room from the tunnel and drops its queued messages.
