@@ -36,7 +36,8 @@ const (
 	AgentPong  AgentControl = 10
 )
 
-// AgentMode states what an agent does with its clients after a restart. It is 0 for an agent that sends no AgentHello.
+// AgentMode states whether an agent's clients stay connected or have to reconnect after the agent restarts. It is 0 for an agent that
+// sends no AgentHello.
 type AgentMode uint8
 
 // The values of the agent's flag --on-restart. An agent for Socket.IO always sends AgentReconnects.

@@ -9,7 +9,7 @@ const (
 	TraceChecked  TraceKind = 33 // code is a CheckOutcome
 )
 
-// Check is what a TraceAskCheck asks for.
+// Check selects which test of a rollout a node asks a backend to run, in a TraceAskCheck frame.
 type Check uint16
 
 // The checks that a node can ask of a backend. A backend ignores any other.
@@ -27,10 +27,10 @@ const (
 // MaxSample is the largest number of room IDs in the answer to CheckSample.
 const MaxSample = 64
 
-// CheckOutcome says what a backend has checked.
+// CheckOutcome tells the node how a backend's check has gone, such as whether it ran on a live room or on the store's copy.
 type CheckOutcome uint16
 
-// The outcomes of checks.
+// These outcomes say where a backend has found the room that it was to check, or what has hindered the check.
 const (
 	CheckedNothing    CheckOutcome = iota // the backend has no store, or the store lacks the room
 	CheckedRunning                        // the room runs on the backend

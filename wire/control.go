@@ -17,14 +17,16 @@ const (
 	AlarmRetry                        // with MoreRetries, before AlarmRest: the room's failed posts or alarm are due again at this time
 )
 
-// The index of a Finish frame says what the frame does.
+// These indexes of a Finish frame let requests finish before a backend (B) stops: B states how long they may take and asks to stop, and
+// its owner node (O) answers when they are done.
 const (
 	FinishTime = iota // B to O: size is the time that requests get before a move or a stop, in milliseconds
 	FinishAsk         // B to O: B wants to stop
 	FinishDone        // O to B: the requests have finished or their time is over, and O opens no more
 )
 
-// These indexes of a Finish frame need FeaturePause.
+// With these indexes of a Finish frame, a backend asks its node to pause requests while it changes its tunnel, and the node agrees or
+// declines. They need FeaturePause.
 const (
 	FinishPause  = FinishDone + 1 + iota // B to O: B wants to change its tunnel
 	FinishPaused                         // O to B: no request is open, and O opens none for a few seconds

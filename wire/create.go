@@ -50,7 +50,8 @@ func FormatRefusal(seconds uint16, text string) string {
 	return strconv.Itoa(int(seconds)) + " " + text
 }
 
-// ParseRefusal undoes FormatRefusal. If the reason has another form, all of it is returned as text.
+// ParseRefusal splits the reason of an agent's refusal into the seconds until a retry and the text for the creator. If the reason does
+// not have the form of FormatRefusal, all of it is returned as text.
 func ParseRefusal(reason string) (seconds uint16, text string) {
 	number, text, _ := strings.Cut(reason, " ")
 	parsed, err := strconv.ParseUint(number, 10, 16)

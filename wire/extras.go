@@ -35,7 +35,7 @@ func WithExtras(held []Held, e Extras) []Held {
 	return held
 }
 
-// CutExtras reverses WithExtras.
+// CutExtras removes the entries that WithExtras has added from the end of a backend's list of rooms, and returns the rooms and the Extras.
 func CutExtras(held []Held) ([]Held, Extras) {
 	held, attempt := cutExtra(held, attemptRoom)
 	held, store := cutExtra(held, storeRoom)

@@ -49,7 +49,7 @@ func (q *FetchRequest) Append(dst []byte) []byte {
 	return append(dst, q.Body...)
 }
 
-// Decode reads a backend's message. The slices alias p.
+// Decode parses and validates the HTTP request that a backend has sent in Fetch frames. The slices alias p.
 func (q *FetchRequest) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*q = FetchRequest{Room: string(r.Field8()), Method: r.Field16(), Target: r.Field16(), Headers: r.Field16()}

@@ -222,8 +222,8 @@ const ReasonRequestTimeout = "request timeout"
 // its node lacks FeatureProxy. No WebSocket close frame carries it.
 const CodeNoProxy Code = 996
 
-// RequestWindow is the cost of a streamed body's unacknowledged messages at which the client's node waits for an Ack. A message
-// costs its size and RequestMessageCost.
+// RequestWindow limits the unacknowledged messages of a streamed request body: once their cost reaches it, the client's node waits for an
+// Ack. Each message costs its size in bytes plus RequestMessageCost.
 const (
 	RequestWindow      = 512 << 10
 	RequestMessageCost = 64

@@ -60,7 +60,8 @@ func (q *PostRequest) Head() RequestHead {
 	return head
 }
 
-// PostSenderOf reverses PostRequest.Head. It returns nil if the sender's SDK or node is too old to send the headers.
+// PostSenderOf reads the kind of the room that has sent a batch of posts, and whether that room retries, from the headers that
+// PostRequest.Head has set. It returns nil if the sender's SDK or node is too old to send the headers.
 func PostSenderOf(head *RequestHead) *PostSender {
 	kind := head.Headers.Get(headerKind)
 	if kind == nil {
@@ -127,7 +128,7 @@ func (q *PostResult) Decode(p []byte) error {
 	return nil
 }
 
-// PostNumber orders the posts of one room, also across its deletions.
+// PostNumber orders the posts that one room sends, by epoch and then by a counter. The order thus holds even after the room is deleted.
 type PostNumber struct {
 	Epoch   Epoch  // the epoch in which the room made the post
 	Counter uint64 // from 1
@@ -171,7 +172,7 @@ func (b *PostBatch) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode reads the body of a request. The data of the posts aliases p.
+// Decode parses a batch of posts from a request's body. It rejects an empty batch and posts out of order. The posts' data aliases p.
 func (b *PostBatch) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = PostBatch{Sender: RoomID(r.U64()), Name: string(r.Field8())}
@@ -195,7 +196,7 @@ func (b *PostBatch) Decode(p []byte) error {
 // PostOutcome is what happened to a post at its target.
 type PostOutcome uint8
 
-// The outcomes of a post. A target records all but the last.
+// A post's target has handled it, refused it, failed on it, or found it too old to tell. The target records all but the last outcome.
 const (
 	PostHandled PostOutcome = iota
 	PostRefused             // the handler has refused it
@@ -216,7 +217,7 @@ func (a *PostAnswer) Append(dst []byte) []byte {
 	return append(append(dst, byte(a.Outcome)), ClipReason(a.Detail)...)
 }
 
-// Decode reads the body of a response.
+// Decode parses and validates a target room's answer to a batch of posts, from the body of its response.
 func (a *PostAnswer) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*a = PostAnswer{Finished: r.U32(), Outcome: PostOutcome(r.U8())}

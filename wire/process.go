@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// ProcessNews is the code of a TraceProcess frame. It says why the frame was sent.
+// ProcessNews is the code of a TraceProcess frame. It says what an agent reports about a room's process, such as its start or its end.
 type ProcessNews uint16
 
 // The codes of TraceProcess frames. A receiver ignores any other.

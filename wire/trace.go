@@ -34,7 +34,7 @@ const (
 	TraceStartedElsewhere // O passes TraceStarted on to each of those backends, with the same index
 )
 
-// TraceHasBlocked is the code of a TraceOn whose room has blocked another backend.
+// TraceHasBlocked is the code with which a TraceOn frame tells a backend that the room to be traced has blocked another backend.
 const TraceHasBlocked = 1
 
 // Handler identifies a handler of a backend SDK. It is the code field of TraceStart, TraceAsk, TraceFailed and TracePostponed.

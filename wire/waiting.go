@@ -43,7 +43,7 @@ func WaitingHead() RequestHead {
 	return RequestHead{Flags: RequestWake | RequestServer, Method: []byte("GET"), Target: []byte(waitingPath)}
 }
 
-// GiveUp names the posts that an operator gives up.
+// GiveUp selects the unsent posts that an operator tells a room to drop: those to one target, up to a given counter.
 type GiveUp struct {
 	Target string // a name or an ID
 	UpTo   uint64 // WaitingPosts.First or Last, so that a repeated request gives up no further post
