@@ -1,4 +1,4 @@
-// `npm run lint` applies this to the whole repository. Paths start at its root.
+// The ESLint configuration that `npm run lint` applies to the whole repository. Paths start at its root.
 
 import js from "@eslint/js";
 import globals from "globals";

@@ -7,13 +7,13 @@ import { join } from "node:path";
 
 /** The packages that speak the wire protocol. */
 export const SDKS = ["client", "backend"];
-/** Each may depend on the declarations of the earlier ones. */
+/** The npm packages in the order of their generation, because each may depend on the declarations of the earlier ones. */
 export const PACKAGES = [...SDKS, "rooms"];
 
 /** Returns the absolute form of a path in sdk/js. @param {string[]} path */
 export const inSDK = (...path) => join(import.meta.dirname, ...path);
 
-/** Returns the text of a package's codec.js. */
+/** Returns the text of a package's codec.js: the shared sdk/js/codec.js below a "Do not edit" line. */
 export const codec = () => "// Generated from ../codec.js by `npm run generate`. Do not edit.\n\n" + readFileSync(inSDK("codec.js"), "utf8");
 
 /** Runs the pinned TypeScript compiler. Returns its errors, with paths from the root of the repository. @param {string[]} args */

@@ -1,7 +1,7 @@
 // The entry point of the package at the root of the repository. npm installs that package under any name that it is given with a
 // git URL, and npm 11 also does so for a URL that ends in `#path:sdk/js/client`.
 
-// Without these names, an import would fail with a SyntaxError before the explanation below.
+// Export the SDKs' names, because an import of a missing name would fail with a SyntaxError before this file throws its explanation.
 export { auto } from "./client/auto.js";
 export { Message, RoomError, connect, createRoom, login, logout } from "./client/client.js";
 export * from "./backend/backend.js";

@@ -16,7 +16,10 @@ import { importPeer } from "./rooms-shared.js";
 
 const { WebSocket } = await importPeer("ws");
 
-/** Returns the options of a user's connection, and a count of what it receives. @param {Address} address @param {string} user */
+/**
+ * Returns the options with which a user connects, and a counter of the bytes that the user's WebSocket receives.
+ * @param {Address} address @param {string} user
+ */
 function accessOf({ url, secret }, user) {
   const received = { bytes: 0 };
   class CountingWebSocket extends WebSocket {

@@ -53,7 +53,10 @@ async function startServer(kind, store) {
   };
 }
 
-/** Keeps some calls open for the duration. @param {Server} server @param {number} atOnce @param {() => Promise<void>} call */
+/**
+ * Repeats a call in `atOnce` parallel loops for --duration. Returns the number of calls, their rate, and the server's usage per call.
+ * @param {Server} server @param {number} atOnce @param {() => Promise<void>} call
+ */
 async function repeat(server, atOnce, call) {
   const before = await server.usage(), start = performance.now(), end = start + Number(options.duration);
   let calls = 0;

@@ -31,7 +31,7 @@ function isFar(node, connection) {
 }
 
 /**
- * Resolves with a URL's JSON, or with undefined. It sends a request, unless another room has just done so.
+ * Fetches a URL's JSON, or undefined on failure, and records the round trip in its Gauge. If a room has just asked, it reuses that answer.
  * @param {string} url
  * @returns {Promise<any>}
  */
@@ -85,7 +85,7 @@ export function homing(nodes, move) {
       // Fetch the regions, because requests to a DNS name keep reaching the far node, and `auto` has missed regions that were down.
       if (displaced || nodes.nearest) ask(own + "/discovery/v2/ping").then((list) => regions = urlsOf(list, own)).catch(() => {});
 
-      // A node that may have restarted stays a candidate, because it looks far while it is busy.
+      // Drop nodes known to be far, unless the client has had a nearer one. A node that was down stays, since it looks far while busy.
       const candidates = [...new Set([...given, ...regions])].filter((node) =>
         displaced || node !== own && (!given.includes(node) || gaugeOf(node).wasDown || !isFar(node, connection)));
 

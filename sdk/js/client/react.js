@@ -49,7 +49,7 @@ class Session {
     if (!this.#room) this.#open();
     return () => {
       this.#notify = undefined;
-      // StrictMode subscribes again at once, and the cleanup of another effect may still send.
+      // Close the room in a microtask, unless React has subscribed again, as StrictMode does. Another effect's cleanup may still send.
       queueMicrotask(() => {
         if (this.#notify) return;
         const room = this.#room;

@@ -16,7 +16,7 @@ import { decodeText } from "./runtime.js";
 const unsaved = {};
 /** Whether a node has confirmed the login since the page was loaded. @type {Record<string, boolean>} */
 const confirmed = {};
-/** The last of this page's changes to a login. @type {Promise<unknown>} */
+/** The promise of this page's latest task that changes a login. The next task waits for it. @type {Promise<unknown>} */
 let lastChange = Promise.resolve();
 
 /**
@@ -41,7 +41,7 @@ function claimsOf(token) {
  */
 export const userOf = (token) => claimsOf(token).sub ?? claimsOf(token).id ?? "";
 
-/** Returns the place where an app's login is kept. @param {string} app @param {Guest["remember"]} remember */
+/** Returns a reader and writer of an app's login in the browser's storage. @param {string} app @param {Guest["remember"]} remember */
 function slotOf(app, remember) {
   const storage = remember === "tab" ? "sessionStorage" : "localStorage", key = "trunkline login " + String(app).toLowerCase();
   const name = storage + key;
@@ -67,8 +67,8 @@ function slotOf(app, remember) {
 }
 
 /**
- * Runs a task after the earlier ones of this page, and while no other tab runs one. Pages without HTTPS have no locks, and
- * a browser that blocks storage refuses them.
+ * Runs a task after the earlier ones of this page, under a lock that all tabs share. It runs the task without the lock on a page
+ * without HTTPS, which has no locks, and in a browser that blocks storage, which refuses them.
  * @template T @param {() => Promise<T>} task
  * @returns {Promise<T>}
  */

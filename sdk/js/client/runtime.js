@@ -29,7 +29,7 @@ export function timeoutSignal(time) {
   return controller.signal;
 }
 
-/** Returns the error for a full queue. @param {string} message */
+/** Returns a QuotaExceededError, the error for a full queue. @param {string} message */
 export function quotaError(message) {
   const name = "QuotaExceededError";
   return globalThis.DOMException ? new DOMException(message, name) : Object.assign(new Error(message), { name });

@@ -1,4 +1,4 @@
-// Keeps a silent node from holding up the others.
+// Tries several nodes with staggered starts, so that a silent node does not hold up the others.
 
 const STAGGER = 500; // how long a node has to answer before the next one is tried too
 

@@ -1,7 +1,7 @@
 // The one backoff: a pause that doubles from its first length up to a limit. A caller that needs jitter adds its own.
 
 /**
- * Returns a pause for a caller that counts its failures.
+ * Returns the length of the nth pause of a backoff: `first`, doubled for each earlier pause, but at most `limit`.
  * @param {number} n is 1 for the first pause @param {number} first @param {number} [limit]
  */
 export function nthPause(n, first, limit = Infinity) {
@@ -9,7 +9,7 @@ export function nthPause(n, first, limit = Infinity) {
 }
 
 /**
- * Returns a pause for a caller that remembers the previous one.
+ * Returns the length of a backoff's next pause: `first` at the start, and then twice the previous pause, but at most `limit`.
  * @param {number} previous is 0 before the first pause @param {number} first @param {number} limit
  */
 export function nextPause(previous, first, limit) {

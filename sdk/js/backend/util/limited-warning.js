@@ -14,7 +14,11 @@ export class LimitedWarning {
     this.#maxKeys = maxKeys;
   }
 
-  /** Calls `print` at once, unless the line must be dropped. @param {(skipped: number) => void} print */
+  /**
+   * Calls `print` with the number of lines dropped since the last call. If the key has had a line within the interval, or too many keys
+   * have, it only counts the line as dropped.
+   * @param {(skipped: number) => void} print
+   */
   write(print, key = "") {
     if (this.#recent.has(key) || this.#recent.size >= this.#maxKeys) {
       this.#skipped++;
@@ -27,7 +31,7 @@ export class LimitedWarning {
     print(skipped);
   }
 
-  /** Lets the next line of each key pass. */
+  /** Forgets which keys have had a log line recently, so that the next line of each key passes. */
   reset() {
     this.#recent.clear();
   }

@@ -19,7 +19,7 @@ export class RecentKeys {
     return (this.#ends.get(key) ?? 0) > performance.now();
   }
 
-  /** Adds a key, or renews it. @param {string} key */
+  /** Adds a key to the set, or restarts its lifetime, and drops the expired keys. @param {string} key */
   add(key) {
     this.#dropExpired();
     this.#ends.delete(key);

@@ -9,7 +9,10 @@ import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 /** A session in a room, which sends reliable messages. @typedef {{ send(text: string): unknown, close(): Promise<void> }} Connection */
 /** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
 /** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
-/** `n` is 0 until the call is sent. @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall */
+/**
+ * A page's call that awaits its reply. Its number `n` is 0 until the call is sent.
+ * @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall
+ */
 
 const CLOSE_MS = 5000;
 /** The bytes of MAX_CALL that are reserved for a message's fields other than its call and input. */
@@ -120,7 +123,10 @@ export class Link {
     this.#update({ waiting });
   }
 
-  /** Call it when the session has ended for good. @param {number} code @param {string} reason */
+  /**
+   * Rejects the open calls and an unfinished join, and sets the status "closed". Call it when the session has ended for good.
+   * @param {number} code @param {string} reason
+   */
   end(code, reason) {
     if (this.snapshot.status === "closed") return;
     const refusal = code === REFUSED ? reason : reason === "Room deleted" && "deleted";
@@ -157,8 +163,8 @@ export class Link {
   }
 
   /**
-   * Resolves or rejects the calls whose outcome is known. The room has handled every call that precedes an answered sync, so such a call
-   * either has a stored reply or will never get one.
+   * Resolves or rejects each open call that has a reply. A call without one that precedes the answered sync is rejected as "unknown",
+   * because the room has handled it and will never reply.
    * @param {Reply[]} replies @param {number} sync
    */
   #settle(replies, sync) {
@@ -196,7 +202,10 @@ export class Link {
     }
   }
 
-  /** Returns the message's number. @param {{ call?: string, input?: unknown }} content */
+  /**
+   * Sends a call or a sync under the next number, which it returns. The message also confirms the replies before the oldest open call.
+   * @param {{ call?: string, input?: unknown }} content
+   */
   #sendNumbered(content) {
     this.#lastNumber++;
     const n = this.#lastNumber;

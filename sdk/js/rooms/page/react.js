@@ -36,7 +36,7 @@ class Membership {
     this.#link.open();
     return () => {
       this.#notify = undefined;
-      // StrictMode subscribes again at once, and the cleanup of another effect may still call.
+      // Leave the room in a microtask, unless React has subscribed again, as StrictMode does. Another effect's cleanup may still call.
       queueMicrotask(this.#leaveUnlessMounted);
     };
   };

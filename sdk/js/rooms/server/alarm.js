@@ -2,7 +2,7 @@
 
 /** After a load, the time in which the room's users can return with the calls that they have made during the outage. */
 const RETURN_MS = 3000;
-/** The pause after an exception doubles between these limits. */
+/** The pause before an `alarm` that has thrown runs again doubles between these limits. */
 const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 60_000;
 
 /** Runs a typed room's `alarm`, and tries it again after an exception. The SDK's own retry would reload the room. */

@@ -1,4 +1,4 @@
-// A question to another room is a GET request, which the node repeats after a crash and a rollout allows.
+// Sends and answers a room's `ask` to another room. It is a GET request, which the node repeats after a crash and a rollout allows.
 
 import { Refusal } from "../shared/errors.js";
 import { decodeUse } from "./posts.js";
@@ -6,7 +6,7 @@ import { decodeUse } from "./posts.js";
 /** @import { Outcome } from "../shared/protocol.js" */
 /** @import { Host } from "./host.js" */
 
-/** A refusal is sent with an error status, so that the request does not put a missing room into the store. */
+/** The HTTP status with which a room refuses an `ask`. It is an error, so that the request does not put a missing room into the store. */
 const STATUS_OF_REFUSAL = 422;
 
 /** @param {Room} room @param {string} target @param {string} question */

@@ -17,7 +17,7 @@ import { Presence } from "./presence.js";
 const REJOIN_WAIT_MS = 10_000;
 
 /**
- * Returns the handlers of a game, for `serve` of @trunkline/backend. That needs the option `store`.
+ * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
  * @param {Pick<Options, "rejoinWait" | "releaseAfter">} [options] those that `serve` gets
  * @returns {{ kinds: Record<string, Handlers> }}
@@ -61,7 +61,7 @@ function handlersOfKind(kind, rejoinWait) {
     ...kind.hasPostFailed && { postFailed: ({ data }, failure) => receiveFailure(data.host, failure) },
     request: ({ data }, request, caller) => answer(data.host, request, caller),
     alarm: ({ data }, { retries }) => data.alarm.fire(retries),
-    // A function that throws has changed nothing, so the room needs no reload. Only a reload makes the SDK repeat `postFailed`.
+    // Continue after an exception, which has changed nothing. Reload after `postFailed`, because only then does the SDK repeat it.
     error: (_room, _error, { handler }) => handler === "postFailed" ? "reload" : "continue",
   };
 }

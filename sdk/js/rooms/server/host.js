@@ -33,7 +33,10 @@ export class Host {
   #surroundings;
   #hasReportedLateUse = false;
 
-  /** Throws if the room cannot be loaded. @param {Kind} kind @param {Room} room @param {string} id */
+  /**
+   * Creates a room's object, its RoomRecord from the saved content, and its Publisher. It throws if the room cannot be loaded.
+   * @param {Kind} kind @param {Room} room @param {string} id
+   */
   constructor(kind, room, id) {
     this.kind = kind;
     this.room = room;
@@ -61,7 +64,8 @@ export class Host {
   }
 
   /**
-   * Runs a function. It throws if the function has thrown, and the room is then unchanged, as after a refusal.
+   * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
+   * and both leave the room unchanged.
    * @param {Step} step
    * @returns {Promise<Outcome>}
    */
@@ -83,7 +87,11 @@ export class Host {
     }
   }
 
-  /** Like `run` for a call or a post, which may create the room, and cannot reach one that does not exist. @param {Step} step */
+  /**
+   * Runs a function like `run`, but refuses it if the room is deleted or missing. `create` instead makes a missing room present, and is
+   * refused if the room exists.
+   * @param {Step} step
+   */
   async runIfPresent(step) {
     const { record } = this, creates = step.name === "create" && step.access !== "read";
     if (record.phase === "deleted") return { refused: "deleted" };
@@ -100,14 +108,20 @@ export class Host {
     this.publisher.add({ moment: this.#moment, ...extra });
   }
 
-  /** Passes on an exception that no handler can throw, so that the log, a rollout and the test kit learn of it. @param {unknown} error */
+  /**
+   * Throws an exception from outside any handler again in `room.do`, so that the log, a rollout and the test kit learn of it.
+   * @param {unknown} error
+   */
   report(error) {
     void this.room.do(() => {
       throw error;
     });
   }
 
-  /** Applies a run's changes. Everything that can throw comes before the first change. @param {Run} run @param {unknown} result */
+  /**
+   * Applies a run's alarm, posts, state and deletion to the room, and publishes them. Everything that can throw precedes the first change.
+   * @param {Run} run @param {unknown} result
+   */
   #apply(run, result) {
     const { room, record } = this, before = this.#moment, state = run.finishState();
     if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {

@@ -4,7 +4,7 @@ import { adopt, runOf } from "./run.js";
 /** @import { Definition, RoomClass } from "../shared/types.js" */
 /** @import { Surroundings } from "./run.js" */
 
-/** The functions that only this package calls. */
+/** The methods of a room's class that only this package calls, and that pages and other rooms cannot reach. */
 const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick", "postFailed"];
 /** Reserved names. On a page, a room's handle has these members beside its calls, and a game has these beside its kinds. */
 const TAKEN_BY_HANDLES = ["id", "state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
@@ -30,7 +30,7 @@ export class Kind {
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     this.tickEvery = sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0;
     this.hasPostFailed = Boolean(sample.postFailed);
-    /** Whether its rooms exist only after `create`. */
+    /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;
   }
 
@@ -47,7 +47,7 @@ export class Kind {
   }
 }
 
-/** The object of one loaded room, with the functions that each sort of caller can reach. */
+/** Wraps the object of one loaded room. It lists the calls and events for pages, and finds the methods that other rooms may call. */
 export class Instance {
   /** @type {Map<unknown, Call<unknown, unknown>>} */
   calls = new Map();

@@ -18,7 +18,11 @@ export class Presence {
     if (host.record.online.length) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
   }
 
-  /** Throws a CloseError if the room refuses the user. @param {Session} session */
+  /**
+   * Runs the room's `join` and takes a session's user online, unless the user is online already. In a missing room, the session waits for
+   * `create` instead. Throws a CloseError if the room refuses the user.
+   * @param {Session} session
+   */
   async join(session) {
     const { record, instance } = this.#host, { user, name } = session;
     if (!user) throw new CloseError(REFUSED, "login-required");

@@ -15,7 +15,7 @@ import { Views } from "./views.js";
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
  */
 /**
- * A page that has asked for its view.
+ * What the Publisher remembers of a page that has asked for its view.
  * @typedef {object} Seat
  * @property {unknown} [view] the view that the page currently has
  * @property {Moment} [moment] what that view shows
@@ -84,8 +84,8 @@ export class Publisher {
         if (!seat) send(session, events);
         else showSeat(session, seat, moment, events, online.has(session.user) ? views : undefined);
       } catch (error) {
-        // Keep the session, because a fixed release could not undo the user's `leave`. Its replies wait for the next try, limited to
-        // the number of calls that a page may have open.
+        // If a page's view throws, keep its session, because a fixed release could not undo the user's `leave`. Keep its newest replies
+        // for the retry, up to the number of calls that a page may have open, and report only the first error.
         seat?.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
         if (!hasFailed) this.#source.report(error);
         hasFailed = true;

@@ -36,7 +36,11 @@ export class RoomRecord {
   #version;
   #fields;
 
-  /** Throws if the room cannot run on this release. It then stays in the store as it is. @param {Kind} kind @param {Instance} instance @param {Buffer} [content] */
+  /**
+   * Decodes and migrates a room's stored content, or starts a blank record without any. It throws if the room cannot run on this release,
+   * and the room then stays in the store as it is.
+   * @param {Kind} kind @param {Instance} instance @param {Buffer} [content]
+   */
   constructor(kind, { object, firstState }, content) {
     const first = /** @type {object} */ (copyJSON(firstState, "state")); // rooms must not share a constant
     this.#version = kind.version;

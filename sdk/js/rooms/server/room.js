@@ -19,7 +19,10 @@ export function construct(Class, id) {
   return new Class();
 }
 
-/** Returns an object on which each name is a method. @param {(name: string, args: unknown[]) => unknown} use @returns {any} */
+/**
+ * Returns a proxy on which each name but `then` is a method that passes its name and arguments to `use`.
+ * @param {(name: string, args: unknown[]) => unknown} use @returns {any}
+ */
 const anyMethods = (use) => new Proxy({}, {
   get: (_, name) => typeof name === "string" && name !== "then" ? (/** @type {unknown[]} */ ...args) => use(name, args) : undefined,
 });
@@ -52,7 +55,10 @@ export class Room {
     return runOf(this).online;
   }
 
-  /** The connections of those users, with their tokens' data. A view cannot use them. @returns {Pick<Session, "user" | "name" | "info">[]} */
+  /**
+   * The connections of the users in `online`, with their tokens' data. A view cannot use them.
+   * @returns {Pick<Session, "user" | "name" | "info">[]}
+   */
   get sessions() {
     return runOf(this).sessions;
   }
@@ -67,7 +73,8 @@ export class Room {
   }
 
   /**
-   * Offers the methods of another room. Each use of one is a post, which runs there exactly once and in order, after this room's commit.
+   * Returns an object with the methods of another room. Calling one sends a post, which runs the method there exactly once and in order,
+   * after this room's commit.
    * @template R
    * @overload
    * @param {RoomClass<R>} kind
@@ -88,7 +95,8 @@ export class Room {
   }
 
   /**
-   * Offers the methods of another room, which may only read. This room stands still until the answer comes. A refusal is thrown.
+   * Returns an object with the methods of another room. Calling one runs it there, where it may only read, and resolves with its result.
+   * This room stands still until the answer comes. A refusal is thrown.
    * @template R @param {RoomClass<R>} kind @param {string} [id]
    * @returns {Asks<R>}
    */
@@ -138,7 +146,7 @@ export function call(schema, run) {
 }
 
 /**
- * Something that happens, and is no part of the state. Only pages that are connected get it.
+ * An event that a room sends to its pages, and that is no part of the state. Only pages that are connected get it.
  * @template Data
  */
 export class RoomEvent {
@@ -162,7 +170,7 @@ export function event() {
 }
 
 /**
- * Return or throw the result to undo a function's changes, and to tell its caller why. A function that discards the result fails.
+ * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that discards it fails.
  * @template {string} Code
  * @param {Code} code up to 100 characters of ASCII, such as "no-item"
  * @param {string} [detail] the message of a call's error

@@ -30,7 +30,11 @@ const adopted = new WeakMap();
 /** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
 
-/** Returns the run in which the code uses a room's object or one of its events. @param {object} member */
+/**
+ * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it returns a Run
+ * without effect. It throws for the object of a room that is not loaded.
+ * @param {object} member
+ */
 export function runOf(member) {
   const surroundings = adopted.get(member), run = runs.getStore();
   if (!surroundings) throw new Error("this works only in the functions of a room that Trunkline has loaded; a field's first value may use only this.id");
@@ -57,7 +61,7 @@ export function seal(state, before) {
   return checkJSON(state, "state", before, settle);
 }
 
-/** Returns the data of a post or a question. @param {string} method @param {unknown[]} args */
+/** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
 export function encodeUse(method, args) {
   const given = args.slice(0, args.findLastIndex((arg) => arg !== undefined) + 1);
   return JSON.stringify([method, ...checkJSON(given, `the arguments of ${method}`)]);

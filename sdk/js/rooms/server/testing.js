@@ -33,7 +33,7 @@ export async function startGame(t, rooms, options = {}) {
   return new TestGame(app, release, timeout);
 }
 
-/** The rooms that the test's next backend runs. */
+/** Holds the classes that the test's next backend runs, and collects their exceptions. */
 class Release {
   /** @type {unknown[]} */
   failures = [];

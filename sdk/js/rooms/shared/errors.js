@@ -1,5 +1,5 @@
 /**
- * A room has said no, and nothing has changed.
+ * The error with which a room refuses a call or a user. The room has changed nothing.
  * @template {string} [Code=string]
  */
 export class Refusal extends Error {
@@ -14,7 +14,7 @@ export class Refusal extends Error {
   }
 }
 
-/** A call has neither a result nor a refusal. */
+/** The error of a call that has ended with neither a result nor a refusal. `outcome` says whether it may have taken effect. */
 export class CallError extends Error {
   name = "CallError";
 

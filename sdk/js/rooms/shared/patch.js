@@ -62,7 +62,10 @@ function diffArrays(whole, b, path, patches) {
   if (growth) patches.push([path, paired, Math.max(-growth, 0), b.slice(paired, paired + Math.max(growth, 0))]);
 }
 
-/** Returns how many of its oldest entries a list such as a chat has lost, if the rest is unchanged. @param {unknown[]} a @param {unknown[]} b */
+/**
+ * Returns how many of its oldest entries a list such as a chat has lost, if the rest is unchanged. Otherwise it returns 0.
+ * @param {unknown[]} a @param {unknown[]} b
+ */
 function countDropped(a, b) {
   const start = a.indexOf(b[0]);
   return start > 0 && a.every((item, i) => i < start || item === b[i - start]) ? start : 0;
