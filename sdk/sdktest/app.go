@@ -213,7 +213,7 @@ func (a *App) Crash() {
 	a.backend().flush()
 	a.backend().crash()
 	a.journal.log("crashed")
-	// A node that has not noticed the crash sends requests into the dead tunnel.
+	// Wait until the node has noticed the crash, because it would otherwise send requests into the dead tunnel.
 	a.journal.await("the node to notice the crash", func() error { return a.node.awaitNoTunnel(a.t.Context(), a.id()) })
 	a.startBackend()
 	a.journal.until("the players to join the next backend", func() bool {

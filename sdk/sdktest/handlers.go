@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// observedHandlers returns the handlers for the SDK. They tell the test what has run, and call none of the user's handlers after the crash.
-// The remaining handlers need no wrapper, because a crashed backend has no lease, so the SDK does not start them.
+// observedHandlers wraps the user's handlers, so that they tell the test what has run, and do not run after the backend's crash. Some
+// handlers need no wrapper, because a crashed backend has no lease, so the SDK does not start them.
 func (b *backend) observedHandlers() sdk.Handlers {
 	h := b.handlers
 	h.Kinds = nil
@@ -68,7 +68,7 @@ func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
 		}
 	}
 
-	// Count the session only in a later event of its room. If Join has closed the session, it has left by then.
+	// Record whether the session is connected only in a later event of its room. If Join has closed the session, it has left by then.
 	go r.Do(func() {
 		b.setConnected(s, s.Connected())
 		b.markers.sendTo(s) // App.deliver may be waiting for a player whose room a tick has released
@@ -124,7 +124,8 @@ func (b *backend) save(r *sdk.Room) ([]byte, error) {
 	return b.handlersOf(r).Save(r)
 }
 
-// handleFailure records a failure, unless the user's handler Error lets the room go on.
+// handleFailure is the kit's Handlers.Error. It returns the decision of the user's handler Error, or Reload without one, and records the
+// failure in the journal unless the room goes on.
 func (b *backend) handleFailure(r *sdk.Room, f sdk.Failure) (recovery sdk.Recovery) {
 	if b.crashed.Load() {
 		return sdk.Reload

@@ -42,7 +42,7 @@ func newJournal(t testing.TB, timeout time.Duration, allowFailures bool) *journa
 	return j
 }
 
-// update calls change with the lock held, and wakes the waits.
+// update calls change with the journal's lock held, and then makes all waits check their conditions again.
 func (j *journal) update(change func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -96,7 +96,7 @@ func (j *journal) untilDeadline(deadline time.Time, what string, condition func(
 	}
 }
 
-// await is like until for a function that blocks. An error ends the test.
+// await runs a blocking function on a goroutine, and waits for it. Its error, the timeout or a handler's failure ends the test.
 func (j *journal) await(what string, work func() error) {
 	j.t.Helper()
 	var done bool

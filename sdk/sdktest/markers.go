@@ -29,7 +29,7 @@ func newMarkers() *markers {
 	return m
 }
 
-// encode returns the latest marker.
+// encode returns the message of the latest marker: the kit's random prefix, followed by the marker's number.
 func (m *markers) encode() []byte {
 	return binary.BigEndian.AppendUint32(bytes.Clone(m.prefix[:]), m.latest.Load())
 }
@@ -59,7 +59,8 @@ func (m *markers) hideFrom(handler func(*sdk.Room, *sdk.Session, []byte)) func(*
 	}
 }
 
-// deliver waits until the connected players have received all messages that the backend has sent them.
+// deliver sends a new marker to each connected player, and waits until all have it. They have then received all messages that the backend
+// has sent them.
 func (a *App) deliver() {
 	a.t.Helper()
 	const what = "a tick's messages to reach the players"

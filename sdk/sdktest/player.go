@@ -160,8 +160,8 @@ func (p *Player) Drop() {
 	p.settle("drop")
 }
 
-// Reconnect connects again, and waits for Handlers.Reconnect, or for Handlers.Join if the session has ended. [Player.Closed] returns a
-// refusal.
+// Reconnect connects the player again, and waits for Handlers.Reconnect, or for Handlers.Join if the session has ended. If the player is
+// refused, [Player.Closed] returns the code and the reason.
 func (p *Player) Reconnect() {
 	p.app.t.Helper()
 	_ = p.connect()
@@ -263,7 +263,8 @@ func (p *Player) onGap(gap sdk.Gap) {
 	}
 }
 
-// onLogged watches the client's log for refusals after which the client would retry, because the client reports those nowhere else.
+// onLogged closes the player if the client logs a CloseError. That is a refusal after which the client would retry, and which it reports
+// nowhere else.
 func (p *Player) onLogged(_ []string, attr slog.Attr) slog.Attr {
 	if err, ok := attr.Value.Any().(error); ok {
 		p.finishIfClosed(err)
