@@ -22,7 +22,8 @@ func (q *request) hasKey() bool {
 	return q.room.stored != nil && !q.readOnly && len(q.head.Headers.Get("Idempotency-Key")) > 0
 }
 
-// keyEntry returns the request's key and fingerprint, if the room must remember them.
+// keyEntry returns the hashes of a request's caller, Idempotency-Key and content, by which the room recognizes a duplicate. keyed is false
+// if the request has no key or only reads, or if the room has no store.
 func (q *request) keyEntry() (entry store.Request, keyed bool) {
 	if !q.hasKey() {
 		return entry, false
@@ -79,7 +80,8 @@ func (w *responseWriter) keep(entry store.Request) store.Request {
 	return entry
 }
 
-// replay answers a request whose key the room has seen.
+// replay answers a request whose Idempotency-Key the room has seen with the stored response, marked as Idempotent-Replayed. If the key
+// was used for a different request, it answers 422.
 func (w *responseWriter) replay(earlier *store.Request, fingerprint [16]byte) {
 	if earlier.Fingerprint != fingerprint {
 		w.fail(http.StatusUnprocessableEntity, "this Idempotency-Key was used for a different request; choose a new key")

@@ -121,8 +121,8 @@ func quoteKind(name []byte) string {
 	return `"` + string(quoted) + `"`
 }
 
-// selectKind gives a starting room its handlers and its name, and returns the data for NewRoom. stored is the kind that the store has,
-// or empty.
+// selectKind gives a starting room its name and the handlers of its kind, and returns the data for NewRoom. The kind is the one that the
+// store has. If stored is empty, the name of a loaded room or the data of a created one selects it.
 func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte, err error) {
 	if loading {
 		err = r.awaitName()
@@ -153,8 +153,9 @@ func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte
 	return rest, nil
 }
 
-// checkNameless decides whether a room that is loaded without a name takes its first caller's name, runs under its ID, or is refused.
-// k is nil if the backend has no handlers for the room.
+// checkNameless gives a room that is loaded without a name its first caller's name, if that selects the room's kind k. It returns an error
+// if the caller has a name but the room has no handlers (k is nil) and no stored kind, or if the room is deleted and its ID does not
+// select k. Otherwise the room stays nameless.
 func (r *Room) checkNameless(k *kind, stored string) error {
 	offered := r.name.firstOffer()
 	isDeleted := r.stored != nil && r.stored.HasFolder() && !r.deletion.wasStored
@@ -188,7 +189,8 @@ func (r *Room) findCreatedKind(data []byte) (k *kind, rest []byte, err error) {
 	return k, rest, err
 }
 
-// awaitName waits for a caller to supply the room's name. That is necessary if a move has loaded the room and no store has the name.
+// awaitName waits for a caller to supply the name of a room that a move has loaded, if its kind depends on the name and no store has that.
+// It returns errNoName if nobody comes within nameWait.
 func (r *Room) awaitName() error {
 	declared := r.b.kinds.declared
 	lacksName := r.life.loader == byMove && len(declared) > 0 && !r.deletion.wasStored && declared[r.id.String()] == nil

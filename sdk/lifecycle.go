@@ -66,7 +66,7 @@ func (l *lifecycle) activate() (activated bool) {
 	return true
 }
 
-// leave enters a phase after phaseActive. The caller holds Room.mu.
+// leave cancels the room's context, and enters the given phase after phaseActive. The caller holds Room.mu.
 func (l *lifecycle) leave(next phase) {
 	l.cancel()
 	l.phase = next
@@ -75,7 +75,7 @@ func (l *lifecycle) leave(next phase) {
 // age returns the time since the room became active.
 func (l *lifecycle) age() time.Duration { return time.Since(l.acceptedAt) }
 
-// purpose says why the room is opened in the store.
+// purpose tells the store why the room is opened: for a wake, for another load, or to create it.
 func (l *lifecycle) purpose(loading bool) commit.Purpose {
 	switch {
 	case l.loader == byWake:
@@ -86,7 +86,8 @@ func (l *lifecycle) purpose(loading bool) commit.Purpose {
 	return commit.ToCreate
 }
 
-// ending says what the store keeps of a room that is gone. initialized is true if the room was active.
+// ending says what the store keeps of a room that is gone: nothing if its creation was unfinished or canceled, its latest changes if it
+// was active (initialized), and otherwise its last commit.
 func (l *lifecycle) ending(initialized bool) commit.Ending {
 	switch {
 	case l.unborn || l.createCanceled.Load():

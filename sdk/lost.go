@@ -14,7 +14,7 @@ type lostMessages struct {
 	binds    uint64   // Session.binds at the last report
 }
 
-// add records a lost message. It ignores an unreliable message, whose seq is 0.
+// add records the number of a message that the room has given up, so that its sender gets a notice. It ignores an unreliable one (seq 0).
 func (l *lostMessages) add(seq uint64) {
 	if seq == 0 || slices.Contains(l.seqs, seq) {
 		return
@@ -40,5 +40,5 @@ func (l *lostMessages) takeDue(acked, binds uint64) []uint64 {
 	return l.seqs[first:l.reported]
 }
 
-// skipAll counts all notices as reported, for a node that cannot pass them on.
+// skipAll marks all lost messages as reported without sending their notices, for a node that cannot pass those on.
 func (l *lostMessages) skipAll() { l.reported = len(l.seqs) }

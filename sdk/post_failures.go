@@ -10,8 +10,8 @@ import (
 
 // This file has the part of a postSender that tells its room of the posts that are given up.
 
-// reportFailure tells the room of one failed post. It reports only one, so that ticks can run between several failures. The handler's
-// changes and the post's removal go into the same checkpoint.
+// reportFailure passes one failed post to Handlers.PostFailed, or logs it if there is no such handler. It reports only one, so that ticks
+// can run between several failures. The handler's changes and the post's removal go into the same checkpoint.
 func (s *postSender) reportFailure() {
 	q := s.findFailure()
 	if q == nil {
@@ -69,7 +69,7 @@ func (s *postSender) callHandler(q *postQueue) {
 		return
 	}
 
-	// The reloaded room still has the post, and learns of its failure again.
+	// The handler has failed, so drop the room's uncommitted changes. The reloaded room still has the post, and learns of its failure again.
 	s.stored.Abandon()
 	if s.excuse.granted {
 		s.room.releaseAfterPanic(wire.HandlerPostFailed)
@@ -86,7 +86,7 @@ func (s *postSender) callHandler(q *postQueue) {
 	s.room.releaseAfterPanic(wire.HandlerPostFailed)
 }
 
-// runHandler calls Handlers.PostFailed. It returns nil unless the room is abandoned.
+// runHandler calls Handlers.PostFailed. If that fails, it returns the error, or nil if Handlers.Error lets the room go on.
 func (s *postSender) runHandler(failure PostFailure) error {
 	err := s.failures.call(wire.HandlerPostFailed, nil, func() error {
 		s.room.callPostFailed(failure)

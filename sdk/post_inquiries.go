@@ -56,8 +56,9 @@ func (s *postSender) applyGiveUps(app wire.AppID) {
 	}
 }
 
-// answerInquiries answers the open inquiries whose result is known. A room that is leaving does not wait for its open tries, because it
-// will learn nothing more. The node repeats a give-up that is unfinished.
+// answerInquiries sends each operator who has asked a JSON list of the room's stuck posts and failed alarm. It postpones an answer briefly
+// while a batch's result may be about to arrive, unless the room is leaving and will learn nothing more. A give-up gets no answer while
+// the store still has its posts, and the node repeats it if it stays unfinished.
 func (s *postSender) answerInquiries(isLeaving bool) {
 	for _, q := range s.openInquiries() {
 		mayLearnMore := !isLeaving && s.hasYoungTry() && time.Since(q.inquiry.asked) < 2*slowTry

@@ -11,7 +11,7 @@ import (
 
 var errNodeLacksPosts = errors.New("sdk: the node does not support posts; upgrade it")
 
-// add implements Room.Post.
+// add implements Room.Post. It checks a post, puts it into the outbox, and schedules the update that commits and sends it.
 func (s *postSender) add(target string, data []byte) error {
 	if err := s.checkPost(target, data); err != nil {
 		return err
@@ -28,7 +28,7 @@ func (s *postSender) add(target string, data []byte) error {
 	return nil
 }
 
-// checkAll implements Room.CheckPosts.
+// checkAll implements Room.CheckPosts. It returns an error if one of the posts is invalid, or if the outbox cannot take them all.
 func (s *postSender) checkAll(posts []OutgoingPost) error {
 	if len(posts) == 0 {
 		return nil
@@ -47,13 +47,13 @@ func (s *postSender) checkAll(posts []OutgoingPost) error {
 	return s.checkOutbox(len(posts), size)
 }
 
-// checkPost returns an error if the room could never make this post.
+// checkPost returns an error if a post's target is invalid, its data exceeds 32 KiB, or the room has no store.
 func (s *postSender) checkPost(target string, data []byte) error {
 	if _, err := wire.RoomOf(wire.AppID{}, target); err != nil {
 		return fmt.Errorf("sdk: invalid target of a post: %w", err)
 	}
 
-	// An application's unit tests may use a zero Room, whose parts have no roomEnv.
+	// Refuse the post without a store. That includes a zero Room in an application's unit tests, whose parts have no roomEnv.
 	if s.roomEnv == nil || s.stored == nil {
 		return errors.New("sdk: a post needs a store; set BackendConfig.Store")
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// The pause after a failed try doubles between these limits.
+	// The pause before a batch of posts is sent again after a failure doubles between these limits.
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
 	// A post whose target is refused for its unknown kind is sent again until it is unknownKindWait old. This limit does not apply if the
 	// sender asks for retries.
@@ -64,8 +64,8 @@ func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
 	q.inFlight = len(batch.Posts)
 }
 
-// endTry processes the result of the open try. It returns the posts that the target has confirmed. If the remaining posts must wait
-// for another try, problem says why.
+// endTry applies the target's answer to the batch in flight. It removes and returns the posts that the target has confirmed, and marks
+// those that are refused or have failed for good. If the others must wait for another try, it starts a pause, and problem says why.
 func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []store.Post, problem string) {
 	sent := q.inFlight
 	q.inFlight = 0
@@ -145,8 +145,8 @@ func refusesForGood(code wire.Code) bool {
 	return isOfApp || code == wire.CodeRoomNotFound || code == wire.CodePolicy
 }
 
-// reasonOfRefusal returns the reason for a post whose target has refused to load. If an earlier try may have arrived, the reason is
-// PostUnreachable, because the target may have handled the post and then deleted itself.
+// reasonOfRefusal returns PostRefused for a post whose target has refused to load. If an earlier try may have arrived, it returns
+// PostUnreachable instead, because the target may have handled the post and then deleted itself.
 func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 	if n.Epoch != q.epoch || n.Counter <= q.lostUpTo {
 		return PostUnreachable
@@ -154,8 +154,8 @@ func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 	return PostRefused
 }
 
-// retry starts the pause after a failed try, which contained the first tried posts. It gives up the tried posts that are too old, and all
-// posts that an operator has given up.
+// retry starts a longer pause after a batch has failed. tried is how many of the queue's first posts have failed with it. Those of them
+// that are older than retryTime are marked as given up, and so are all posts that an operator has given up.
 func (q *postQueue) retry(tried int, reason PostReason, problem string, now time.Time) {
 	q.pause = backoff.Next(q.pause, minPostPause, maxPostPause)
 	q.notBefore = now.Add(q.pause)
@@ -181,7 +181,7 @@ func (q *postQueue) giveUp(upTo uint64) {
 	}
 }
 
-// wait delays the first try of a new queue.
+// wait keeps a new queue from sending until the given time, and records the problem that explains the delay.
 func (q *postQueue) wait(until time.Time, problem string) {
 	q.pause = minPostPause
 	q.notBefore = until
@@ -198,13 +198,13 @@ func (q *postQueue) retryFailed() bool {
 	return true
 }
 
-// fail gives up the first post that has no failure yet.
+// fail gives up the queue's first post that has no failure yet, by recording a PostFailure of which the room is told later.
 func (q *postQueue) fail(reason PostReason, detail string) {
 	p := &q.posts[len(q.failures)]
 	q.failures = append(q.failures, PostFailure{Target: p.Target, Data: slices.Clone(p.Data), Reason: reason, Detail: detail})
 }
 
-// takeFailure removes the first post, which must have a failure.
+// takeFailure removes the queue's first post, which must have failed, and returns it with its PostFailure.
 func (q *postQueue) takeFailure() (store.Post, PostFailure) {
 	failure := q.failures[0]
 	q.failures = q.failures[1:]
@@ -220,8 +220,8 @@ func (q *postQueue) take(n int) (taken []store.Post) {
 // isFailing reports whether the last try has failed, and the room has nothing to do before the next one.
 func (q *postQueue) isFailing() bool { return q.pause > 0 && len(q.posts) > 0 && len(q.failures) == 0 }
 
-// restUntil returns when a released room must be loaded for the next try. The next backend does not know the pause, so the time is also
-// derived from the age of the oldest post. The queue must be failing.
+// restUntil returns when a released room must be loaded to send a failing queue's posts again: at the end of the pause, or after half the
+// oldest post's age (at most maxRetryPause) if that is later. The age counts because the next backend does not know the pause.
 func (q *postQueue) restUntil(now time.Time) time.Time {
 	byAge := now.Add(min(now.Sub(time.UnixMilli(q.posts[0].Time))/2, maxRetryPause))
 	if byAge.After(q.notBefore) {

@@ -82,7 +82,7 @@ func (p *postReceiver) senderOf(q *request) wire.PostSender {
 	return wire.PostSender{Kind: cmp.Or(p.b.kinds.forName(q.batch.Name), unselected).name}
 }
 
-// refuseForNow refuses a batch with a status that makes the sender retry, because a deploy may add the missing store or handler.
+// refuseForNow logs a warning and answers a batch with 501. The sender then retries, since a deploy may add the missing store or handler.
 func (p *postReceiver) refuseForNow(q *request, reason string) {
 	p.b.warnings.Warn("cannot take a post: "+reason, p.logArgs("from", q.batch.Name)...)
 	q.response.fail(http.StatusNotImplemented, reason)
@@ -110,7 +110,8 @@ func (p *postReceiver) handleNext(q *request) {
 	p.answer(q)
 }
 
-// answer ends a batch. An abandoned room has dropped the changes of the batch's earlier posts, so it can confirm none of them.
+// answer tells a batch's sender, after the next commit, how many of its posts are finished. It answers 500 if the handler has failed for
+// the first post. An abandoned room has dropped the changes of the batch's earlier posts, so it can confirm none of them.
 func (p *postReceiver) answer(q *request) {
 	b := q.batch
 	if b.failed && b.answer.Finished == 0 {
@@ -133,7 +134,8 @@ func (p *postReceiver) takesPosts() bool {
 	return p.inPhase(phaseActive) && !p.b.messagesStopped.Load()
 }
 
-// handle processes one post, and sets the outcome and detail of the batch's answer. finished is false if the sender must repeat the post.
+// handle passes one post to Handlers.Post, and sets the outcome and detail of the batch's answer. It skips the handler for a duplicate, a
+// post that has crashed backends, and a failed one that may not run again now. finished is false if the sender must repeat the post.
 func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
 	isNew, outcome := p.senders.Check(b.Sender, post)
 	if !isNew {
@@ -175,8 +177,9 @@ func (p *postReceiver) retryKey(b *incomingBatch, post *wire.BatchedPost) retryK
 // restKey returns the key of the pause that applies to all failed posts of the room. See targetRest.
 func (p *postReceiver) restKey() retryKey { return retryKey{room: p.id, handler: wire.HandlerPost} }
 
-// prepareRetry reports whether a post that has failed may run again. The post must be the first of its batch, so that another failure
-// cannot keep earlier posts from being confirmed.
+// prepareRetry reports whether a post whose handler has failed may run again, and then takes a checkpoint. The post's pauses must be over,
+// and it must be the first of its batch, so that another failure cannot keep earlier posts from being confirmed. Otherwise prepareRetry
+// notes the failure in the batch's answer.
 func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (mayRun bool) {
 	p.expect(b, post)
 	isDue := p.b.retries.find(p.retryKey(b, post)).isDue() && p.b.retries.find(p.restKey()).isDue()
@@ -233,7 +236,7 @@ func (p *postReceiver) runHandler(post Post) error {
 		return err
 	}
 
-	// The handler has returned an error of its own, which Handlers.Error has yet to see.
+	// Pass an error that the handler has returned to Handlers.Error, which may let the room go on.
 	goesOn := p.failures.report(Failure{Handler: handlerName(wire.HandlerPost), Err: err})
 	if goesOn {
 		return errContinued

@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file makes each load of a room advance its posts, however soon the room releases itself. Otherwise the cluster would wake such
-// a room for the same posts forever.
+// This file sends a room's posts right after its load and again before its release, so that each load advances them, however soon the room
+// releases itself. Otherwise the cluster would wake such a room for the same posts forever.
 
 // start sends the stored posts of a room that has just become active, ahead of any event.
 func (s *postSender) start() {

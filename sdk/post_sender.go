@@ -175,7 +175,7 @@ func (s *postSender) noteChange() {
 	}
 }
 
-// endTries ends the tries that have an answer, or will get none.
+// endTries passes the result of each finished batch of posts to its queue: the node's answer, the loss of its tunnel, or a timeout.
 func (s *postSender) endTries() {
 	s.mu.Lock()
 	results := s.results
@@ -213,8 +213,8 @@ func (s *postSender) remove(gone ...store.Post) {
 	s.outbox.Remove(gone)
 }
 
-// startTries sends a batch to each target that is ready for one. The answer to a new batch could hide an earlier failure, so the removal
-// of a failed post must be committed first.
+// startTries sends a batch of committed posts to each target whose queue is ready, if the backend has a tunnel and a lease. A queue waits
+// until the removal of its last failed post is committed, because the answer to a new batch could hide that failure.
 func (s *postSender) startTries(isCommitted func(change uint64) bool) {
 	s.mu.Lock()
 	att := s.att
@@ -292,7 +292,8 @@ func (s *postSender) isDeleted() bool {
 	return s.deletion.isAsked() || s.life.loader == byWake && s.life.acceptedAt.IsZero()
 }
 
-// schedule sets the timer for the next end of a pause or a try. It also fires for posts that could not be sent for lack of a lease.
+// schedule sets the timer that runs update when the next pause ends or a batch of posts times out. Without a lease, or while an operator
+// waits for an answer, the timer fires within minPostPause.
 func (s *postSender) schedule() {
 	stopTimer(s.timer)
 	if len(s.committed.Posts) == 0 {

@@ -15,7 +15,7 @@ type Post struct {
 	From string
 	// Kind is the sender's [Room.Kind]. Unlike From, it also identifies a created room, which has no name.
 	Kind string
-	// Data belongs to the handler.
+	// Data is the content of the post. The handler may keep or modify it.
 	Data []byte
 }
 
@@ -63,7 +63,7 @@ func (r *Room) CheckPosts(posts ...OutgoingPost) error { return r.postSender.che
 func (r *Room) callPost(post Post) error           { return r.handlers().Post(r, post) }
 func (r *Room) callPostFailed(failure PostFailure) { r.handlers().PostFailed(r, failure) }
 
-// hurryPosts is a stepping.HurryPosts.
+// hurryPosts is the test kit's stepping.HurryPosts. It starts a commit at once in each room that has posts, and counts those rooms.
 func (b *Backend) hurryPosts() (rooms int) {
 	for _, r := range b.allRooms() {
 		hasPosts := r.postSender.hurry()

@@ -20,8 +20,9 @@ type backendRegion struct {
 	source    *tunnel.Attachment // nil once it has ended
 }
 
-// apply decides whether a registration at the node remote adopts that node's region, or states the backend's present one. roundTrip is the
-// distance to that node, or 0 if it is unknown.
+// apply makes a registration at the node remote either adopt that node's region or state the backend's present one. Unless the region is
+// configured, the backend adopts that of its first node, and of a later one that is not clearly farther away. roundTrip is the distance to
+// remote, or 0 if it is unknown.
 func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, roundTrip time.Duration) {
 	switch {
 	case r.configured:

@@ -17,7 +17,7 @@ const (
 	// Each game loop of a rehearsal runs the ticks of rehearsedTime without a pause, but at least one and at most maxRehearsedTicks.
 	rehearsedTime     = time.Second
 	maxRehearsedTicks = 60
-	// rehearsalLease outlasts any rehearsal. A copy needs no lease, because it has no effect.
+	// rehearsalLease is the length of the lease that a room's copy gives itself. It outlasts any rehearsal, and the copy has no effect.
 	rehearsalLease = 24 * time.Hour
 )
 
@@ -83,17 +83,17 @@ func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
 	return x.outcome, x.failed
 }
 
-// dispatch implements dispatcher. It drops the events for alarms, posts and commits.
+// dispatch implements dispatcher. It runs the copy's tasks and calls of Room.Do, and drops the events for alarms, posts and commits.
 func (x *rehearsal) dispatch(e *event, payload []byte) {
 	if e.kind == evTask || e.kind == evDo {
 		x.room.handleEvent(e, payload)
 	}
 }
 
-// isNew implements dispatcher.
+// isNew implements dispatcher. It returns false, because a rehearsal copies a stored room.
 func (x *rehearsal) isNew() bool { return false }
 
-// await runs a step on the room's worker.
+// await runs a step of the rehearsal on the room's worker, and waits for it to end.
 func (x *rehearsal) await(step func()) {
 	done := make(chan struct{})
 	x.room.worker.post(event{kind: evTask, do: func() {

@@ -30,7 +30,8 @@ func playerOf(c clientKey) store.Player {
 	return store.Player(hash[:])
 }
 
-// expect sets the missing players to those of the room's last commit. A room without a commit has none.
+// expect notes the players who were connected at the room's last commit as those whose return Handlers.Rejoined waits for. A room without
+// a commit waits for nobody. If the commit has no such list, the players stay unknown.
 func (j *rejoins) expect(stored store.State) {
 	if !j.enabled || stored.Connected == nil && stored.Content != nil {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file is the backend's side of "Alarms" in the comment of package wire.
+// This file asks the cluster for reminders, and tells it when a room must be loaded again. See "Alarms" in the comment of package wire.
 
 const (
 	// pinTimeout and pinRefusedPause are the times until an unanswered or a refused PinReminder is repeated.
@@ -48,7 +48,7 @@ type reminder struct {
 	reportTimer *time.Timer // nil unless an AlarmReport is waiting
 }
 
-// after runs f with m.mu held, unless the reminder has stopped by then.
+// after starts a timer that runs f with m.mu held. The timer does nothing if the room has been released or evicted by then.
 func (m *reminder) after(d time.Duration, f func()) *time.Timer {
 	return time.AfterFunc(d, func() {
 		m.mu.Lock()
@@ -168,8 +168,9 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// release sends RoomRelease. known means that the stored room certainly has no work before the times in until, so the cluster may leave
-// it unloaded until then. Otherwise a pinned reminder makes the cluster load the room again at once.
+// release stops the reminder's timers and sends RoomRelease. If known is set, the stored room certainly has no work before the times in
+// until, and release first sends those times, so that the cluster may leave the room unloaded until then. Otherwise a pinned reminder makes
+// the cluster load the room again at once.
 func (m *reminder) release(up tunnel.Uplink, known bool, until rest) {
 	rests := known && (m.state != reminderNone || m.woken) && m.att.tun.SupportsAlarms()
 	switch {

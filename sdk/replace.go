@@ -13,8 +13,9 @@ import (
 
 // This file replaces a tunnel that still works, so that its rooms need not move.
 
-// awaitReplacement tries each address once for every GoAway on old, and otherwise looks for a nearer node. The rooms keep running
-// on old in the meantime. It returns the first new tunnel after closing old, or nil if old has ended without a replacement.
+// awaitReplacement runs while the tunnel old works. At each GoAway on old, it tries to register a new tunnel at each address once, and in
+// between it looks for a nearer node. The rooms keep running on old in the meantime. It returns the first new tunnel after closing old, or
+// nil if old has ended without a replacement.
 func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *dialSchedule) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
 	seeker := &seeker{old: old, cfg: c.cfg, nodes: &c.nodes, region: &c.region, returnWait: &c.returnWait}
@@ -82,8 +83,8 @@ func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, r
 	return nil, keepOld
 }
 
-// tryReplacement registers at addr. If probe is set, it first checks that the node is ready. keepOld is true if the registration
-// certainly had no effect.
+// tryReplacement registers a new tunnel at addr in place of old. If probe is set, it first checks that the node is ready. keepOld is true
+// if the registration certainly had no effect, so that old stays in use.
 func (c *connector) tryReplacement(
 	ctx context.Context, old *attachment, addr string, retry *dialSchedule, probe bool,
 ) (next *registered, keepOld bool, err error) {

@@ -120,7 +120,8 @@ func (q *request) roomName() string { return nameOf(q.room.id, string(q.join.Roo
 
 func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag != 0 }
 
-// run calls the handler, unless the backend must answer by itself. The response leaves after the room's next commit.
+// run handles a request on the room's worker. It calls Handlers.Request, or passes a batch of posts to the postReceiver. It answers with an
+// error instead if the request is invalid, or if the room cannot take it. The handler's response leaves after the room's next commit.
 func (q *request) run() {
 	r := q.room
 	if q.inquiry != nil { // the postSender answers it

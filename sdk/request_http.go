@@ -14,14 +14,16 @@ import (
 
 type requestHeadKey struct{}
 
-// RequestFlags returns what the client's node knows about a request that came from this package.
+// RequestFlags returns the flags that the client's node has set on a request, such as [wire.RequestAnonymous]. They are zero for a request
+// that did not come from this package.
 func RequestFlags(req *http.Request) wire.RequestFlags { return headOf(req).Flags }
 
 // RequestTarget is like the RequestURI of a request that came from this package, but its path is empty if the client's URL ends
 // with the room's name. Only a proxy needs that difference.
 func RequestTarget(req *http.Request) string { return string(headOf(req).Target) }
 
-// RequestRoomRules is like [Session.RoomRules], for the request of Handlers.Request.
+// RequestRoomRules returns the [wire.JoinBody.RoomRules] of the request of Handlers.Request, or nil for any other request. See
+// [Session.RoomRules].
 func RequestRoomRules(req *http.Request) []byte {
 	q, ok := req.Context().Value(requestKey{}).(*request)
 	if !ok {
@@ -37,7 +39,7 @@ func headOf(req *http.Request) *wire.RequestHead {
 	return new(wire.RequestHead)
 }
 
-// newHTTPRequest converts a head as a server of net/http would. The request has no body.
+// newHTTPRequest builds an http.Request without a body from a wire.RequestHead, as a server of net/http would.
 func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *http.Request {
 	req := http.Request{
 		Method: string(head.Method), RequestURI: string(head.Target), Body: http.NoBody,

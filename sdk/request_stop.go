@@ -22,7 +22,8 @@ const (
 // FinishRequests begins the backend's stop, and waits up to BackendConfig.FinishWithin for its HTTP requests. The backend becomes
 // Degraded. Its rooms keep running, and those without a slow request may move. Afterwards, new requests wait for the next backend.
 //
-// [Backend.Run] calls it when its context ends. It has no effect after [Backend.StopMessages], so a caller of that calls it first.
+// [Backend.Run] calls FinishRequests when its context ends. If you call [Backend.StopMessages], call FinishRequests first, because it has
+// no effect afterwards.
 func (b *Backend) FinishRequests() {
 	att := b.attached.Load()
 	if att == nil || !att.hadRequests.Load() || b.messagesStopped.Load() {
@@ -34,7 +35,8 @@ func (b *Backend) FinishRequests() {
 	att.tun.PrepareStop(ctx)
 }
 
-// lastWait returns how long requests may still take in the last phase of a stop, during which the sessions wait.
+// lastWait returns how long requests may still take in the last phase of a stop, during which the sessions wait. That is what remains of
+// BackendConfig.FinishWithin, but at most finishTimeout.
 func (att *attachment) lastWait() time.Duration {
 	if end := att.stopAt.Load(); end != nil {
 		return min(finishTimeout, time.Until(*end))
@@ -95,7 +97,8 @@ func (rs *roomRequests) delaysClients(sessions *roomSessions) bool {
 	return rs.waiting > 0 || len(sessions.open) > 0
 }
 
-// finishRequests interrupts all requests of the rooms, within the timeout. It modifies the slice.
+// finishRequests waits until the requests of the rooms have finished, and interrupts at once those that need no time. After the timeout,
+// it interrupts the rest. It modifies the slice.
 func finishRequests(rooms []*roomRequests, timeout time.Duration, cut bool) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(finishPoll) {
 		late := time.Now().After(deadline)
@@ -106,8 +109,8 @@ func finishRequests(rooms []*roomRequests, timeout time.Duration, cut bool) {
 	}
 }
 
-// finishRequests prepares a tunnel that refuses requests for its end. It then waits for one round trip, so that the
-// requests on their way are refused too, and the node knows that it can repeat them.
+// finishRequests gives the open requests of all rooms up to timeout to finish, on a tunnel that refuses new ones and is about to end. It
+// then waits for one round trip, so that the requests on their way are refused too, and the node knows that it can repeat them.
 func (att *attachment) finishRequests(timeout time.Duration, cut bool) {
 	if !att.hadRequests.Load() {
 		return

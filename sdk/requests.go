@@ -46,7 +46,8 @@ func (rs *roomRequests) hasCaller() bool {
 	return false
 }
 
-// register adds a new request to its room, and answers or refuses it at once if it can.
+// register adds a new request to its room's open ones. It drops the request if the room is gone, and refuses it if the tunnel takes no
+// more. It answers a wake at once if the room is active, and passes an operator's inquiry to the postSender.
 func (q *request) register() {
 	r := q.room
 	r.mu.Lock()
@@ -96,8 +97,9 @@ func (q *request) failIfUnanswered() {
 	}
 }
 
-// receiveBody takes a message of the request's body. A whole body keeps its flow control credit while it waits, which limits the bytes
-// queued in a room that hangs. An upload returns the credit at once, because it has a window of its own and must not delay its room.
+// receiveBody takes a message of a request's body, and queues the request for the room's worker at the first one. A whole body keeps its
+// flow control credit while it waits, which limits the bytes queued in a room that hangs. An upload returns the credit at once, because it
+// has a window of its own and must not delay its room.
 func (q *request) receiveBody(message []byte) {
 	if q.upload != nil {
 		q.up.Consumed(len(message))
@@ -146,8 +148,8 @@ func (rs *roomRequests) startWaiting(q *request, body []byte) bool {
 
 const busyHeaders = "Content-Type: text/plain; charset=utf-8\r\nRetry-After: 1\r\n"
 
-// refuseAsBusy asks the client to try later. An event stream is closed without a response, because an EventSource gives up after an error
-// status, but reconnects when the node has dropped its connection. The caller holds room.mu.
+// refuseAsBusy answers a request with 503 and Retry-After. It closes an event stream without a response instead, because an EventSource
+// gives up after an error status, but reconnects when the node has dropped its connection. The caller holds room.mu.
 func (q *request) refuseAsBusy() {
 	if string(q.head.Method) == http.MethodGet && string(q.head.Headers.Get("Accept")) == "text/event-stream" {
 		q.endLocked(wire.CodeTryLater)
@@ -194,7 +196,8 @@ func (rs *roomRequests) stopWaiting(q *request) {
 	}
 }
 
-// remove forgets a request that ends. The caller holds rs.mu.
+// remove takes a request that ends out of the room's open ones. After the last one, it may have the worker check whether the room is unused
+// and can be released. The caller holds rs.mu.
 func (rs *roomRequests) remove(x *exchange) {
 	q := rs.open[x]
 	if x.state == exchangeWaiting {

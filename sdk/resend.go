@@ -75,8 +75,8 @@ func (s *Session) resendFrom(channel uint32, seq uint64) {
 	}
 }
 
-// awaitResume keeps a session without a channel for RejoinWait. The expiry event carries s.binds in its seq field, so a
-// session that has resumed since then stays. The caller holds s.room.mu.
+// awaitResume detaches a session from its channels, and starts a timer that removes it after RejoinWait. The timer's event carries s.binds
+// in its seq field, so a session that has resumed since then stays. The caller holds s.room.mu.
 func (s *Session) awaitResume() {
 	s.att = nil
 	s.channels = nil
@@ -92,7 +92,8 @@ type pendingClose struct {
 	reason  string
 }
 
-// closeOnResume closes the session's client if it returns within RejoinWait. The caller holds s.room.mu.
+// closeOnResume keeps a closed session's last messages and close code for RejoinWait, so that its client still gets them if it returns.
+// The caller holds s.room.mu.
 func (s *Session) closeOnResume(code wire.Code, reason string) {
 	r := s.room
 	if r.sessions.pendingCloses == nil {
@@ -107,8 +108,8 @@ func (s *Session) closeOnResume(code wire.Code, reason string) {
 	})
 }
 
-// confirmClose drops the session's pending close, unless code shows that the client lost its connection first. The caller
-// holds s.room.mu.
+// confirmClose drops the session's pendingClose when a close with the given code is confirmed. It keeps it for the client's return if the
+// code shows that the client lost its connection first. The caller holds s.room.mu.
 func (s *Session) confirmClose(code wire.Code) {
 	pending := s.room.sessions.pendingCloses[s.client]
 	if pending == nil || pending.session != s {

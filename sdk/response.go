@@ -166,7 +166,8 @@ func (w *responseWriter) fail(status int, text string) {
 	w.complete()
 }
 
-// complete adds the headers that depend on the whole body.
+// complete ends the handler's writing. It collects the trailers and, if the head has not left yet, adds the headers that depend on the
+// whole body: Content-Length and Content-Type. Invalid headers or trailers turn the response into an error.
 func (w *responseWriter) complete() {
 	if w.completed {
 		return
@@ -191,8 +192,8 @@ func (w *responseWriter) complete() {
 	w.completeHead()
 }
 
-// statusIfInvalid returns the status that replaces a response which cannot be sent. A proxy answers 502, because the invalid response has
-// come from its server.
+// statusIfInvalid returns the status that replaces a response which cannot be sent. That is 500, or 502 if the backend is a proxy, because
+// the invalid response has then come from its server.
 func (w *responseWriter) statusIfInvalid() int {
 	if w.out.att.b.cfg.Proxy {
 		return http.StatusBadGateway
@@ -200,7 +201,7 @@ func (w *responseWriter) statusIfInvalid() int {
 	return http.StatusInternalServerError
 }
 
-// completeHead sniffs the content type, and replaces a response whose head cannot be sent.
+// completeHead adds a missing Content-Type by sniffing the body. It replaces the response with an error if its head is invalid or too big.
 func (w *responseWriter) completeHead() {
 	if w.sniffs && len(w.body) > 0 {
 		w.lines.add("Content-Type", http.DetectContentType(w.body))
@@ -215,7 +216,7 @@ func (w *responseWriter) completeHead() {
 const (
 	// responseHeadSize is the size of an encoded wire.ResponseHead without headers.
 	responseHeadSize = 5
-	// minResponseHead has space for the head of any error of this package.
+	// minResponseHead is the size that a response's head may always have, so that the head of any error of this package fits.
 	minResponseHead = 256
 )
 

@@ -23,7 +23,8 @@ type responseExtras struct {
 
 func (e *responseExtras) isEmpty() bool { return len(e.interim) == 0 && len(e.trailers) == 0 }
 
-// addInterim queues an interim response. It drops one that cannot be sent, since it is only a hint. Status 100 is the node's job.
+// addInterim queues an interim (1xx) response. It drops one that is invalid, too large or too many, since it is only a hint. Status 100 is
+// the node's job.
 func (e *responseExtras) addInterim(status int, header http.Header) {
 	var lines headerLines
 	_ = header.WriteSubset(&lines, httpconv.FramingHeaders) // headerLines cannot fail
@@ -52,7 +53,8 @@ func (e *responseExtras) announce(header http.Header, lines *headerLines) {
 	}
 }
 
-// reserveTrailers reports whether the head that leaves now needs wire.ResponseTrailers. If not, later trailers are dropped.
+// reserveTrailers reports whether a response's head needs the flag wire.ResponseTrailers: its body has an unknown length, or it has or
+// announces trailers, and the request allows them. If not, later trailers are dropped.
 func (e *responseExtras) reserveTrailers(hasUnknownLength bool) bool {
 	if !hasUnknownLength && len(e.announced) == 0 && len(e.trailers) == 0 {
 		e.limit = 0
@@ -77,7 +79,7 @@ func (e *responseExtras) collectTrailers(header http.Header) bool {
 	return len(e.trailers) <= e.limit && wire.Headers(e.trailers).Valid()
 }
 
-// sendTrailers completes a response whose body has been sent.
+// sendTrailers ends a response whose body has been sent, with an empty message and then the trailers.
 func (e *responseExtras) sendTrailers(out *exchange) error {
 	defer out.att.flushOutput(true)
 	if err := out.send(nil, false); err != nil {

@@ -14,7 +14,7 @@ import (
 // made, and for the other two from their first failure. sdk/js/backend/room/retries.js is its twin.
 
 const (
-	// The pause doubles between these limits.
+	// The pause before a failed handler runs again doubles between these limits.
 	firstRetryPause, maxRetryPause = 2 * time.Second, 5 * time.Minute
 	// retryTime is how long a failing handler is tried.
 	retryTime = 24 * time.Hour
@@ -30,7 +30,7 @@ type retryKey struct {
 	post    wire.PostNumber // of a post that has arrived
 }
 
-// retry describes the failures of some work in this process. It is zero if there were none.
+// retry says since when a handler has failed in this process for one alarm or post, and when it may run again. It is zero without failures.
 type retry struct {
 	pause time.Duration // the length of the pause after the last failure
 	since time.Time     // the time of the first failure
@@ -40,7 +40,8 @@ type retry struct {
 func (r retry) hasFailed() bool { return r.pause > 0 }
 func (r retry) isDue() bool     { return !time.Now().Before(r.due) }
 
-// retries records a backend's failed work. It is safe for concurrent use, and takes no other lock.
+// retries remembers, for each alarm or post whose handler has failed on this backend, when the handler may run again. It is safe for
+// concurrent use, and takes no other lock.
 type retries struct {
 	mu      sync.Mutex
 	byKey   map[retryKey]retry // nil until the first failure

@@ -74,8 +74,8 @@ func (env *roomEnv) lastTunnel() *attachment {
 	return env.uplinkAtt
 }
 
-// sendToAll sends one Broadcast frame. The frame can exclude one channel, so the session's other channels leave the room's
-// broadcasts for that frame. The caller holds env.mu.
+// sendToAll sends a message to all of the room's sessions but except, in one Broadcast frame. The frame can exclude only one channel, so
+// that session's other channels are muted around it. The caller holds env.mu.
 func (env *roomEnv) sendToAll(except *Session, data []byte, unreliable bool) {
 	var newest uint32
 	var older []uint32

@@ -14,7 +14,8 @@ import (
 
 // This file says what a room does for each event, and calls the handlers that concern no session. It all runs on the room's worker.
 
-// dispatch handles an event. While the room searches for a change that cannot be saved, the event runs between two checkpoints.
+// dispatch passes an event to handleEvent. While the room searches for the change that makes Handlers.Save fail, it runs the event between
+// two checkpoints.
 func (r *Room) dispatch(e *event, payload []byte) {
 	if r.unsavable != nil && r.unsavable.watches(e) {
 		r.unsavable.watch(e, func() { r.handleEvent(e, payload) })
@@ -110,7 +111,8 @@ func (r *Room) stepTick(t *ticker, f func(elapsed time.Duration)) {
 	}
 }
 
-// tick runs the function of a call of Every.
+// tick runs the function of a call of Room.Every with the elapsed time, and sets the timer for the next tick. It does nothing once the loop
+// is stopped or the room is leaving.
 func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
 	active := r.worker.beginTask()
 	if !active || t.ctx.Err() != nil {
@@ -132,8 +134,8 @@ func (r *Room) handleRejoined() {
 	}
 }
 
-// callTimer runs a function that the SDK's own timers call. After a panic, it delays the release until the room has reached minRoomAge,
-// because the failure would repeat in the reloaded room without any client's doing.
+// callTimer runs a handler that the SDK's own timers start, such as a tick. After a panic, it releases the room, but only once the room has
+// reached minRoomAge, because the failure would repeat in the reloaded room without any client's doing.
 func (r *Room) callTimer(handler wire.Handler, f func()) {
 	err := r.failures.call(handler, nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
@@ -146,7 +148,8 @@ func (r *Room) callTimer(handler wire.Handler, f func()) {
 // callError runs Handlers.Error, which must be set.
 func (r *Room) callError(f Failure) Recovery { return r.handlers().Error(r, f) }
 
-// callSave runs Handlers.Save, and records a failure of a stored room. A room without a store is not given up, even after a panic.
+// callSave runs Handlers.Save, and returns the room's content. With a store, it also checks the content and records a failure, and reports
+// a panic to the node. Without a store it only returns the error, and the room goes on even after a panic.
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
 	err = r.failures.callWithoutRecovery(wire.HandlerSave, func() (err error) {

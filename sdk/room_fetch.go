@@ -44,7 +44,8 @@ func (r *Room) Fetch(target string, req *http.Request) (*http.Response, error) {
 // fetcher sends a room's requests to other rooms. The tunnel tracks the open requests. A fetcher is safe for concurrent use.
 type fetcher struct{ *roomEnv }
 
-// fetch implements Room.Fetch. After an interruption, it excuses a failure of the running handler.
+// fetch implements Room.Fetch: it sends a request to another room, and waits for the response. If the backend's stop or the loss of its
+// tunnel or lease fails the request, it notes that, so that a failure of the running handler does not count.
 func (f fetcher) fetch(target string, req *http.Request) (*http.Response, error) {
 	resp, err := f.roundTrip(target, req)
 	if err != nil && f.isInterruption(err) {

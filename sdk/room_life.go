@@ -8,7 +8,7 @@ import (
 // This file has the steps of a room's life after room_start.go, in their order: the loss of its tunnel, its expiry, move or release, and
 // its end.
 
-// resume moves the room to a new tunnel.
+// resume moves the room to a new tunnel, repeats its reminder there, and schedules the sending of its posts.
 func (r *Room) resume(att *attachment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -145,7 +145,7 @@ func (r *Room) releaseAfterPanic(handler wire.Handler) {
 	r.releaseOrEvict()
 }
 
-// releaseOrEvict gives up the room, even while the tunnel is down.
+// releaseOrEvict releases the room. If it cannot, as while the tunnel is down, it evicts the room from this backend without the node.
 func (r *Room) releaseOrEvict() {
 	if err := r.Release(); err != nil && !r.inPhase(phaseSaving) {
 		r.b.removeRoom(r)
@@ -153,15 +153,16 @@ func (r *Room) releaseOrEvict() {
 	}
 }
 
-// beginRelease starts a stall, which lasts until the room is gone, because a leaving room no longer serves its sessions. A room without
-// sessions keeps nobody waiting, and needs no stall.
+// beginRelease records a stall for a room that begins to leave: until it is gone, it stands still and no longer serves its sessions.
+// A room without sessions keeps nobody waiting, and records none.
 func (r *Room) beginRelease() {
 	if r.hasSessions() {
 		r.beginStall(&stallRelease)
 	}
 }
 
-// handleRelease notifies the node after the last commit and response, because the node repeats every request that is still open.
+// handleRelease winds up a released room: it finishes its posts, makes its last commit, lets its open responses end, and then sends the
+// release to the node. That comes last, because the node repeats every request that is still open.
 func (r *Room) handleRelease(att *attachment) {
 	r.beginRelease()
 	if !r.life.moving {

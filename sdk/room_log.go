@@ -13,7 +13,7 @@ import (
 // logger returns the backend's log with the room's ID in the attribute "room", and its name, if it has one, in "roomName".
 func (env *roomEnv) logger() *slog.Logger { return env.b.cfg.Log.With(env.logArgs()...) }
 
-// logArgs returns the attributes that logger adds, followed by more. It is for a rate-limited log.
+// logArgs returns the log attributes with the room's ID and name, followed by more. It is for a rate-limited log.
 func (env *roomEnv) logArgs(more ...any) []any {
 	return roomnames.LogArgs(env.id, env.name.get(), more...)
 }
@@ -27,7 +27,7 @@ func (env *roomEnv) label() string {
 	return fmt.Sprintf("%q (%v)", name, env.id)
 }
 
-// logArgs is like roomEnv.logArgs, for a room that the backend may not have.
+// logArgs returns the log attributes with a room's ID, and with its name if the backend has that room, followed by more.
 func (b *Backend) logArgs(id wire.RoomID, epoch wire.Epoch, more ...any) []any {
 	if r := b.findRoom(id, epoch); r != nil {
 		return r.logArgs(more...)

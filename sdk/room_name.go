@@ -65,9 +65,10 @@ func (n *roomName) settle(name string) {
 	n.settled = true
 }
 
-// takeName gives a nameless room the name that a caller has used, if possible. It runs on the room's worker before each caller's handler,
-// and returns false if the caller must be refused with errUnclaimed. The room may have begun to leave meanwhile, and the caller then
-// waits for the room's next load.
+// takeName gives a nameless room the name that a caller has used, if that name selects the room's kind. If it selects another kind, a room
+// of which the store has nothing is released to load again under the name, and the caller waits for that load. For a stored room, takeName
+// returns false, and the caller must be refused with errUnclaimed. It runs on the room's worker before each caller's handler. If the room
+// has begun to leave meanwhile, the caller waits for the room's next load.
 func (r *Room) takeName(name string) (mayEnter bool) {
 	if name == "" || r.name.get() != "" || !r.inPhase(phaseActive) {
 		return true

@@ -12,8 +12,8 @@ import (
 
 // This file has the steps of a room's start in their order. room_life.go continues with the rest of its life.
 
-// loadFor records which kind of caller loads the room, and starts the expiry if o is a request or anonymous. It runs on the tunnel's
-// reader before the load.
+// loadFor records whether a wake, a post or a request loads the room. For those and for an anonymous client, it starts the idle timer that
+// releases the room. An anonymous caller also marks the room as unwanted. It runs on the tunnel's reader before the load.
 func (r *Room) loadFor(o *tunnel.Session) {
 	var join wire.JoinBody
 	var head wire.RequestHead
@@ -96,7 +96,8 @@ func (r *Room) initialize(e *event, data []byte) {
 	}
 }
 
-// refuse ends a room whose start has returned an error. Only a CloseError refuses its posts too.
+// refuse tells the node that a room has failed to start, and evicts the room. The room's waiting posts are refused too only if the error is
+// a CloseError. After any other error, their senders try again.
 func (r *Room) refuse(att *attachment, err error) {
 	code, reason := closeStatus(err, wire.CodeRoomNotFound, "")
 	refusal, isDecision := errors.AsType[*CloseError](err)
@@ -131,7 +132,8 @@ func (r *Room) releaseUnloaded(att *attachment) {
 	r.withUplink(att, func(up tunnel.Uplink) { r.alarm.reminder.release(up, rests, until) })
 }
 
-// accept makes the room active after a successful start, unless its tunnel has closed or it was evicted meanwhile.
+// accept makes a room active after a successful start, tells the node, and starts the room's posts, its alarm and its wait for returning
+// players. If the tunnel has closed or the room was evicted meanwhile, it only calls Handlers.Gone.
 func (r *Room) accept(att *attachment, loaded bool) {
 	accepted := false
 	r.withUplink(att, func(up tunnel.Uplink) {
@@ -169,7 +171,8 @@ func closeStatus(err error, code wire.Code, reason string) (wire.Code, string) {
 	return code, reason
 }
 
-// start runs Load or NewRoom, after the room's earlier backends are fenced and before its first commit.
+// start opens the room in the store, which fences its earlier backends, selects its kind, and runs Load or NewRoom. A room that the store
+// lacks then makes its first commit.
 func (r *Room) start(loading bool, user string, data []byte) error {
 	state, err := r.restore(loading)
 	if err != nil {
@@ -250,7 +253,8 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 	return nil
 }
 
-// restore opens the room in the store, if the backend has one.
+// restore opens the room in the store, and takes over its stored name, alarm, posts and list of senders. Without a store it returns an
+// empty state, or an error if a wake loads the room.
 func (r *Room) restore(loading bool) (state store.State, err error) {
 	if r.stored == nil && r.life.loader == byWake { // the reminder must stay for a backend that has the store
 		r.logger().Error("cannot load a room for its alarm; set BackendConfig.Store")

@@ -20,14 +20,14 @@ const (
 		"to keep this app, pass exactly those bytes and set ExactSecret, also where you issue tokens"
 )
 
-// warnSecretWasCleaned warns once per process, because a server issues many tokens.
+// warnSecretWasCleaned logs that white space or the like in a secret is ignored. It does so once, because a server issues many tokens.
 var warnSecretWasCleaned = sync.OnceFunc(func() { slog.Warn(secretWasCleaned) })
 
 // attachedReadings maps a configured secret to the reading with which a backend of this process last attached. IssueToken contacts no node,
 // so it uses this map to sign for that backend's app.
 var attachedReadings sync.Map
 
-// cleanText returns the text of a file as the command line reads it. It returns undecodable text unchanged.
+// cleanText decodes and trims a secret's text as the command line does for a file. It returns undecodable text unchanged.
 func cleanText(text string) string {
 	clean, err := usertext.Clean([]byte(text))
 	if err != nil {
@@ -40,7 +40,8 @@ func cleanText(text string) string {
 // comes first. The other readings can belong to an app that exists already. sdk/js/backend/secret.js has the same rules.
 type secretReadings []Secret
 
-// readSecret returns the readings of a configured secret. A blank text has none.
+// readSecret returns the readings of a configured secret, such as its text with and without white space, the likeliest first. If exact is
+// set, a text that is not empty is its own only reading. Otherwise a blank text has none.
 func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	raw := string(secret)
 	clean := cleanText(raw)
@@ -64,7 +65,8 @@ func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	return readings
 }
 
-// secretSearch finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use.
+// secretSearch tries the readings of a backend's secret in successive registrations, until a node accepts one. The likeliest comes last,
+// so that an app that exists under an unlikely reading stays in use.
 type secretSearch struct {
 	text Secret         // as configured
 	left secretReadings // the likeliest reading is the last one, and the only one that may create an app
@@ -90,7 +92,8 @@ func (s *secretSearch) advance(err error) bool {
 	return true
 }
 
-// settle keeps the reading that a node has accepted, because the backend's rooms belong to its app.
+// settle ends the search with the reading of the secret that a node has accepted, because the backend's rooms belong to its app. If that
+// reading is an unlikely one or differs from the configured text, settle logs a warning and records it for IssueToken.
 func (s *secretSearch) settle(log *slog.Logger) {
 	if s.done {
 		return

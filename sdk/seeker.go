@@ -23,7 +23,7 @@ const (
 	// probeDelay is the pause between a handshake and its probe. An immediate probe would wait for the node's work, or for a proxy's
 	// delayed ACK.
 	probeDelay = 100 * time.Millisecond
-	// pauseTimeout exceeds the time within which a node answers a request for a pause.
+	// pauseTimeout is how long the backend waits for its node to pause requests before a move. The node answers sooner than that.
 	pauseTimeout = 7 * time.Second
 	// postponedLogInterval is the time between two warnings that requests keep the backend at a far node.
 	postponedLogInterval = 10 * time.Minute
@@ -117,7 +117,7 @@ func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	}
 
 	for _, configured := range s.cfg.Addrs {
-		// The current address may be a load balancer's, and lead to a nearer node by now.
+		// Add each configured address. Skip the current one only if it is a known node's, since a load balancer may lead nearer by now.
 		if addr := (nodeAddr{origin: configured}); addr != s.old.addr || !slices.Contains(learned, s.old.remote) {
 			addrs = append(addrs, addr)
 		}
@@ -130,7 +130,8 @@ func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	return addrs, own
 }
 
-// find returns a connection to a node that beats limit and has been ready for long enough, once no request is open.
+// find probes the addresses, and chooses a node whose round trip beats limit and that has been ready for long enough. It pauses the
+// tunnel's requests, and returns a connection to that node. ok is false if there is no such node, or if requests stay open.
 func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration) (node probed, ok bool) {
 	ctx, stop := s.untilDisturbed(ctx)
 	defer stop()
@@ -241,7 +242,8 @@ func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 	return false
 }
 
-// moveFailed starts the search anew, and returns for how long a node must be ready from now on.
+// moveFailed discards the probes so far after a failed move to a nearer node, and records the setback. It returns how long a node must be
+// ready before the next move.
 func (s *seeker) moveFailed() (wait time.Duration) {
 	s.returnWait.SetBack()
 	s.survey = homing.Survey[nodeAddr]{}

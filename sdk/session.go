@@ -238,7 +238,7 @@ func (s *Session) delayClose() {
 	s.delayed.delays = true
 }
 
-// take records a close if closes are being delayed, and reports whether the close must wait.
+// take saves a close's code and reason for later while Handlers.Error runs for the session. It reports whether a close is waiting.
 func (d *delayedClose) take(code wire.Code, reason string) (waits bool) {
 	if d.delays && d.close == nil {
 		d.close = &CloseError{Code: code, Reason: reason}
@@ -246,7 +246,8 @@ func (d *delayedClose) take(code wire.Code, reason string) (waits bool) {
 	return d.close != nil
 }
 
-// closeAfterAck carries out a delayed close, if there is one. It runs on the room's worker after the failed message.
+// closeAfterAck carries out a Session.Close that Handlers.Error has called, once the failed message is acknowledged and committed. It runs
+// on the room's worker after that message.
 func (s *Session) closeAfterAck() {
 	r := s.room
 	r.mu.Lock()
