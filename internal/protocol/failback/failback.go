@@ -29,14 +29,14 @@ func (w *Wait) Length() time.Duration { return backoff.Doubled(w.First, w.setbac
 // SetBack doubles the wait, because a return has failed.
 func (w *Wait) SetBack() { w.setbacks++ }
 
-// Returned records a successful return, which is in effect until Lost is called.
+// Returned records the time of a successful return to the preferred place. The return is in effect until Lost is called.
 func (w *Wait) Returned(now time.Time) { w.returnedAt = now }
 
-// HasReturned reports whether a return is in effect.
+// HasReturned reports whether a return to the preferred place is in effect: Returned was called, and Lost was not called since.
 func (w *Wait) HasReturned() bool { return !w.returnedAt.IsZero() }
 
-// Lost ends the return that is in effect, if there is one. A return that was shorter than lasting is a setback.
-// Any other return resets the wait to First.
+// Lost records that the preferred place was lost again after a return. If the return has held for less than the duration lasting, the
+// wait before the next return doubles, and otherwise it is reset to First. Without a return in effect, Lost does nothing.
 func (w *Wait) Lost(now time.Time, lasting time.Duration) {
 	if !w.HasReturned() {
 		return
@@ -53,7 +53,8 @@ func (w *Wait) Lost(now time.Time, lasting time.Duration) {
 // HealthySince maps each healthy place to the time since which it has been healthy without a break. A nil map has no healthy place.
 type HealthySince[Place comparable] map[Place]time.Time
 
-// Observe takes all places that are healthy now, and forgets the others.
+// Observe records which places are healthy now. A place that was healthy before keeps its start time, a new one gets the current time,
+// and all other places are forgotten.
 func (h *HealthySince[Place]) Observe(healthy []Place, now time.Time) {
 	before := *h
 	*h = make(HealthySince[Place], len(healthy))

@@ -17,7 +17,8 @@ const (
 	// minRoundTrip is the shortest round trip at which a window grows. A nearer receiver is slow only because of busy queues, which other
 	// rooms share, and which a larger window would lengthen.
 	minRoundTrip = 30 * time.Millisecond
-	// maxRoundTrip keeps a slow receiver, whose acknowledgements are all late, from passing for a distant one.
+	// maxRoundTrip caps the round trip from which a window's size is computed. A slow receiver, whose acknowledgements are all late, would
+	// otherwise pass for a distant one.
 	maxRoundTrip = 400 * time.Millisecond
 )
 
@@ -25,7 +26,7 @@ var borrowed atomic.Int64
 
 // Window counts the unacknowledged messages of one body, which are numbered from 1. It is not safe for concurrent use.
 type Window struct {
-	// Initial is the cost at which a new window is full.
+	// Initial is the total cost of unacknowledged messages, in bytes, at which the sender must wait while the window has not grown.
 	Initial int
 	// Grows lets the window grow up to wire.MaxWindow.
 	Grows bool
@@ -54,13 +55,13 @@ func (w *Window) IsFull() bool {
 // HasGrown reports whether the window exceeds its initial size.
 func (w *Window) HasGrown() bool { return w.size > w.Initial }
 
-// Sent records the next message.
+// Sent counts the next message and its cost as unacknowledged, and notes the time for measuring the round trip.
 func (w *Window) Sent(cost int) {
 	w.unacked = append(w.unacked, message{cost, time.Now()})
 	w.setUsed(w.used + cost)
 }
 
-// Acked records that the receiver has taken the messages up to seq.
+// Acked frees the window's space for the messages up to seq, which the receiver has acknowledged, and resizes a window that may grow.
 func (w *Window) Acked(seq uint64) {
 	if seq <= w.lastAcked || len(w.unacked) == 0 {
 		return
@@ -80,14 +81,14 @@ func (w *Window) Acked(seq uint64) {
 	w.lastAcked += n
 }
 
-// Close returns what the window has borrowed, so that other windows can use it.
+// Close forgets the unacknowledged messages, and returns the window's share of the process's maxBorrowed bytes for other windows to use.
 func (w *Window) Close() {
 	w.unacked = nil
 	w.setUsed(0)
 }
 
-// resize sets the size from what was acknowledged in the last round trip. An average over a longer time would lag behind TCP's slow
-// start.
+// resize sets the window's size to twice the bytes acknowledged in the last round trip, plus Headroom. A near receiver's window keeps its
+// initial size. An average over a longer time would lag behind TCP's slow start.
 func (w *Window) resize(cost int, sentAt time.Time) {
 	now := time.Now()
 	elapsed := max(now.Sub(sentAt), 1)
@@ -109,7 +110,8 @@ func (w *Window) resize(cost int, sentAt time.Time) {
 }
 
 func (w *Window) setUsed(used int) {
-	// Even a window that has not grown is exceeded by its last message, so that excess does not count as borrowed.
+	// Count against the process's shared limit only the bytes beyond the initial size plus one message, because even a window that has not
+	// grown is exceeded by its last message.
 	free := w.Initial + wire.MaxFragment + wire.RequestMessageCost
 	if change := max(used, free) - max(w.used, free); change != 0 {
 		borrowed.Add(int64(change))

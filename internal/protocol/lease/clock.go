@@ -43,7 +43,8 @@ func (c *clock) suspendedAt(now time.Time) time.Duration {
 	return c.suspendedFor(time.Duration(now.UnixNano()-c.start.UnixNano()) - now.Sub(c.start))
 }
 
-// suspendedFor returns the time suspended, given how far the wall clock is ahead of the monotonic clock.
+// suspendedFor returns how long the machine has been suspended since the process started. It measures that anew only if the wall clock's
+// lead over the monotonic clock has jumped since the last measurement, and otherwise returns the last result.
 func (c *clock) suspendedFor(wallLead time.Duration) time.Duration {
 	last := c.last.Load()
 	if (wallLead - last.wallLead).Abs() < jumpThreshold {

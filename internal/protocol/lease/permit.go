@@ -12,7 +12,8 @@ type Permit struct {
 	Waived func() bool
 }
 
-// Exempt reports whether the permit outlasts the node's lease.
+// Exempt reports whether the node may pass the app's frames even without a lease: the app has waived that protection, and the node's
+// lease was not ended with [Deadline.End].
 func (p Permit) Exempt() bool {
 	return p.Waived != nil && p.Node != nil && p.Node.until.Load() != nil && p.Waived()
 }

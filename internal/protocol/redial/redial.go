@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These limit the delay between two rounds.
+// These limit the delay between two rounds of dialing, in each of which every node's address is tried once.
 const (
 	MinDelay = 100 * time.Millisecond
 	MaxDelay = 5 * time.Second
@@ -68,7 +68,7 @@ func (s *Schedule) Prefer(addr string, others []string) {
 	s.index = 0
 }
 
-// Reset starts a new round with a short delay.
+// Reset forgets the failed attempts to dial, so that a new round over the addresses begins and the delay between rounds is short again.
 func (s *Schedule) Reset() {
 	s.attempts = 0
 	s.delay = MinDelay / 2

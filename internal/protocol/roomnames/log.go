@@ -10,7 +10,8 @@ import (
 // logKey is the attribute that has a room's name. The attribute "room" always has the ID.
 const logKey = "roomName"
 
-// LogArgs returns the attributes that identify a room in a log, followed by more. The name may be empty, or only the ID.
+// LogArgs returns the log attributes with a room's ID and name, followed by the attributes in more. It omits a name that is empty or
+// equals the ID.
 func LogArgs(id wire.RoomID, name string, more ...any) []any {
 	args := []any{"room", id.String()}
 	if name != "" && name != id.String() {

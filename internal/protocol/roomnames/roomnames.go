@@ -31,7 +31,7 @@ type key struct {
 	id  wire.RoomID
 }
 
-// Hold keeps a room's name until Release.
+// Hold records the name of a room that is in use. The directory does not evict that name before Release.
 func (d *Directory) Hold(app wire.AppID, id wire.RoomID, name string) {
 	if d == nil {
 		return
@@ -45,7 +45,7 @@ func (d *Directory) Hold(app wire.AppID, id wire.RoomID, name string) {
 	d.held[key{app.Hash(), id}] = name
 }
 
-// Release undoes Hold. The room's name stays known until the names of later rooms displace it.
+// Release records that a room is no longer in use. The room's name stays known until the names of later rooms displace it.
 func (d *Directory) Release(app wire.AppID, id wire.RoomID) {
 	if d == nil {
 		return
@@ -67,7 +67,7 @@ func (d *Directory) Release(app wire.AppID, id wire.RoomID) {
 	d.released[k] = name
 }
 
-// Name returns "" if the room's name is unknown.
+// Name returns the name of an app's room, or "" if the directory does not know it.
 func (d *Directory) Name(app wire.AppID, id wire.RoomID) string {
 	if d == nil {
 		return ""
@@ -79,7 +79,7 @@ func (d *Directory) Name(app wire.AppID, id wire.RoomID) string {
 	return cmp.Or(d.held[k], d.released[k], d.older[k])
 }
 
-// NameByText is like Name, for IDs as the admin API and the log have them.
+// NameByText returns a room's name, given the IDs of the app and the room as text. It returns "" for an invalid ID or an unknown name.
 func (d *Directory) NameByText(app, id string) string {
 	appID, appErr := wire.ParseAppID(app)
 	roomID, roomErr := wire.ParseRoomID(id)

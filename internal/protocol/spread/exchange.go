@@ -72,7 +72,8 @@ func (e *exchange) run(t *task, work func() error) {
 	}
 }
 
-// next reports whether the task must run again after a run that has returned err.
+// next records the result of one run of a push or pull task, and reports whether the task must run again. It must if the run has failed
+// or another was requested meanwhile, as long as the exchange with the peer has not ended.
 func (e *exchange) next(t *task, err error) bool {
 	e.topic.node.mu.Lock()
 	defer e.topic.node.mu.Unlock()
@@ -82,7 +83,8 @@ func (e *exchange) next(t *task, err error) bool {
 	return t.running
 }
 
-// advance records that the peer needs no push of this node's records up to seq. It returns e.sent, and whether the peer wants more.
+// advance records that the peer needs no push of this node's records up to seq. It returns the highest such number so far, and whether
+// the peer wants this topic's records at all.
 func (e *exchange) advance(seq uint64) (sent uint64, wanted bool) {
 	e.topic.node.mu.Lock()
 	defer e.topic.node.mu.Unlock()
@@ -167,7 +169,7 @@ func (e *exchange) call(req request, data []byte) (resp response, _ []byte, err 
 	return resp, data, err
 }
 
-// beyond returns the entries of v that exceed those of other.
+// beyond returns the origins for which this vector has a higher sequence number than the other vector, with those numbers.
 func (v Vector) beyond(other Vector) Vector {
 	ahead := Vector{}
 	for origin, seq := range v {

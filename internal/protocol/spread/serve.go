@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// A message is one line of JSON, followed by the data of a page, if any.
+// Each request and response between peers is one line of JSON, followed by the records that it carries, if any.
 
 const (
 	verbPush    = "push"    // Seen has the position that the data follows
@@ -41,7 +41,8 @@ func decode(message []byte, head any) (data []byte, err error) {
 	return data, nil
 }
 
-// Serve handles a request of the named peer.
+// Serve answers a peer's request to compare sequence numbers, to pull this node's records, or to store the records that it pushes.
+// It returns the encoded response, or an error if this node does not know the peer's current start yet.
 func (n *Node) Serve(peer string, message []byte) ([]byte, error) {
 	var req request
 	data, err := decode(message, &req)

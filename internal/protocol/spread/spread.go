@@ -29,7 +29,7 @@ const (
 // Vector holds the highest known sequence number of each origin.
 type Vector map[uint64]uint64
 
-// Page is a part of a log that fits into one call.
+// Page is a batch of a log's records that is small enough for one call to a peer.
 type Page struct {
 	Data []byte // empty if there is nothing to copy
 	Last uint64 // the highest sequence number of the log's own origin in Data, or 0
@@ -107,7 +107,7 @@ func (n *Node) SetPeers(start uint64, peers []Peer) {
 	}
 }
 
-// Run repairs the logs until ctx ends, and then cancels all calls.
+// Run pulls missing records from a random peer at intervals, until ctx ends. It then cancels all calls to peers.
 func (n *Node) Run(ctx context.Context) error {
 	for chans.Sleep(ctx, repairInterval/2+rand.N(repairInterval)) {
 		n.repair()
