@@ -20,7 +20,7 @@ func Reserve() {
 	}
 }
 
-// AreReserved reports whether Reserve was called, so that a loop may keep its P while it waits.
+// AreReserved reports whether Reserve has raised GOMAXPROCS. If so, an event loop may keep its Go processor while it waits.
 func AreReserved() bool { return reservedFor.Load() != 0 }
 
 // Cores returns the number of threads that may work at once. Go derives it from the machine, the CPU quota and the variable GOMAXPROCS.
@@ -31,7 +31,7 @@ func Cores() int {
 	return runtime.GOMAXPROCS(0)
 }
 
-// Slots returns the number of cores that the intake of new clients may use.
+// Slots returns the number of cores that the intake of new clients may use: half of all cores, but at least one.
 func Slots() int { return max(Cores()/2, 1) }
 
 // Quota returns the CPU quota of the process's cgroup, in cores. It returns 0 if there is none, or if the machine has no more than that.

@@ -29,7 +29,8 @@ func readQuota(root string) float64 {
 	return lowest
 }
 
-// lowestQuota walks from group up to the mount, where a container finds its own cgroup. The files have a quota and then a period.
+// lowestQuota returns the lowest CPU quota, in cores, of a cgroup and its ancestors, or infinity if none has one. It goes up to the
+// mount, where a container finds its own cgroup. The named files of each cgroup have a quota and then a period.
 func lowestQuota(mount, group string, files ...string) float64 {
 	var text string
 	for _, file := range files {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// Flags for os.OpenFile.
+// These flags keep os.OpenFile from following a symbolic link, and from blocking on a named pipe.
 const (
 	noFollow = syscall.O_NOFOLLOW // fail with syscall.ELOOP if the file is a symbolic link
 	nonBlock = syscall.O_NONBLOCK // do not block if the file is a named pipe

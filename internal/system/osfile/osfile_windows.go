@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Windows has no O_NOFOLLOW or O_NONBLOCK. By default only administrators can create symbolic links, and named pipes live
-// outside the file system.
+// These flags for os.OpenFile are 0, because Windows has no O_NOFOLLOW or O_NONBLOCK. By default only administrators can create symbolic
+// links, and named pipes live outside the file system.
 const (
 	noFollow = 0
 	nonBlock = 0

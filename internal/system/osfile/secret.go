@@ -11,7 +11,8 @@ import (
 // containerSecrets is where Docker, Compose and Podman put secrets. Compose copies one that comes from a variable, without a mount.
 const containerSecrets = "/run/secrets/"
 
-// openSecret opens a regular file that is private or mounted.
+// openSecret opens a file with a secret for reading. It fails unless the file is a regular one that only its owner can access, or that
+// a container's runtime or a service manager has provided.
 func openSecret(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|nonBlock, 0)
 	if os.IsPermission(err) && IsMountedSecret(path) {
@@ -21,7 +22,7 @@ func openSecret(path string) (*os.File, error) {
 		return nil, err
 	}
 
-	// The path could lead to another file by now, so the mode is that of the open file.
+	// Check the type and permissions of the open file, and not of the path, which could lead to another file by now.
 	switch info, statErr := f.Stat(); {
 	case statErr != nil:
 		err = statErr

@@ -23,7 +23,7 @@ type Secret struct {
 }
 
 // ReadSecret reads a file with a secret. It rejects files that are empty, or accessible to other users without being a container's
-// secret. If only the decoding fails, the result has Raw.
+// secret. If the file is read but its text cannot be decoded, ReadSecret returns the undecoded secret in Raw together with the error.
 func ReadSecret(path string) (Secret, error) {
 	data, err := osfile.ReadSecret(path, maxSecretFileBytes)
 	if err != nil {

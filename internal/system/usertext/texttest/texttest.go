@@ -7,7 +7,7 @@ import (
 	"unicode/utf16"
 )
 
-// Forms returns the bytes of text in each form, by the form's name.
+// Forms returns a text as different editors would save it, such as with CRLF, a byte order mark or in UTF-16, by the name of each form.
 func Forms(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string]string{
