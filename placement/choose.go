@@ -128,8 +128,9 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	return best.ID, nil
 }
 
-// withSpace returns the candidates below their capacity. If there are none, it leaves out only the agents that report wire.LoadNoPlace.
-// The other candidates may still have space, because a room that an agent refuses keeps its row for a moment.
+// withSpace returns the candidate backends below their capacity. If there are none, it returns all but the agents that report themselves
+// full with wire.LoadNoPlace, or all candidates if each does. A backend that seems full by its rows may still have space, because a room
+// that an agent refuses keeps its row for a moment.
 func withSpace(cs []Candidate) []Candidate {
 	if kept := filter(cs, (*Candidate).HasCapacity); len(kept) > 0 {
 		return kept
@@ -196,7 +197,7 @@ func pickTwo(cs []Candidate, random uint64) (a, b *Candidate) {
 	return &cs[i], &cs[j]
 }
 
-// AtRoomLimit reports whether an app has no space for a room that has no row.
+// AtRoomLimit reports whether an app's room limit forbids adding a row for the given room. It is false for an unknown app.
 func (t *Table) AtRoomLimit(app wire.AppID, room wire.RoomID) bool {
 	c, done := t.readLock()
 	defer done()

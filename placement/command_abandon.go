@@ -2,7 +2,8 @@ package placement
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// FinalCreateLevel is the feature level from which a create commits a firm row at once, and then commits Abandon if the create fails.
+// FinalCreateLevel is the feature level from which a create commits the room's row as confirmed, before the backend has accepted the
+// room. If the create then fails, Abandon removes the row.
 const FinalCreateLevel = 5
 
 // Abandon removes the row of a room whose create has failed, together with its reminder. Unlike Release, it leaves no memo and no
@@ -24,7 +25,7 @@ func (a *Abandon) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: Refused}
 	}
 	e, row, known := c.findRow(a.App, a.Room)
-	// Remove the reminder first, because it decides whether the app outlives its last row.
+	// Remove the room's reminder before its row, because removing an app's last row keeps the app in the table only if something remains.
 	if known && row.epoch == a.Epoch && row.epoch != wire.MakeEpoch(c.cluster.Generation, index) {
 		c.removeReminder(e, a.Room)
 	}

@@ -131,7 +131,7 @@ func (s *SetFollowingApp) apply(c *tableState, index uint64) Result {
 	return set.apply(c, index)
 }
 
-// Command returns the command that stores all of s.Settings.
+// Command returns the simplest command that stores all of the app's settings: the SetApp itself, or a variant that has the newer ones.
 func (s *SetApp) Command() Command {
 	switch {
 	case s.Settings.MaxBody != 0 || s.Settings.Compression:

@@ -39,7 +39,8 @@ func (g *Register) layout(c *codec) {
 
 func (g *Register) apply(c *tableState, index uint64) Result { return g.attach(c, index, "", 0) }
 
-// attach registers the backend with the given version. It uses attempt as the backend's next Gen, unless attempt is 0.
+// attach adds the registering backend to the table with the given version, or reattaches it if the table has it as a live backend.
+// attempt is the backend's own number for this registration, and becomes its Gen. With 0, the table counts the Gen itself.
 func (g *Register) attach(c *tableState, index uint64, version string, attempt wire.Gen) Result {
 	switch {
 	case g.BackendName == "" || g.Native == (g.Incarnation == [16]byte{}):

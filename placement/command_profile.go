@@ -6,7 +6,8 @@ const ProfileLevel = 3
 // ShortLeasesLevel is the feature level from which all voters elect a leader quickly, so that MultiRegion has shorter leases.
 const ShortLeasesLevel = 6
 
-// ChosenProfile returns OneRegion or MultiRegion: the profile whose leases the leader grants.
+// ChosenProfile returns the profile whose leases the leader grants, OneRegion or MultiRegion. During a change of the profile, that is the
+// profile at which the change will end.
 func (c ClusterInfo) ChosenProfile() uint8 {
 	switch c.Profile {
 	case LeavingMultiRegion:
@@ -31,8 +32,9 @@ func (c ClusterInfo) profileLevel() uint16 {
 	return 0
 }
 
-// SetProfile changes the cluster's profile. A change from MultiRegion to OneRegion only reaches LeavingMultiRegion. The outcome is
-// Stale for a change while nodes may hold longer leases, so that the leader never has to restart its wait for those leases to expire.
+// SetProfile changes the cluster's profile. A change from MultiRegion to OneRegion first sets the interim state LeavingMultiRegion, which
+// FinishProfile ends. The outcome is Stale for a change while nodes may hold longer leases, so that the leader never has to restart its
+// wait for those leases to expire.
 type SetProfile struct{ Profile uint8 }
 
 func (*SetProfile) Kind() Kind { return KindSetProfile }

@@ -2,7 +2,7 @@ package placement
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// Mode is the initial state of a row.
+// Mode says whether a new row starts as confirmed, as waiting for its backend to accept the room, or as that of a room that may not exist.
 type Mode uint8
 
 // These are the valid values of Create.Mode.
@@ -158,7 +158,8 @@ func (m *Remove) apply(c *tableState, index uint64) Result {
 	if known && row.flags&unconfirmedFlags == 0 && !c.backends.get(row.backend).Gone {
 		return Result{Outcome: Stale}
 	}
-	// A room that may never have existed leaves no memo. If the room did exist, it still has its earlier memo.
+	// Keep a memo of the room's last version and store only if the row is confirmed or the room has a reminder. Any other room may never
+	// have existed, and if it did, it still has its earlier memo.
 	leavesMemo := known && (row.flags&unconfirmedFlags == 0 || e.reminders[m.Room] != 0)
 	return c.removeRow(m.App, row, known, leavesMemo, m.Epoch, index)
 }
@@ -204,8 +205,8 @@ func (c *tableState) removeRow(app wire.AppID, row storedRow, known, leavesMemo 
 	return Result{Outcome: Done}
 }
 
-// Untaint records that the named backend has dropped its stale copy of a room. It has no effect if Row.Taint names another
-// backend.
+// Untaint clears a row's Taint, because the named backend has dropped its stale copy of the room and need no longer be avoided. It has
+// no effect if Row.Taint names another backend.
 type Untaint struct {
 	App         wire.AppID
 	Room        wire.RoomID
@@ -323,7 +324,8 @@ func (e *appEntry) roomLimit() int {
 	return int(min(e.settings.MaxRooms, maxRooms))
 }
 
-// RequireVersion sets Row.VersionRequired. The outcome is Stale if the row is missing or has another epoch.
+// RequireVersion records in a room's row that a client requires the version of the room's backend, by setting Row.VersionRequired. The
+// outcome is Stale if the row is missing or has another epoch.
 type RequireVersion struct {
 	App   wire.AppID
 	Room  wire.RoomID

@@ -6,7 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// RegisterStored is a RegisterAttempt for a backend with a store. A backend that reattaches cannot change its store.
+// RegisterStored registers a backend as RegisterAttempt does, and also records the ID of the backend's store. A backend that reattaches
+// cannot change its store.
 type RegisterStored struct {
 	RegisterAttempt
 	Store wire.StoreID
@@ -57,8 +58,8 @@ func (f *FillStore) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// fillStore sets a backend's store, unless the backend already has one. An app normally gets its store with its first room. An app that
-// has used a store below MemosLevel gets its store here, and its rooms from that time have no memos.
+// fillStore records a backend's store, unless the backend already has one. An app normally gets its store with its first room. If the app
+// has used a store below MemosLevel, fillStore also gives it this store if it has none, and marks it as having rooms without memos.
 func (c *tableState) fillStore(slot uint32, store wire.StoreID, isOlderBackend bool) {
 	backend := *c.backends.get(slot)
 	if backend.Store != 0 {

@@ -18,7 +18,8 @@ const (
 	HandlerFailed                        // Handler of Room has failed in Epoch
 )
 
-// Event describes one effect of a command. Unlike a Change, it carries the state that the command is about to replace.
+// Event tells the table's observer one effect of a command, such as a room's new backend or a backend's end. Unlike a Change, it carries
+// the state that the command is about to replace.
 type Event struct {
 	Kind    EventKind
 	Command Command // nil for Skipped
@@ -55,7 +56,8 @@ func (r *reporter) report(e Event) {
 	}
 }
 
-// reportRow reports an event of a row and its backend. For an event of a backend, only row.backend is set.
+// reportRow sends the table's observer an event with a row's room, epoch, backend and owner node. For an event that concerns only a
+// backend, the caller sets just row.backend.
 func (c *tableState) reportRow(kind EventKind, row storedRow) {
 	if c.observer == nil {
 		return

@@ -15,7 +15,7 @@ type Home struct {
 	Source HomeSource
 }
 
-// HomeSource says who has chosen a Home.
+// HomeSource says whether a room's home region follows from its players, was named by a create or first join, or was set by an operator.
 type HomeSource uint8
 
 // These are the valid values of Home.Source.
@@ -29,7 +29,7 @@ func (h *Home) layout(c *codec) {
 	c.text(&h.Region, MaxRegion).u8((*uint8)(&h.Source), uint8(HomeOfOperator))
 }
 
-// Asker says who waits for a room that needs a backend.
+// Asker says whether a new player, a returning player or no player at all waits for a room that needs a backend.
 type Asker uint8
 
 // These are the kinds of askers. If several kinds wait for a room, the node reports the highest value.
@@ -39,7 +39,8 @@ const (
 	ReturningPlayer              // a session that the room had on its last backend
 )
 
-// Ask is what a node knows about where a room belongs, when it asks for a backend for that room.
+// Ask has the hints for a room's region that a node sends when it asks for a backend for the room: who waits for the room, from which
+// region, and which home was named.
 type Ask struct {
 	AskerRegion string
 	NamedHome   string // the region that the asker names as the room's home, or empty
@@ -136,7 +137,8 @@ func (c *tableState) spansRegions() bool {
 	return false
 }
 
-// CreateWithHome is a Create that also sets the room's home. With FirmRow, it is the one commit of a created room.
+// CreateWithHome assigns a new room to a backend as Create does, and also sets the room's home. With the mode FirmRow, the create needs
+// no second commit to confirm the row.
 type CreateWithHome struct {
 	Create
 	Home            Home

@@ -30,7 +30,7 @@ func (h *homeRecord) layout(c *codec) {
 	c.text(&h.ranIn, MaxRegion).bool(&h.ends).u64(&h.index)
 }
 
-// setHome changes the home of a room with a row.
+// setHome records a new home for a room with a row. It does nothing if the new home has no region, or equals the room's current home.
 func (c *tableState) setHome(e *appEntry, row storedRow, home Home) {
 	if home.Region != "" && home != c.homeOf(e, row) {
 		c.putHome(e, row, home)
@@ -68,7 +68,8 @@ func (c *tableState) endHome(e *appEntry, row storedRow) {
 	}
 }
 
-// dropUnusedHome drops a home record that was created with the row. Call it before removing the row of a room that may never have existed.
+// dropUnusedHome deletes a room's home record if the room was deleted, or if the record is no older than the row and the room has no
+// memo of an earlier run. Call it before removing the row of a room that may never have existed.
 func (e *appEntry) dropUnusedHome(row storedRow) {
 	_, hasMemo := e.memos[row.room]
 	record := e.homes[row.room]

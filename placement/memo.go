@@ -28,7 +28,8 @@ func (m *memo) layout(c *codec) {
 	c.text(&m.version, wire.MaxVersionText).bool(&m.required).store(&m.store).i64(&m.reservedUntil).u64(&m.index)
 }
 
-// memoOf returns the memo that the table would keep for a room if its row were removed now.
+// memoOf returns what the table would remember of a room if its row were removed now: its backend's store and, if the room requires or
+// has reserved it, its backend's version.
 func (c *tableState) memoOf(e *appEntry, row storedRow) memo {
 	backend := c.backends.get(row.backend)
 	m := memo{store: backend.Store, reservedUntil: e.memos[row.room].reservedUntil, index: c.index}
@@ -51,8 +52,9 @@ func (c *tableState) leaveMemo(e *appEntry, row storedRow) {
 	}
 }
 
-// followMemo updates a room's memo when the room gets a backend, and returns the flags that the row inherits. The memo stays, because a
-// tentative row may be removed without leaving a new memo.
+// followMemo updates the memo of a room's last backend when the room gets a new one: it ends any reservation, and forgets a version that
+// differs from the new backend's. It returns flagVersionRequired for the row if the room still requires that version. The memo stays,
+// because a tentative row may be removed without leaving a new memo. An app without a store gets the new backend's.
 func (c *tableState) followMemo(e *appEntry, room wire.RoomID, to *Backend) (flags rowFlags) {
 	e.store = cmp.Or(e.store, to.Store)
 	m, ok := e.memos[room]

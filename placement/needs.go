@@ -57,7 +57,7 @@ func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 	return needs
 }
 
-// HasVersion reports whether a backend with the given version takes the app's new rooms.
+// HasVersion reports whether an app has a live backend with the given version that is not draining, and so takes new rooms.
 func (t *Table) HasVersion(app wire.AppID, version string) bool {
 	c, done := t.readLock()
 	defer done()
@@ -85,8 +85,9 @@ func (t *Table) AwaitsStore(app wire.AppID, room wire.RoomID) bool {
 	return len(open) > 0 && !slices.ContainsFunc(open, func(c Candidate) bool { return needs.AllowsStore(c.Store) })
 }
 
-// ReserveVersion precedes the release of a room that still has players. Until the room has its next backend, Needs then reports the
-// version of its last backend, whether or not the room has a reminder. The outcome is Stale unless the row has Epoch.
+// ReserveVersion makes the table remember the version of a room's backend for players who still wait, and precedes the room's release.
+// Until the room has its next backend, Needs then reports that version, whether or not the room has a reminder. The outcome is Stale
+// unless the row has Epoch.
 type ReserveVersion struct {
 	App   wire.AppID
 	Room  wire.RoomID

@@ -132,13 +132,13 @@ func (h *HoldReminder) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Rest is a ReleaseAttached that also sets the room's reminder, if it removes the row. Without a row it changes nothing, because a
-// later Rest may have set the reminder since.
+// Rest removes a room's row as ReleaseAttached does, and if that succeeds, sets the room's reminder to the time at which the room must be
+// loaded again. Without a row it changes nothing, because a later Rest may have set the reminder since.
 type Rest struct {
 	ReleaseAttached
 	At int64 // Unix milliseconds, or 0 to remove the reminder
-	// Seen is the proposer's table index. A reminder that was held after this index stays held: the proposal is then late, and the
-	// backend has loaded the room again in the same epoch.
+	// Seen is the proposer's table index. If a HoldReminder was applied after this index, the reminder stays due at once: the proposal
+	// is then late, and the backend has loaded the room again in the same epoch.
 	Seen uint64
 }
 
@@ -153,13 +153,14 @@ func (r *Rest) layout(c *codec) {
 
 func (r *Rest) apply(c *tableState, index uint64) Result { return r.applyWithRetry(c, index, 0) }
 
-// applyWithRetry applies the Rest, and adds the time of a retry to the reminder unless retry is 0.
+// applyWithRetry removes a released room's row, and sets its reminder to the earlier of the alarm's time and the time of a retry. A time
+// of 0 stands for none, and without either time the reminder is removed.
 func (r *Rest) applyWithRetry(c *tableState, index uint64, retry int64) Result {
 	if c.level < RemindersLevel || r.At < 0 {
 		return Result{Outcome: Refused}
 	}
 
-	// The reminder changes first, because it decides whether the app outlives its last row.
+	// Update the room's reminder before removing its row, because a reminder keeps an app in the table after its last row is gone.
 	e, row, known := c.findRow(r.App, r.Room)
 	removesRow := known && row.epoch == r.Epoch && c.backends.get(row.backend).Gen == r.Gen &&
 		row.epoch != wire.MakeEpoch(c.cluster.Generation, index)

@@ -13,7 +13,7 @@ const RoutesLevel = 3
 // WildcardsLevel is the feature level that adds routes for hosts such as *.notes.example.com.
 const WildcardsLevel = 5
 
-// FramesLevel is the feature level at which every node serves a route whose rules name the origins that may frame its rooms.
+// FramesLevel is the feature level from which every node serves routes whose rules name the origins that may embed a room in an iframe.
 const FramesLevel = 6
 
 // RoomTokensLevel is the feature level from which a node may sign a token for one room, because every node then enforces that limit.

@@ -199,7 +199,7 @@ const (
 	RoomCreated     // a create has committed its firm row, whose backend is yet to get the room
 )
 
-// Change describes one effect of the entry at Index.
+// Change says which app, room or backend the log entry at Index has changed, and in what way. Table.Changes lists the recent ones.
 type Change struct {
 	Index   uint64
 	App     wire.AppID
