@@ -6,7 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// offerReporting lets the agent report its processes on the tunnel until withdraw is called. It does nothing if no agent runs the backend.
+// offerReporting gives the agent a function that sends reports about its rooms' processes to the node on this tunnel, until withdraw is
+// called. It does nothing unless an agent runs a process for each room, and the node takes such reports.
 func (att *attachment) offerReporting() (withdraw func()) {
 	if !att.b.runsProcesses() || !att.tun.SupportsProcesses() {
 		return func() {}

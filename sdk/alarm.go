@@ -26,8 +26,8 @@ type AlarmInfo struct {
 }
 
 // SetAlarm makes Handlers.Alarm run at the given time, or at once if that has passed. It replaces the room's previous alarm, and
-// the zero time cancels it. The time is rounded up to a millisecond. In Handlers.Load, a time in the past leaves a
-// failed alarm its pause.
+// the zero time cancels it. The time is rounded up to a millisecond. In Handlers.Load, a time in the past is ignored if the
+// room's alarm has failed, so that the pause before its retry still applies.
 //
 // The alarm is committed with the room's content, and loads the room if no backend has it by then. The first commit of an alarm
 // after a room is loaded waits for the cluster.
@@ -76,7 +76,8 @@ func (r *Room) Alarm() time.Time {
 	return time.Time{}
 }
 
-// callAlarm runs Handlers.Alarm. It returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
+// callAlarm runs Handlers.Alarm. It returns nil if the handler succeeds, or if it fails and Handlers.Error lets the room go on. Otherwise
+// it returns the handler's error or panic.
 func (r *Room) callAlarm(info AlarmInfo) error {
 	err := r.failures.call(wire.HandlerAlarm, nil, func() error { return r.handlers().Alarm(r, info) })
 	switch {
@@ -136,14 +137,15 @@ func (a *roomAlarm) unsaved() bool {
 	return a.current != a.saved
 }
 
-// post makes the worker call update. The caller holds a.mu.
+// post queues an event that makes the room's worker check the alarm with update, unless one is queued already. The caller holds a.mu.
 func (a *roomAlarm) post() {
 	if !a.posted {
 		a.posted = a.worker.postLocked(event{kind: evAlarm})
 	}
 }
 
-// start takes over a stored alarm after the room is loaded. It asks for a reminder again, because the cluster may be new and lack one.
+// start activates the alarm that a room has just loaded from the store: it counts the runs that have crashed a backend, and schedules
+// the alarm or runs it if it is overdue. It also asks for a reminder again, because the cluster may be new and lack one.
 func (a *roomAlarm) start(hasHandler bool) {
 	a.mu.Lock()
 	stored := a.saved.Time
@@ -166,8 +168,9 @@ func (a *roomAlarm) start(hasHandler bool) {
 	a.update() // an overdue alarm precedes the messages and requests that have loaded the room
 }
 
-// countCrashes treats the runs of the stored alarm that have crashed their backends as failed. The pause before the next run is stored as
-// the alarm's time, because each crash brings a new process, which would not remember it.
+// countCrashes counts the runs of the stored alarm that have crashed their backends as failed, and postpones the alarm, or drops it after
+// more than maxCrashRetries runs. The pause is stored as the alarm's time, because each crash brings a new process, which would not
+// remember it.
 func (a *roomAlarm) countCrashes(crashes uint8) {
 	a.mu.Lock()
 	crashed := a.saved
@@ -205,7 +208,8 @@ func (a *roomAlarm) recordFailure(failed store.Alarm, cause error) {
 	}
 	pause := a.b.retries.fail(a.retryKey(), maxRetryPause).pause
 
-	// Also require several runs, because the alarm may have spent retryTime without any backend.
+	// Drop the alarm only if it has failed both for retryTime and in several runs, because it may have spent that time without any
+	// backend.
 	if time.Since(time.UnixMilli(next.Time)) >= retryTime && runs > maxCrashRetries {
 		next = store.Alarm{}
 	}
@@ -221,7 +225,7 @@ func (a *roomAlarm) logFailure(next store.Alarm, runs int, pause time.Duration, 
 	}
 }
 
-// dueAt returns when this process may run an alarm.
+// dueAt returns when this process may run an alarm: at the alarm's time or, if the alarm has failed, once the pause before its retry ends.
 func (a *roomAlarm) dueAt(alarm store.Alarm) time.Time {
 	at := time.UnixMilli(alarm.Time)
 	if alarm.Retries == 0 {
@@ -261,7 +265,8 @@ func (a *roomAlarm) committed(alarm store.Alarm) {
 	a.schedule() // an alarm that is due may have waited for this commit
 }
 
-// freeze rejects further changes, so that the room's last commit has the final alarm. It runs on the room's worker.
+// freeze makes later calls of SetAlarm fail, and marks the room as changed if its alarm is unsaved or the room is being deleted. The
+// room's last commit thus has the final alarm. It runs on the room's worker.
 func (a *roomAlarm) freeze() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -291,12 +296,14 @@ func (a *roomAlarm) canRun() bool {
 	return a.current.Time != 0 && a.life.phase == phaseActive && a.handlers().Alarm != nil && !a.b.messagesStopped.Load()
 }
 
-// keepsRoom reports whether an idle room must stay, because its alarm is near or nothing would wake it. The caller holds a.mu.
+// keepsRoom reports whether an idle room must stay loaded, because its alarm is near, or because the cluster has not confirmed the
+// reminder that would load the room again. The caller holds a.mu.
 func (a *roomAlarm) keepsRoom() bool {
 	return a.saved.Time != 0 && a.current.Time != 0 && (a.reminder.state != reminderPinned || a.left() < alarmNear)
 }
 
-// schedule sets the timer. The caller holds a.mu.
+// schedule sets a timer for the room's alarm, or has the room's worker run the alarm if it is due. It only stops the timer while the
+// alarm cannot run. The caller holds a.mu.
 func (a *roomAlarm) schedule() {
 	stopTimer(a.timer)
 	if !a.canRun() {
@@ -324,7 +331,7 @@ func (a *roomAlarm) update() {
 	changed := a.current != st.CheckpointAlarm()
 	due := a.canRun() && a.left() <= 0
 	ready := a.isReady()
-	// A backend that stops cannot get a reminder any more, so the first alarm does not wait for a scheduled commit.
+	// Commit at once if the room has a new alarm and no reminder yet, because a backend that stops cannot get a reminder any more.
 	first := changed && a.canRun() && a.reminder.state == reminderNone
 	stored := a.saved.Time
 	if !due {
@@ -374,7 +381,9 @@ func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
 	return alarm, true
 }
 
-// run calls the handler of an alarm that is ready. The handler's changes and the alarm's removal go into the same checkpoint.
+// run calls Handlers.Alarm if the alarm is ready, and puts the handler's changes and the alarm's removal into the same checkpoint. If the
+// handler or the save fails, run discards the changes and releases the room. It records the failure for a retry, unless an interrupted
+// Fetch excuses it.
 func (a *roomAlarm) run() {
 	st := a.stored
 	alarm, ok := a.take()

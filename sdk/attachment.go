@@ -113,7 +113,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	}
 }
 
-// postToAll lets the worker of each room call f.
+// postToAll queues a call of f on the worker of each of the backend's rooms, with that room and this attachment.
 func (att *attachment) postToAll(f func(*Room, *attachment)) {
 	for _, r := range att.b.allRooms() {
 		r.worker.post(event{kind: evTask, do: func() { f(r, att) }})
@@ -153,7 +153,7 @@ func (att *attachment) Flush() {
 	att.dirty = att.dirty[:0]
 }
 
-// NewRoom sets up a room that a user has created.
+// NewRoom adds a room that a user has created, and queues the event that starts it with the creator's data. It ignores a known room.
 func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte) {
 	r, created := att.b.findOrCreateRoom(att, id, epoch)
 	if created {
@@ -189,7 +189,7 @@ func (att *attachment) Open(o tunnel.Session) {
 	att.enqueue(r, event{kind: evOpen, session: session, channel: o.Channel}, nil)
 }
 
-// openRequest registers a request. Its body follows.
+// openRequest registers a new HTTP request with its room and its channel. The request's body arrives later, as messages.
 func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
 	q := newRequest(r, att, o)
 	delete(att.inputs, o.Channel) // a room that ended without Close frames may have used the number
@@ -274,7 +274,8 @@ func (att *attachment) AckNow(channel uint32, seq uint64) {
 	}
 }
 
-// RoundTrip records a session's round trip or its client's silence, unless the client has changed to another connection.
+// RoundTrip stores a session's round trip as the node reports it, and tells the room when the client falls silent or answers again. It
+// ignores the report if the client has changed to another connection.
 func (att *attachment) RoundTrip(channel, micros uint32) {
 	in := att.inputs[channel]
 	if in == nil || !in.session.usesChannel(att, channel) {
@@ -398,7 +399,7 @@ func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Ha
 	r.sessions.ended.add(endedSession{client: clientKey{User: h.User, ID: h.Client}, lastHandled: h.Seq})
 }
 
-// ReminderPinned records that the cluster has pinned the room's reminder, which lets the room commit alarms.
+// ReminderPinned records that the cluster has committed a reminder that will load the room again. The room may then commit alarms.
 func (att *attachment) ReminderPinned(id wire.RoomID, epoch wire.Epoch) {
 	if r := att.b.findRoom(id, epoch); r != nil {
 		r.withUplink(att, func(tunnel.Uplink) { r.alarm.reminder.pinned() })
@@ -441,7 +442,8 @@ func (att *attachment) Noticed(n tunnel.Notice) {
 	}
 }
 
-// Traced passes the node's instruction to a room's trace, or keeps it for a room that is about to be loaded.
+// Traced passes the node's instruction about reporting a room's handler calls to that room's trace, or keeps it for a room that is about
+// to be loaded. If the node says that it postpones a call after a crash, Traced only logs a warning.
 func (att *attachment) Traced(f tunnel.Trace) {
 	if f.Kind == wire.TracePostponed {
 		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
@@ -465,7 +467,7 @@ func (att *attachment) takeTrace(id wire.RoomID, epoch wire.Epoch) *roomTrace {
 	return t
 }
 
-// GoAway makes connector.awaitReplacement look for another node.
+// GoAway handles the node's request to leave: it marks the node as one to avoid, and wakes the connector, which looks for another node.
 func (att *attachment) GoAway() {
 	att.b.connector.nodes.Avoid(att.remote)
 	chans.Wake(att.goAway)

@@ -20,7 +20,7 @@ import (
 const (
 	// measureTimeout is the timeout of each HTTP request that measures the latency to a region.
 	measureTimeout = 3 * time.Second
-	// A region counts only if it answers at most measureGrace more slowly than the node that has listed the regions.
+	// measureGrace is how much more slowly than the node that has listed the regions a region may answer, and still be chosen as nearest.
 	measureGrace = 200 * time.Millisecond
 	// firstMeasureTimeout is the longest time for which the measurement delays the first join.
 	firstMeasureTimeout = 2 * time.Second
@@ -89,7 +89,8 @@ func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest st
 	close(answered)
 
 	best := cmp.Or(<-answered, u)
-	// A QUIC URL always has a port, and nodes serve QUIC and HTTP on one port number.
+	// Keep the caller's address if the fastest region is the node that was asked. Comparing host, port and path suffices, because a QUIC
+	// URL always has a port, and nodes serve QUIC and HTTP on one port number.
 	if websocket.Addr(best) == websocket.Addr(u) && pathPrefix(best) == pathPrefix(u) {
 		return addr, true
 	}

@@ -61,7 +61,7 @@ type Backend struct {
 
 	isHindered atomic.Bool // the Backend belongs to a rehearsal, whose room has tried a fetch that a copy may not make
 
-	// These parts say what guards their fields.
+	// These are the backend's parts, such as its rooms and its connector. The type of each part says what guards its fields.
 	roomTable
 	connector connector
 	workers   workerPool
@@ -146,7 +146,8 @@ func (b *Backend) Run(ctx context.Context) error {
 	return b.run(serving)
 }
 
-// run keeps the backend attached until ctx ends.
+// run dials the nodes in turn and serves each tunnel until it ends, and returns when ctx ends or a node rejects the backend for good.
+// It also runs the load sampler and the store's checks, and evicts all rooms before it returns.
 func (b *Backend) run(ctx context.Context) error {
 	b.workers.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
 	defer b.workers.Wait()
@@ -249,7 +250,8 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule)
 	return next, err
 }
 
-// sampleLoad calls BackendConfig.Load until Run returns. Heartbeats renew the lease, so they must not wait for that function.
+// sampleLoad calls BackendConfig.Load at intervals until Run returns, and stores the result for the heartbeats to send. Heartbeats renew
+// the lease, so they must not wait for that function.
 func (b *Backend) sampleLoad() {
 	for tick := time.Tick(b.connector.tunnelConfig.Heartbeat); ; {
 		b.sampledLoad.Store(uint32(min(max(b.cfg.Load(), 0), 1000) * 1000))

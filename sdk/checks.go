@@ -124,7 +124,8 @@ func (b *Backend) sampleStore(ctx context.Context) checkResult {
 	return checkResult{wire.CheckedStored, wire.AppendSample(nil, sample)}
 }
 
-// rehearse tests this backend's code on a copy of a stored room, and returns the outcome.
+// rehearse reads a room from the store and does a dry run of this backend's handlers on a copy of it, for a rollout's check. It returns
+// the outcome, with the room's name and the handler that has failed, if any.
 func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult {
 	b := att.b
 	if b.cfg.Store == nil {
@@ -150,8 +151,8 @@ func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult
 	return checkResult{outcome, wire.CheckedRoom{Failed: failed, Name: stored.Name}.Append(nil)}
 }
 
-// reserveRoom makes a room's next load wait until end is called, because an application may index its own state by room ID.
-// isFree is false while handlers of that room may still run.
+// reserveRoom makes a room's next load wait until end is called, because an application may index its own state by room ID. If the room
+// is loaded or its handlers may still run, it reserves nothing and isFree is false.
 func (t *roomTable) reserveRoom(id wire.RoomID) (end func(), isFree bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
