@@ -122,7 +122,7 @@ func newNodeGauge(dialer *dial.Dialer, target nodeTarget) *nodeGauge {
 	return g
 }
 
-// read probes the node, unless another client has just done so.
+// read probes the node and returns the result. If another client has just probed the node, read returns that result instead.
 func (g *nodeGauge) read(ctx context.Context) probeResult {
 	select {
 	case g.turn <- struct{}{}:
@@ -144,7 +144,7 @@ func (g *nodeGauge) read(ctx context.Context) probeResult {
 }
 
 // probe checks whether the node is ready, and measures the round trip. The TCP port has no /readyz route, so there a node counts as
-// ready if it accepts a connection. The trial before a move checks the rest.
+// ready if it accepts a connection. Before the client moves, a trial tests a real connection to the node.
 func (g *nodeGauge) probe(ctx context.Context) probeResult {
 	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
 	defer cancel()

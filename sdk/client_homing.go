@@ -14,15 +14,15 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
 )
 
-// sdk/js/client/homing.js does the same for the JavaScript client.
+// This file moves a connected client to a nearer node. sdk/js/client/homing.js does the same for the JavaScript client.
 const (
 	// nearEnough is the round trip below which a client sends no probes.
 	nearEnough = 20 * time.Millisecond
 	// A client requires a node to stay ready for longer than a backend does: by clientExtraWait plus a random part of clientSpread.
 	clientExtraWait = 5 * time.Second
 	clientSpread    = 12 * time.Second
-	// nearerSearch is how long a client keeps searching, in case a nearer node is down. longNearerSearch replaces it if the client
-	// was connected to a nearer node before.
+	// nearerSearch is how long a client keeps searching for a nearer node, which may be down for now. longNearerSearch applies instead
+	// if the client was connected to a nearer node before.
 	nearerSearch     = 10 * time.Minute
 	longNearerSearch = 24 * time.Hour
 	// ownSamples is how often each round measures the round trip to the current node, so that jitter does not make other nodes look nearer.
@@ -159,7 +159,8 @@ func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 	return targets
 }
 
-// probe runs one round of probes and records the results in survey. While the session cannot move, no node is probed or counts as ready.
+// probe measures the round trips to the current node and to the other nodes that are due, and records the results in survey. While the
+// session cannot move without loss, probe skips the other nodes, and records them as not ready.
 func (h *nearerFinder) probe(ctx context.Context, conn *connection, survey *homing.Survey[nodeTarget], gauges *gaugeSet) {
 	now := time.Now()
 	due := survey.Due(now, h.candidates(conn), conn.leastRTT)

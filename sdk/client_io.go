@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// heartbeatInterval lets a quiet client notice a silent node, and reconnect, within a backend's default RejoinWait.
+// heartbeatInterval is the time between a quiet client's heartbeats. It is short enough for the client to notice a silent node, and
+// reconnect, within a backend's default RejoinWait.
 const heartbeatInterval = 6 * time.Second
 
 // outbox writes the outgoing frames of one connection. It buffers control frames and unreliable messages, which end with the connection,

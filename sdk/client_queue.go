@@ -221,7 +221,7 @@ func (q *sendQueue) withdraw() {
 	q.announced = 0
 }
 
-// dropCompleted drops the acknowledged messages that were kept because they were announced.
+// dropCompleted drops the acknowledged messages that the queue has kept only because announce had promised them to a new connection.
 func (q *sendQueue) dropCompleted() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -24,12 +24,13 @@ type receiver struct {
 	lastUnreliable uint64     // the highest number of an unreliable message on this connection; guarded by callbackMu while it has readers
 }
 
-// begin prepares for a new connection. seen is the last received message that its Connect frame reported, and down is the first message
-// that its node will send. skipped covers the messages between the two. renumbered is true if the previous connection has switched to
-// another backend's sequence numbers since Connect.
+// begin makes the receiver expect message down, the first that a new connection's node will send. seen is the last received message that
+// the connection's Connect frame reported. The result skipped covers the messages between the two. renumbered is true if the previous
+// connection has switched to another backend's sequence numbers since Connect.
 func (r *receiver) begin(seen, down uint64) (skipped Gap, renumbered bool) {
 	renumbered = !sameNumbering(seen, r.last.Load())
-	// The reply is outdated if the previous connection has delivered more messages since Connect.
+	// Continue at message down, unless the previous connection has delivered more messages since Connect. The node's reply is then
+	// outdated, so the receiver keeps its position.
 	isCurrent := r.last.CompareAndSwap(seen, max(down, 1)-1)
 	if isCurrent && down > seen+1 {
 		skipped = Gap{From: seen + 1, To: down - 1, Certain: true}
@@ -77,7 +78,8 @@ func (r *receiver) handleData(f *wire.Frame, m *reassembler) error {
 	return nil
 }
 
-// handleGap processes a Gap frame. renumbered is the result of begin for a connection's first such frame, and false afterwards.
+// handleGap reports the gap of a Gap frame to the application, and continues at the frame's sequence number. It ignores the frame if the
+// previous connection has already passed that gap. renumbered is the result of begin for a connection's first Gap frame, and false later.
 func (r *receiver) handleGap(f *wire.Frame, renumbered bool) {
 	known := renumbered && sameNumbering(f.Seq, r.last.Load()) && f.Seq <= r.last.Load()+1
 	if known { // going back would deliver the next messages twice
@@ -132,7 +134,7 @@ func (r *receiver) reportGap(g Gap) {
 	}
 }
 
-// setWaiting calls OnWaiting if the reason has changed.
+// setWaiting stores the reason for which the client's room waits, and calls OnWaiting if that reason has changed.
 func (r *receiver) setWaiting(reason wire.WaitReason) {
 	before := r.waiting.Swap(uint32(reason))
 	if before == uint32(reason) || r.cfg.OnWaiting == nil {

@@ -53,9 +53,9 @@ func (c *Client) stop() {
 	}
 }
 
-// serveUntilReplaced serves conn until it ends. After GoAway, it runs the search in the background, and closes conn only once
-// another connection is accepted. c.nearer may replace conn too. It returns the new connection, if any. An error means that the client
-// must stop.
+// serveUntilReplaced serves conn until it ends. After a GoAway frame, it searches for another node in the background, and closes conn only
+// once that node has accepted the client. The nearerFinder may replace conn too. serveUntilReplaced returns the new connection, if any.
+// An error means that the client must stop.
 func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*connection, error) {
 	start := time.Now()
 	stopMeasuring := c.measureRegions(ctx, conn)
@@ -187,7 +187,8 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	return err
 }
 
-// adopt makes conn the current connection of all parts, and tells the application.
+// adopt switches the client's send queue and receiver to the new connection conn. It calls OnConnected, and reports any messages that
+// the client has missed as a gap.
 func (c *Client) adopt(conn *connection, out *outbox) {
 	reply := conn.reply
 	resumed := c.join.everConnected
@@ -234,7 +235,7 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 				return fmt.Errorf("read from node: Lost frame has invalid sequence range [%d, %d)", f.Index, f.Seq)
 			}
 			c.queue.withdraw() // the next connection must not carry the dropped messages
-			// Flush must not return before the report.
+			// Report the lost messages before they leave the send queue, so that Flush does not return before the report.
 			c.receive.reportGap(Gap{Lost: int(f.Seq - f.Index)})
 			c.queue.acknowledge(f.Seq - 1)
 		case wire.Repeat:
@@ -250,8 +251,8 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 				return ctx.Err() // the writer may be blocked and unable to close the connection
 			}
 			out.sendControl(conn.heartbeatAck(f.Seq))
-			// The node stops reading while the room has no backend. The heartbeat shows that the node is alive, so a blocked
-			// write may keep waiting.
+			// Restart the timeout of a blocked write, because the heartbeat shows that the node is alive. A node stops reading while the
+			// room has no backend.
 			_ = conn.t.ExtendWriteDeadline()
 			c.receive.setWaiting(wire.WaitReason(f.Size))
 		case wire.HeartbeatAck:

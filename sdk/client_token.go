@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// tokenKeeper supplies a client's tokens.
+// tokenKeeper supplies a client's tokens, from TokenSource or else from ClientConfig.Token, and remembers the last one.
 type tokenKeeper struct {
 	// These fields never change.
 	fixed  string                                                // ClientConfig.Token, as given
@@ -26,7 +26,7 @@ type tokenKeeper struct {
 	user string     // the user ID in last; "" if it has none
 }
 
-// fetch returns the token for a connection or a renewal.
+// fetch returns the token for a connection or a renewal. It calls TokenSource if that is set, and otherwise returns the fixed token.
 func (k *tokenKeeper) fetch(ctx context.Context, renew bool) (string, error) {
 	if k.source == nil {
 		return cleanText(k.fixed), nil

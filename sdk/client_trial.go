@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// trialTimeout is how long a trial waits for a second connection to become usable after its node has accepted it.
+	// trialTimeout is how long a trial waits for a second connection, to a nearer node, to become usable after that node has accepted it.
 	trialTimeout = 5 * time.Second
 	trialPoll    = 25 * time.Millisecond
 	// trialSamples is how many round trips a trial measures. At least one must be clearly shorter than the first connection's round trip.
 	trialSamples = 3
-	// maxDeferred limits the bytes that a trial buffers in trial.deferred.
+	// maxDeferred limits the bytes of the frames that a trial buffers in trial.deferred while it tests a connection to a nearer node.
 	maxDeferred = 2 * maxMessage
 )
 
@@ -150,7 +150,8 @@ func (t *trial) measure(ctx context.Context) error {
 	return fmt.Errorf("the round trip to %s is %v, which is no gain", t.next.addr, t.next.leastRTT)
 }
 
-// ask is like connection.askMovable for a connection that has no reader yet.
+// ask sends a heartbeat that asks the new node whether the session is movable, reads the answer and records the round trip. Unlike
+// connection.askMovable, it reads the connection itself, and keeps the frames before the answer in t.deferred.
 func (t *trial) ask() (movable bool, err error) {
 	conn := t.next
 	began := time.Now()

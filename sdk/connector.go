@@ -105,7 +105,8 @@ func (c *connector) register(ctx context.Context, addr string, retry *dialSchedu
 	return next, nil
 }
 
-// registerAt registers the backend over a connection. roundTrip is the distance to its node, or 0 if that is unknown.
+// registerAt registers the backend with its kept rooms over a dialed connection, and returns the accepted tunnel. roundTrip is the distance
+// to the node, or 0 if that is unknown.
 func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *dialSchedule) (*registered, error) {
 	c.reg.Serial++
 	reg := c.reg
@@ -138,7 +139,8 @@ func parseNodeAddrs(list []string) (addrs map[string]tunnel.Address, err error) 
 	return addrs, nil
 }
 
-// dial connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
+// dial connects the backend to the node at addr. If the IP address at is valid, dial uses it in place of addr's host and port, and TLS
+// still verifies the name in addr.
 func (c *connector) dial(ctx context.Context, addr string, at netip.AddrPort) (net.Conn, error) {
 	ctx = fakenet.WithHost(ctx, c.host) // the search among learned nodes has a context of its own
 	return c.dialer.Dial(ctx, c.addrs[addr], at)

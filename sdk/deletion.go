@@ -93,7 +93,8 @@ func (d *deletion) closeLateSessions(sessions *roomSessions, requests *roomReque
 	}
 }
 
-// closeResumed closes the sessions whose clients were in the deleted room. It reports whether anything waits for the room's end.
+// closeResumed closes the resumed sessions of a deleted room with CodeRoomNotFound. It reports whether the room must end now, because a new
+// session or a request waits, the backend is stopping, or the tunnel is down.
 func (d *deletion) closeResumed(sessions *roomSessions, requests *roomRequests) (mustLeave bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
