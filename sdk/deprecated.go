@@ -9,10 +9,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the names of release 06d001e9. Its struct fields are at the end of Handlers, BackendConfig, ClientConfig and
-// Connected.
+// This file has the deprecated names that keep programs for release 06d001e9 working. That release's struct fields are at the end of
+// Handlers, BackendConfig, ClientConfig and Connected.
 
-// State is a room.
+// State is the former name of the type Room.
 //
 // Deprecated: Use [Room].
 type State = Room

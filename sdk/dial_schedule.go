@@ -11,13 +11,14 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
 )
 
-// maxUrgentBackoff replaces redial.MaxDelay while a backend has rooms, because their clients are waiting.
+// maxUrgentBackoff is the longest delay between the dials of a backend that has rooms. It replaces redial.MaxDelay, because the rooms'
+// clients are waiting.
 const maxUrgentBackoff = 500 * time.Millisecond
 
 // dialSchedule decides which address a backend dials next, after what delay, and with what timeout.
 type dialSchedule struct {
 	*redial.Schedule
-	// timeout doubles after each failed round, up to dialTimeout, in case the network or DNS is slow.
+	// timeout limits each dial. It doubles after each failed round of addresses, up to dialTimeout, in case the network or DNS is slow.
 	timeout time.Duration
 	urgent  bool // the backend has rooms
 	reached bool // a node has accepted a TCP connection in the current round

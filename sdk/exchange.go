@@ -133,7 +133,8 @@ func (x *exchange) setDeadline(deadline time.Time) {
 	chans.Wake(x.changed)
 }
 
-// describe records what the head of a detached response says: whether the room accepts its caller, and whether the response is endless.
+// describe records what the head of a detached response says. A status below 400 may mark the room as wanted, which means that it has
+// accepted a caller. An endless response to a GET or HEAD is marked as such, so that no planned stop waits for it.
 func (x *exchange) describe(status int, endless bool) {
 	if x.mayAccept && status < 400 {
 		x.requests.expiry.markWanted()
@@ -143,7 +144,7 @@ func (x *exchange) describe(status int, endless bool) {
 	x.endless = endless && x.readOnly
 }
 
-// end closes the channel. Only the first call has an effect.
+// end ends the request, and closes its channel with the given code. Only the first call has an effect.
 func (x *exchange) end(code wire.Code) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -16,5 +16,6 @@ func (e *excuse) reset() {
 	e.granted = false
 }
 
-// consider excuses the handler that has just failed, if it was interrupted.
+// consider excuses the handler that has just failed, if a Fetch was interrupted while it ran. The handler's event then does not count as
+// failed, and is handled again after the room's reload.
 func (e *excuse) consider() { e.granted = e.interrupted.Load() }

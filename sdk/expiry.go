@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// idleRelease is how long a stored room that only requests have loaded stays without a request or a commit, unless
-	// BackendConfig.ReleaseAfter is set.
+	// idleRelease is the time without a request or a commit after which the backend releases a stored room that only requests have
+	// loaded. BackendConfig.ReleaseAfter replaces it, if that is set.
 	idleRelease = time.Minute
 	// minUseCheck is the shortest pause before a room that cannot be released is checked again.
 	minUseCheck = 100 * time.Millisecond
@@ -49,7 +49,8 @@ func (e *expiry) stop() {
 
 func (e *expiry) limit() time.Duration { return cmp.Or(e.releaseAfter, idleRelease) }
 
-// markNew records that the store lacks the room. The room then counts as unwanted until it accepts a caller.
+// markNew records that the store lacks the room. The room then counts as unwanted until it accepts a caller. If a caller with a token has
+// loaded the room, it still stays for its idle time instead of being released at once.
 func (e *expiry) markNew() {
 	wasUnwanted := e.unwanted.Swap(true)
 	e.stays.Store(!wasUnwanted)
@@ -57,7 +58,7 @@ func (e *expiry) markNew() {
 
 func (e *expiry) leavesAtOnce() bool { return e.unwanted.Load() && !e.stays.Load() }
 
-// markWanted records that the room has accepted a caller.
+// markWanted records that the room has accepted a caller, so that it is no longer released as unwanted.
 func (e *expiry) markWanted() { e.unwanted.Store(false) }
 
 // joined records that the room has accepted a session. Without BackendConfig.ReleaseAfter, that ends the idle timer, because the
@@ -78,7 +79,8 @@ func (e *expiry) lastRequestEnded() (mustCheck bool) {
 	return e.leavesAtOnce()
 }
 
-// check reports whether the room must be released, and sets the time of the next check.
+// check reports whether the room must be released, because it has no caller and no pending work, and is unwanted or has been idle for too
+// long. It also sets the timer for the next check.
 func (e *expiry) check(use roomUse) (expired bool) {
 	unwanted := e.leavesAtOnce()
 	if e.timer == nil || !unwanted && !use.stored { // without a store, a release would lose the content

@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// minRoomAge limits how often a room whose ticks fail is reloaded.
+// minRoomAge is the age until which a room whose ticks fail delays its release. That limits how often the room is reloaded.
 const minRoomAge = time.Second
 
 // Failure describes a handler that has failed, for Handlers.Error.
@@ -116,7 +116,8 @@ func (fl *failures) handlePanic(handler wire.Handler, s *Session, p *caughtPanic
 	return errPanic
 }
 
-// callWithoutRecovery is like call, for a handler after whose failure the room cannot go on.
+// callWithoutRecovery runs a handler after whose failure the room cannot go on, and returns its error. After a panic, it drops the room's
+// uncommitted changes and returns errPanic. Unlike call, it ignores the answer of Handlers.Error.
 func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) (err error) {
 	p := fl.catch(handler, func() { err = run() })
 	if p != nil {
@@ -152,7 +153,7 @@ func (fl *failures) ask(f Failure) Recovery {
 		f.Session.delayClose()
 	}
 	recovery := Reload
-	// The call of Handlers.Error keeps the room from being idle only if a call of the failed handler does.
+	// Run Handlers.Error under the failed handler's number, so that it keeps the room from being idle only if that handler would.
 	p := fl.catch(failed, func() { recovery = fl.room.callError(f) })
 	if p != nil {
 		p.log(fl.roomEnv, "Error")
@@ -187,7 +188,7 @@ func (p *caughtPanic) log(env *roomEnv, handler string) {
 	if !log.Enabled(context.Background(), slog.LevelError) {
 		log = slog.Default() // report the panic even if the configured logger discards errors
 	}
-	// The default log handler preserves line breaks in the message, but escapes them in attributes.
+	// Log the stack trace as part of the message, because the default log handler escapes line breaks in attributes.
 	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.label(), p.value, p.stack))
 }
 

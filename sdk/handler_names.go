@@ -9,7 +9,7 @@ import (
 // The SDK identifies a handler by its wire.Handler. This file derives the names that users see from the table in package wire.
 
 // handlerName returns a handler's name in Failure.Handler and in the log, such as "Message".
-// That is its name in JavaScript with a capital letter, except for two fields of Handlers.
+// That is its name in JavaScript with a capital letter, except that create becomes "NewRoom" and release becomes "Gone".
 func handlerName(handler wire.Handler) string {
 	switch handler {
 	case wire.HandlerCreate:
