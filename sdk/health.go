@@ -32,7 +32,8 @@ func (b *Backend) HasLease() bool { return b.lease.Held() }
 // wait too, and the node repeats them on the next backends. Call [Backend.FinishRequests] first.
 func (b *Backend) StopMessages() { b.messagesStopped.Store(true) }
 
-// reportedHealth returns the state for the next heartbeat.
+// reportedHealth returns the Health for the next heartbeat: the worse of what SetHealth has set and the store's health. A stopping backend
+// is at least Degraded, and after StopMessages it is always Degraded.
 func (b *Backend) reportedHealth() Health {
 	if b.messagesStopped.Load() {
 		return Degraded

@@ -109,7 +109,7 @@ func (in *inbox) take() (b batch, ok bool) {
 	return b, in.running
 }
 
-// recycle keeps the memory of a handled batch, unless it has grown in a backlog. It needs no lock.
+// recycle keeps the buffers of a handled batch for the next batch. It drops a buffer that a backlog has made too large. It needs no lock.
 func (in *inbox) recycle(b batch) {
 	clear(b.events)
 	in.spare = batch{}

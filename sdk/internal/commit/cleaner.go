@@ -41,7 +41,7 @@ func (c *cleaner) Delete(_ context.Context, folder, name string) error {
 	return nil
 }
 
-// await blocks until at most n files are left, or a deletion fails.
+// await blocks until at most n files still wait for their deletion. If a deletion fails first, await returns its error.
 func (c *cleaner) await(n int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,7 +58,7 @@ func (c *cleaner) await(n int) error {
 	return nil
 }
 
-// start launches run, unless it is running or has no files to delete. The caller holds c.mu.
+// start runs the method run, which deletes the queued files, on a goroutine, unless it is running or has no files. The caller holds c.mu.
 func (c *cleaner) start() {
 	if !c.running && len(c.files) > 0 {
 		c.running = true

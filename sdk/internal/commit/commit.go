@@ -73,7 +73,8 @@ type Pacing interface {
 	Received(client ClientKey, size int)
 	// ExpectAck records that a client waits for the acknowledgement of its messages.
 	ExpectAck(client ClientKey)
-	// Left records the end of a session. Nobody would resend its messages after a crash.
+	// Left records the end of a session. If the client has uncommitted messages, the next commit becomes urgent, because nobody would
+	// resend them after a crash.
 	Left(client ClientKey)
 	// Ticked records how late a tick has started. A room whose ticks are late commits less often.
 	Ticked(late time.Duration)
@@ -155,7 +156,7 @@ type Room interface {
 	HasTicks() bool
 	// Wake makes the worker call Advance. Any goroutine may call it.
 	Wake()
-	// Stall records that the room stands still, until end is called.
+	// Stall records that the room stands still for the given reason, until the returned function end is called.
 	Stall(why Wait) (end func())
 	// AwaitReminder blocks the commit's goroutine until the cluster would load the room for an alarm or posts, or has refused to.
 	AwaitReminder() error
@@ -182,7 +183,8 @@ type Content interface {
 	Name() string
 	Kind() string
 	Alarm() store.Alarm
-	// Outbox and Senders return values that never change. A deleted room keeps only its recent senders.
+	// Outbox returns the room's unsent posts, and Senders the last post from each other room. The results are never modified afterwards.
+	// A deleted room keeps only its recent senders.
 	Outbox() store.Outbox
 	Senders(deleted bool) store.Senders
 	// Players returns the connected players, given those of the last checkpoint.

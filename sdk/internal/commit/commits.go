@@ -46,7 +46,7 @@ var (
 	ErrAbandoned = errors.New("the room's content may be inconsistent")
 	// ErrEpochBehind means that the store would accept the room after another placement.
 	ErrEpochBehind = errors.New("the room needs a higher epoch")
-	// ErrNotStored means that a wake has asked for a room that has no state.
+	// ErrNotStored means that a wake, which is a node's request to load a room for its reminder, has found no state in the store.
 	ErrNotStored = errors.New("the store does not have the room")
 )
 
@@ -86,7 +86,7 @@ type Committer struct {
 	timer   *time.Timer // calls wake; nil until the first commit that had to wait
 	timerAt time.Time   // when timer fires, or has fired
 
-	// These describe the failures since the last commit, and are zero without one.
+	// These fields describe the failed commits since the last successful one, and are zero if none has failed.
 	rejections   int       // how often in a row a healthy bucket has rejected the room
 	rejectedAt   time.Time // the first rejection
 	invalidSaves int       // how many failures were not the bucket's
@@ -95,7 +95,8 @@ type Committer struct {
 	deleted   bool // the store has only the room's tombstone
 	skipDelay bool // the room's next backend will not fail in the same way
 
-	// A stopping backend uses these fields instead of a queued event, because the worker may be waiting for the lease.
+	// Through these fields, a stopping backend asks for the room's last commits and learns of their end. A queued event would not do,
+	// because the worker may be waiting for the lease.
 	stopping atomic.Bool   // Stop was called
 	stopped  chan struct{} // closed once stopping is set and nothing is left to commit
 }
@@ -597,7 +598,8 @@ func (c *Committer) HasFolder() bool { return c.writer.opened() }
 // fenced, and may still commit one.
 func (c *Committer) KnowsAlarm() bool { return !c.Uncommitted() && c.writer.opened() }
 
-// SkipDelay turns DelayRelease off. It is for a failure that will not recur on the next backend.
+// SkipDelay turns off the backoff of DelayRelease, so that the room is released at once. It is for a failure that will not recur on the
+// next backend.
 func (c *Committer) SkipDelay() { c.skipDelay = true }
 
 func (c *Committer) DelayRelease() {

@@ -46,8 +46,8 @@ func (h *handledMessages) add(client ClientKey, seq uint64) {
 	h.cached = nil
 }
 
-// list returns the messages, oldest first. It drops the oldest clients without a session if there are too many. The limit leaves
-// space for all restored clients, because they may still be reconnecting.
+// list returns each client's last handled message, oldest first. If there are too many clients, it forgets the oldest ones without a
+// session. The limit leaves space for all clients that were restored from the store, because they may still be reconnecting.
 func (h *handledMessages) list(withSession func() map[ClientKey]bool) []store.Message {
 	if h.cached != nil {
 		return h.cached

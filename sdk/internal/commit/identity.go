@@ -39,7 +39,8 @@ type storeIdentity struct {
 	laterID wire.StoreID // an ID that another backend has written into this store, or 0
 }
 
-// remember records a room that the backend has opened in the confirmed store.
+// remember adds a room that the backend has opened in the confirmed store to the rooms by which it recognizes that store. Only the newest
+// maxSampleRooms are kept.
 func (s *storeIdentity) remember(room wire.RoomID, epoch wire.Epoch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,8 +149,8 @@ func requireAnyRoom(ctx context.Context, bucket store.Bucket, rooms []wire.Held)
 	return errStoreChanged
 }
 
-// findEpoch returns the stored epoch of a room that the node asks about, or 0 if the store lacks the room. A deleted room counts only if it
-// has no row in the node's table. If it has a row, its deletion may have failed below a lost mount.
+// findEpoch returns the stored epoch of a room that the node asks about, or 0 if the store lacks the room. For a deleted room, it returns
+// the epoch only if the room has no row in the node's table. With a row it returns 0, as the deletion may have failed below a lost mount.
 func findEpoch(ctx context.Context, bucket store.Bucket, room wire.Held) (wire.Epoch, error) {
 	epoch, err := ignoreDamage(store.IntactEpoch(ctx, bucket, room.Room))
 	if err != nil || epoch != 0 || room.Epoch != 0 {

@@ -80,7 +80,8 @@ func (b *keyBudget) charge(entry *store.Request, sign int) {
 	b.shares[entry.Caller] += sign * b.cost(entry)
 }
 
-// takeLoser returns the index of the entry to drop next, and stops counting it. It returns -1 if all entries can stay.
+// takeLoser returns the index of the keyed request to drop next, and subtracts it from the budget. That is the oldest entry, or the oldest
+// of the caller with the largest share if that share is too large. takeLoser returns -1 if all entries can stay.
 func (b *keyBudget) takeLoser(list []store.Request) int {
 	if b.total <= b.limit {
 		return -1
