@@ -22,9 +22,10 @@ import (
 const (
 	// checkInterval is the pause between two checks of the store, and the age at which a room's call counts as slow.
 	checkInterval = time.Second
-	// hangAfter is how long a check's call waits while no call of a room makes progress either.
+	// hangAfter is the time after which a check's call to the store counts as hung, if no call of a room makes progress either.
 	hangAfter = 5500 * time.Millisecond
-	// maxCallTime limits a call that ignores its context while all checks pass. Otherwise the limit is storeTimeout.
+	// maxCallTime is how long a room waits for a call to the store that ignores its context, while all checks of the store pass. If a
+	// check fails, the limit is storeTimeout.
 	maxCallTime = time.Minute
 )
 

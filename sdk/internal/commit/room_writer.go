@@ -33,8 +33,8 @@ type roomWriter struct {
 	triedFolder bool // createFolder has run, so the folder may not be as empty as open has found it
 }
 
-// open fences the earlier backends of a room that the store has. Any client can make up a room, so the store gets a folder only
-// at the first commit.
+// open returns the room's stored state, and fences its earlier backends. For a room that the store lacks, it writes nothing and returns an
+// empty state: any client can make up a room, so the store gets a folder only at the first commit.
 func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	bucket := &openingBucket{cleaner: &w.cleaner, confirm: func() error { return w.bucket.confirmID(ctx, w.id) }}
 	exists, err := store.Exists(ctx, bucket, w.id)
@@ -83,8 +83,8 @@ func (w *roomWriter) delete(remains store.Remains) error {
 	return w.cleaner.await(0)
 }
 
-// replaceTombstone writes a tombstone with the given remains. If this writer has already begun a tombstone with other posts, it first
-// opens the room again, because a deletion ends the writer's seal.
+// replaceTombstone writes the tombstone of a deleted room, with the keys and posts in remains. If this writer has already begun a tombstone
+// with other posts, it first opens the room again, because a deletion ends the writer's seal, the file that fences earlier backends.
 func (w *roomWriter) replaceTombstone(ctx context.Context, remains store.Remains) error {
 	if w.left != nil && !w.left.Outbox.Equal(remains.Outbox) {
 		if err := w.cleaner.await(0); err != nil {

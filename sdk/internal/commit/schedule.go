@@ -57,7 +57,8 @@ func (s *commitSchedule) due(now time.Time) time.Time {
 	return s.changedAt.Add(SaveInterval)
 }
 
-// received records a reliable message, whose acknowledgement waits for a commit.
+// received adds a reliable message to its client's unsaved bytes. The message's acknowledgement waits for a commit, which becomes urgent
+// once those bytes reach maxUnsaved.
 func (s *commitSchedule) received(client ClientKey, size int) {
 	if s.unsaved == nil {
 		s.unsaved = make(map[ClientKey]int)
@@ -66,15 +67,17 @@ func (s *commitSchedule) received(client ClientKey, size int) {
 	s.urgent = s.urgent || s.unsaved[client] >= maxUnsaved
 }
 
-// expectAck records that a client waits for the acknowledgement of its messages.
+// expectAck records that a client waits for the acknowledgement of its messages. If any of them are unsaved, the next commit does not wait
+// for saveEvery.
 func (s *commitSchedule) expectAck(client ClientKey) { s.awaited = s.awaited || s.unsaved[client] > 0 }
 
-// ticked records how late a tick has started.
+// ticked adds a tick's delay to the moving average of lateness, which spaces the room's commits further apart.
 func (s *commitSchedule) ticked(late time.Duration) {
 	s.lateness += (min(late, MaxSpacing/10) - s.lateness) / 16
 }
 
-// left records the end of a session. Nobody would resend its messages after a crash.
+// left records the end of a session. If the client has unsaved messages, the next commit becomes urgent, because nobody would resend them
+// after a crash.
 func (s *commitSchedule) left(client ClientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
 
 // lead returns how many uncommitted bytes a client would have after one more message of the given size. It returns 0 if the client has no

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// MaxFailedMessages limits store.State.Failed.
+// MaxFailedMessages is the most entries in store.State.Failed, the list of failed messages that the room's next backend skips.
 const MaxFailedMessages = 64
 
 // storedRoom numbers a room's changes and copies them into checkpoints, which its Committer writes. It makes no call to the store.
@@ -86,7 +86,7 @@ func (st *storedRoom) Abandon() {
 // LastChange returns the number of the newest change, for IsCommitted.
 func (st *storedRoom) LastChange() uint64 { return st.changes }
 
-// IsCommitted reports whether the store has a change.
+// IsCommitted reports whether the change with the given number, a result of LastChange, has been committed to the store.
 func (st *storedRoom) IsCommitted(change uint64) bool { return change <= st.saved }
 
 // HasUnsavedDo reports whether a change of kind Do has followed the last write. Any goroutine may call it.
@@ -104,7 +104,8 @@ func (st *storedRoom) CheckpointOutbox() store.Outbox { return st.latest.state.O
 // checkpointUnsaved reports whether the store lacks the newest checkpoint.
 func (st *storedRoom) checkpointUnsaved() bool { return st.amended || st.latest.change > st.saved }
 
-// TakeCheckpoint calls Content.Save, unless the last checkpoint is current.
+// TakeCheckpoint copies the result of Content.Save and the rest of the room's state into a new checkpoint. If the room has not changed
+// since the last checkpoint, it keeps that one. Either way, it first calls Content.DeferAcks.
 func (st *storedRoom) TakeCheckpoint() error {
 	st.checkpointDue = false
 	st.content.DeferAcks()
@@ -228,7 +229,8 @@ func (st *storedRoom) amend() *store.State {
 // FindKey returns the entry of a keyed request, committed or not, or nil.
 func (st *storedRoom) FindKey(key [16]byte) *store.Request { return st.keyed.find(key) }
 
-// AddKey adds a keyed request to the next commit. No failed handler may undo it.
+// AddKey adds a request with an Idempotency-Key to the next commit. It also requires a checkpoint before the next handler, so that a
+// failure of that handler cannot undo the key.
 func (st *storedRoom) AddKey(entry store.Request) {
 	st.keyed.added = append(st.keyed.added, entry)
 	st.checkpointDue = true

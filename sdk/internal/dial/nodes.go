@@ -24,7 +24,7 @@ const (
 	unclaimedTimeout = 2 * time.Second
 )
 
-// Endpoint is a connection that has carried no secret yet.
+// Endpoint is a new connection to a node, over which the SDK has sent no secret yet.
 type Endpoint interface {
 	RemoteAddr() net.Addr
 	Close() error
@@ -199,7 +199,8 @@ func (n *Nodes[T]) avoids(addr netip.AddrPort) bool {
 	return slices.Contains(n.avoided, addr)
 }
 
-// awaitSearch returns the connection of the search. A search that takes longer continues, and the next dial gets its result.
+// awaitSearch starts the search for a learned node if none runs, and waits for its connection for as long as beginWait allows. If the
+// search takes longer, ok is false. The search then continues, and the next dial gets its result.
 func (n *Nodes[T]) awaitSearch(ctx context.Context, reachedAvoided bool) (d Result[T], ok bool) {
 	found := n.startSearch()
 	select {
@@ -284,7 +285,8 @@ func (s *search[T]) offer(ctx context.Context, d Result[T]) bool {
 	return false
 }
 
-// dialAny returns the first connection to one of addrs. The addresses from addrs[avoided] on are a last resort.
+// dialAny dials addrs with staggered starts, and returns the first connection. The addresses from addrs[avoided] on are dialed only once
+// the others have failed, or after the longer delay avoidedStagger.
 func (n *Nodes[T]) dialAny(ctx context.Context, origin string, addrs []netip.AddrPort, avoided int) (d Result[T], ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()

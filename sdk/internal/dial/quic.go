@@ -54,7 +54,7 @@ type mark struct {
 }
 
 func (d *Dialer) connectQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config) (Transport, error) {
-	// Dialing UDP sends no packets. It only selects a routable address of the host.
+	// Select a routable address of the host by dialing a UDP socket, which sends no packets and is closed at once.
 	unused, err := new(net.Dialer).DialContext(ctx, "udp", u.Host)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
@@ -169,8 +169,8 @@ func (t *quicTransport) monitor() {
 		}
 
 		silent := t.detectTimeout(m)
-		// A packet that arrives after the mark may have left the node just before a crash. Confirm with a ping, unless
-		// a newer write will trigger another check anyway.
+		// Check the node again with a ping, because a packet that has arrived may have left the node just before a crash. Skip the ping
+		// if a newer write will trigger another check anyway.
 		if !silent && len(t.lastWrite) == 0 {
 			m = t.ping()
 			silent = t.detectTimeout(m)

@@ -64,7 +64,7 @@ type Dialer struct {
 	CloseError func(code wire.Code, reason string) error
 }
 
-// NewTokenStore returns a value for Dialer.QUICTokens.
+// NewTokenStore returns a small cache of QUIC's address validation tokens, for Dialer.QUICTokens.
 func NewTokenStore() quic.TokenStore { return quic.NewLRUTokenStore(8, 2) }
 
 // TLSOrDefault returns given, or if that is nil, a configuration that trusts roots.
@@ -75,14 +75,15 @@ func TLSOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
 }
 
-// TLSFor returns the configuration for the node at u.
+// TLSFor returns a copy of the dialer's TLS configuration, whose server name defaults to the host of the node's URL u.
 func (d *Dialer) TLSFor(u *url.URL) *tls.Config {
 	tlsConfig := d.TLS.Clone()
 	tlsConfig.ServerName = cmp.Or(tlsConfig.ServerName, u.Hostname())
 	return tlsConfig
 }
 
-// Connect connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
+// Connect opens a transport to the node at the URL addr, whose scheme selects the protocol. If the IP address at is valid, Connect uses it
+// in place of addr's host and port, and TLS still verifies the name in addr.
 func (d *Dialer) Connect(ctx context.Context, addr string, at netip.AddrPort) (Transport, error) {
 	u, err := url.Parse(addr)
 	if err != nil {
