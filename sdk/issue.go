@@ -46,7 +46,8 @@ type UserToken struct {
 // them, or a backend of this process has attached with them.
 func IssueToken(secret Secret, t UserToken) (string, error) { return issueToken(secret, t, false) }
 
-// issueToken adds the claim of wire.RequestServer if server is set.
+// issueToken validates t, and returns it as a signed token. If server is set, it adds the claim that marks the token's requests as a
+// server's (wire.RequestServer).
 func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	secret, app, err := t.signer(secret)
 	if err != nil {
@@ -70,7 +71,7 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	case len(t.Room) > wire.MaxRoomName:
 		return "", fmt.Errorf("issue token: room name must be at most %d bytes, got %d", wire.MaxRoomName, len(t.Room))
 	case !utf8.ValidString(t.User):
-		// JSON encoding replaces invalid bytes, so different users could get the same ID.
+		// Refuse a user ID that is not UTF-8. JSON encoding would replace the invalid bytes, so different users could get the same ID.
 		return "", fmt.Errorf("issue token: user ID %q is not valid UTF-8", t.User)
 	case !utf8.ValidString(t.Name):
 		return "", fmt.Errorf("issue token: user name %q is not valid UTF-8", t.Name)
@@ -100,7 +101,8 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	return token + "." + base64.RawURLEncoding.EncodeToString(signature), nil
 }
 
-// signer returns the app that the token is for, and the reading of the secret (see readSecret) that signs it.
+// signer returns the secret that signs the token, and the app that the token is for. Of the secret's readings with and without stray
+// white space (see readSecret), it prefers the one that t.App derives from, and then the one with which a backend has attached.
 func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
 	readings := readSecret(text, t.ExactSecret)
 	if len(readings) == 0 {

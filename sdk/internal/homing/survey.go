@@ -93,7 +93,8 @@ func (s *Survey[A]) Changed() {
 	}
 }
 
-// Choice returns the nearest ready node and its round trip, if it is nearer than own and has been ready for the time wait.
+// Choice returns the nearest ready node and its round trip. ok is true only if that node is nearer than own, the round trip to the current
+// node, and has been ready for the time wait.
 func (s *Survey[A]) Choice(own, wait time.Duration) (addr A, roundTrip time.Duration, ok bool) {
 	roundTrip = own
 	for a, c := range s.nodes {

@@ -47,7 +47,7 @@ func AnnouncedTrailers(header http.Header) (names []string) {
 	return names
 }
 
-// FramingHeaders cannot be trailers.
+// FramingHeaders is the set of the headers that describe how a body is framed, such as Content-Length. They cannot be trailers.
 var FramingHeaders = map[string]bool{"Content-Length": true, "Transfer-Encoding": true, "Trailer": true}
 
 // LocationInRoom adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The limits of one room's unsent posts. Each commit writes them all.
+// These constants limit the number and the total size of one room's unsent posts, because each commit writes all of those posts.
 const maxOutboxPosts, maxOutboxBytes = 4096, 1 << 20
 
 // Outbox holds a room's posts, from the call of Room.Post until their target has confirmed them or they are given up. It is a part of the
@@ -69,7 +69,7 @@ func (o *Outbox) Remove(gone []store.Post) {
 	o.replace(kept)
 }
 
-// State returns the outbox for a checkpoint. name is the room's, or empty.
+// State returns the unsent posts and the last counter for a checkpoint. name is the sending room's name, or empty.
 func (o *Outbox) State(name string) store.Outbox {
 	if len(o.posts) == 0 {
 		return store.Outbox{LastCounter: o.lastCounter}

@@ -29,7 +29,7 @@ func (l *Senders) Restore(stored store.Senders) {
 	*l = Senders{horizon: stored.Horizon, list: stored.List, shared: true}
 }
 
-// State returns the list for a checkpoint.
+// State returns the list of senders, each with its last post, in the form that a checkpoint stores.
 func (l *Senders) State() store.Senders {
 	l.shared = true
 	return store.Senders{Horizon: l.horizon, List: l.list}
@@ -65,8 +65,8 @@ func (l *Senders) Record(sender wire.RoomID, post *wire.BatchedPost, outcome wir
 	l.renew(store.Sender{Room: sender, Last: post.Number, Outcome: outcome}, post, now)
 }
 
-// Expect keeps the sender of a post in the list, because the post will be sent again. If the sender were forgotten meanwhile, Check could
-// refuse that post as too old.
+// Expect marks the sender of a post as the most recent one without recording the post, because the post will be sent again. If the sender
+// were forgotten meanwhile, Check could refuse that post as too old.
 func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Time) {
 	entry := store.Sender{Room: sender, Last: wire.PostNumber{Epoch: post.Number.Epoch, Counter: post.Number.Counter - 1}}
 	if i := l.index(sender); i >= 0 {

@@ -54,7 +54,8 @@ func (m *Buffer) StartChannel() { m.beforeChannel = m.last }
 // HasUnackedBeforeChannel reports whether a message from before the newest channel is still unacknowledged.
 func (m *Buffer) HasUnackedBeforeChannel() bool { return m.acked < m.beforeChannel }
 
-// AddGap is like Renumber, but counts the gap as an unacknowledged message, because the tunnel may lose the gap too.
+// AddGap drops all messages and continues at a random sequence number, as Renumber does. It also counts the gap as an unacknowledged
+// message, because the tunnel may lose the gap too.
 func (m *Buffer) AddGap() {
 	m.Renumber()
 	m.last++

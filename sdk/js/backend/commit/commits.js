@@ -130,7 +130,8 @@ export class Committer {
   }
 
   /**
-   * Whether a client has so many uncommitted bytes that the room must call `shortenLead` before its next message. Never so with ticks.
+   * Whether a client has so many uncommitted bytes that the room must call `shortenLead` to commit before the client's next message. It is
+   * always false for a room with ticks.
    * @param {SessionState} session @param {number} size
    */
   exceedsLead(session, size) {
@@ -189,7 +190,7 @@ export class Committer {
     }
   }
 
-  /** Resolves with false if a later attempt may commit what this one could not. */
+  /** Tries once to commit the room. Resolves with true if that succeeds or the room must end, and with false if a retry may succeed. */
   async #trySave() {
     const mustEnd = () => this.#stored.abandoned || this.#room.phase === "gone";
     try {
@@ -244,7 +245,10 @@ export class Committer {
     await stored.writer.delete({ ...state, requests });
   }
 
-  /** Lets a deleted room send its posts, and tries once to remove them from its tombstone. Otherwise the reminder loads it again. */
+  /**
+   * Lets a deleted room send its posts, and tries once to remove them from its tombstone. If they stay there, the reminder loads the room
+   * again.
+   */
   async sendLastPosts() {
     await this.#room.posts.drain();
     if (!this.#stored.uncommitted || this.#room.phase === "gone") return;
@@ -352,7 +356,7 @@ export class Committer {
     if (!store?.hasThrown(error)) return;
     this.#rejectedSince ??= performance.now();
 
-    // If other rooms' retries succeed, this room's retry will too, and a move would only rewind it.
+    // The fault counts as shared if another room's retry has just succeeded. This room then stays, because a move would only rewind it.
     const isShared = store.retryWorkedAt > Math.max(this.#rejectedSince, performance.now() - SHARED_FAULT_MS);
     // The store's health checks miss this failure, so ask the node to move only this room, if another backend can try it.
     if (this.#rejections >= MAX_REJECTIONS && !isShared) uplink.send({ type: ROOM_STORE, room, epoch });

@@ -23,7 +23,7 @@ const RECOVER_AFTER_MS = 2000;
  */
 const DOUBT_AFTER_MS = 500;
 
-/** A call has had no result for too long. */
+/** The error for a call to the store that has had no result for too long. */
 export class HangError extends Error {
   constructor() {
     super("the store does not respond; check its mount or server");

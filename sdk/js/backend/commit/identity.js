@@ -43,7 +43,7 @@ export class StoreIdentity {
   }
 
   /**
-   * Writes the missing ID again, unless the bucket is empty, like the directory below a lost mount.
+   * Writes the missing ID file again. It throws instead if the bucket shows no earlier use, like the empty directory below a lost mount.
    * @param {CheckedBucket} bucket @param {KnownRoom[]} wanted
    */
   async #restoreID(bucket, wanted) {
