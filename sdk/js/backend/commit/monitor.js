@@ -57,7 +57,10 @@ export class StoreMonitor {
   #succeededAt = new Map();
   /** @type {CheckCall | undefined} */
   #waiting;
-  /** Checks share a file until one has deleted it, so that a failing store does not fill up. @type {string | undefined} */
+  /**
+   * The name of the file that checks write. They reuse it until one has deleted it, so that a failing store does not fill up.
+   * @type {string | undefined}
+   */
   #checkFile;
   /** The bucket's errors, with the call that has thrown them. @type {WeakMap<object, CallKind | undefined>} */
   #errors = new WeakMap();
