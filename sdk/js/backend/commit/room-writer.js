@@ -103,7 +103,10 @@ export class RoomWriter {
     }
   }
 
-  /** Opens a new writer for a deleted room. A deletion removes the writer's seal, so each further tombstone needs a new writer. */
+  /**
+   * Opens a deleted room again, and returns the new writer. Each further tombstone needs a new writer, because a deletion removes the
+   * writer's seal, the record that fences earlier backends.
+   */
   async #reopen() {
     const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
     if (state.content) throw new FencedError(folderName(this.#id));

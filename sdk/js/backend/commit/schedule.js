@@ -57,7 +57,7 @@ export class CommitSchedule {
     return this.#changedAt + SAVE_INTERVAL_MS;
   }
 
-  /** Records how late a tick has started. @param {number} late */
+  /** Adds a tick's delay to the moving average of lateness, which spaces the commits further apart. @param {number} late */
   ticked(late) {
     this.#lateness += (Math.min(late, MAX_SPACING_MS / 10) - this.#lateness) / 16;
   }
@@ -69,7 +69,7 @@ export class CommitSchedule {
     this.urgent ||= unsaved >= MAX_UNSAVED;
   }
 
-  /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+  /** Lets the next commit ignore `saveEvery` if a client that waits for its acknowledgement has unsaved messages. @param {string} client */
   expectAck(client) {
     this.#awaited ||= this.#unsaved.has(client);
   }
@@ -83,7 +83,8 @@ export class CommitSchedule {
   }
 
   /**
-   * Reports whether the reply to one more message could make its client send more than it can keep. A single message always fits.
+   * Reports whether one more message would take a client's uncommitted bytes beyond its transport's limit, so that a reply could make the
+   * client send more than it can keep. A single message always fits.
    * @param {string} client @param {number} size @param {string} transport
    */
   exceedsLead(client, size, transport) {
@@ -100,7 +101,7 @@ export class CommitSchedule {
     this.pauseAt = Math.min(this.pauseAt, now + this.#pauseAfter);
   }
 
-  /** Forgets the reasons for a commit. */
+  /** Forgets the changes, the unsaved messages and the waiting clients that have made a commit due. */
   clear() {
     this.urgent = false;
     this.#awaited = false;

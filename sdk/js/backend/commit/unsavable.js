@@ -33,7 +33,7 @@ export class UnsavableSearch {
     this.#router = router;
   }
 
-  /** Whether the room must pass its joins and requests to `watch`. */
+  /** Whether the search for the input that makes `save` fail is running, so that the room must pass its joins and requests to `watch`. */
   get on() {
     return this.#candidates !== undefined && !this.#cause && performance.now() - this.#room.acceptedAt < SEARCH_MS;
   }
@@ -43,12 +43,18 @@ export class UnsavableSearch {
     return this.#next !== undefined;
   }
 
-  /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
+  /**
+   * Whether a reliable message may be the one that makes `save` fail, so that the room must pass it to `watch`.
+   * @param {string} client @param {number} seq
+   */
   watches(client, seq) {
     return this.on && seq <= (this.#candidates?.get(client) ?? 0);
   }
 
-  /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
+  /**
+   * Begins the search for the input that makes `save` fail, if this backend has failed to save the room before. Another backend's failure
+   * starts no search, because a bad deploy may have caused it.
+   */
   start() {
     const { unsavableRooms, log } = this.#router, { id } = this.#room.api;
     this.#candidates = unsavableRooms.get(id);
@@ -95,7 +101,10 @@ export class UnsavableSearch {
     return this.#next;
   }
 
-  /** Skips the cause, if known, and keeps the candidates for the next load. Call it after abandoning a room that cannot be saved. */
+  /**
+   * Marks the input that has made `save` fail, if it is known, to be skipped, and keeps the candidates (the suspect messages) for the
+   * room's next load. Call it after abandoning a room that cannot be saved.
+   */
   gaveUp() {
     const { api } = this.#room, cause = this.#cause;
     this.#cause = undefined;

@@ -24,7 +24,10 @@ export const isNearer = (a, b) => b - a > Math.max(NEAR_MS, b / 5);
 /** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
 export const firstDelay = () => INTERVAL_MS * (0.5 + Math.random());
 
-/** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
+/**
+ * Decides how long a nearer node must have been ready before the backend returns to it. That time doubles with each return that fails or
+ * does not last, so that the backend does not follow a node that flaps. The object outlives the backend's tunnels.
+ */
 export class Backoff {
   #doublings = 0;
   /** When the backend moved to its current node as a nearer one, or undefined if the tunnel began otherwise. @type {number | undefined} */
@@ -35,17 +38,21 @@ export class Backoff {
     return nthPause(this.#doublings + 1, STEADY_MS) + SPREAD_MS * Math.random();
   }
 
-  /** Records a successful return. @param {number} now */
+  /** Records the time at which the backend has returned to a nearer node. @param {number} now */
   returned(now) {
     this.#returnedAt = now;
   }
 
-  /** Records a return that the node has refused. */
+  /** Doubles the wait before the next return to a nearer node, up to a limit, because a return has failed. */
   failed() {
     this.#doublings = Math.min(this.#doublings + 1, MAX_DOUBLINGS);
   }
 
-  /** Records that the tunnel has ended for another reason than a return. @param {number} now */
+  /**
+   * Records that the tunnel has ended for another reason than a return to a nearer node. If the tunnel began with such a return, the wait
+   * before the next one doubles if the tunnel has lasted less than LASTING_MS, and is reset otherwise.
+   * @param {number} now
+   */
   lost(now) {
     if (this.#returnedAt === undefined) return;
     if (now - this.#returnedAt < LASTING_MS) this.failed();

@@ -15,7 +15,7 @@ const SEARCH_MS = 3000;
 const UNCLAIMED_MS = 2000;
 
 /**
- * A connection that has carried no secret yet.
+ * A new connection to a node, over which the backend has sent no secret yet.
  * @typedef {object} Dialed
  * @property {import("node:stream").Duplex} socket
  * @property {Target} origin the configured address whose name TLS has verified
@@ -104,7 +104,7 @@ class Search {
     this.cancel();
   }
 
-  /** Returns the connection, if there is one yet, and then ends the search. */
+  /** Hands over the connection that the search has found, and ends the search. Without a connection yet, it returns undefined. */
   take() {
     const found = this.#found;
     if (!found) return;
@@ -177,7 +177,7 @@ export class NodeDialer {
     if (remote && this.#learned.includes(remote)) this.#avoided = [...this.#avoided.filter((address) => address !== remote), remote];
   }
 
-  /** Records that a node has accepted the backend. */
+  /** Records that a node has accepted the backend. It cancels the search for a learned node, and no node is avoided any more. */
   accepted() {
     this.#search?.cancel();
     this.#search = undefined;
@@ -215,10 +215,13 @@ export class NodeDialer {
     return found ?? attempt.result;
   }
 
-  /** Returns the connection of the search. A search that takes longer continues, and the next dial gets its result. */
+  /**
+   * Starts the search for a learned node if none runs, waits for a limited time, and returns its connection. If the search takes longer,
+   * the result is undefined. The search then continues, and the next dial gets its connection.
+   */
   async #awaitSearch(/** @type {boolean} */ reachedAvoided) {
     const missed = this.#search?.missed, search = this.#startSearch();
-    // After a connection has merely broken, the dial does not wait at all.
+    // Choose how long to wait for the search. If a connection has merely broken, no node is avoided, and the wait is 0.
     const waitMs = missed ? SEARCH_MS : reachedAvoided ? AVOID_WAIT_MS : this.#avoided.length && HEAD_START_MS;
     if (waitMs && !search.awaited) {
       search.awaited = true;

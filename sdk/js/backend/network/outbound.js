@@ -49,7 +49,7 @@ function whenReady(socket, event, signal) {
 export async function secure(socket, host, options, signal) {
   const secured = tls.connect({ servername: net.isIP(host) ? undefined : host, ...options, host, socket });
   await whenReady(secured, "secureConnect", signal);
-  // This still runs inside Node's callback for the handshake. A caller that destroyed the connection there would cause a SIGSEGV.
+  // Wait a turn of the event loop to leave Node's callback for the handshake, in which destroying the connection would cause a SIGSEGV.
   await nextTurn();
   if (secured.destroyed) throw secured.errored ?? new Error("the node closed the connection");
   return secured;
@@ -91,14 +91,15 @@ export function bypassesProxy({ host, port }, list) {
 /** @param {string} variable @param {string} value */
 function parseProxy(variable, value) {
   const text = value.includes("://") ? value : `http://${value}`, url = URL.canParse(text) ? new URL(text) : undefined;
-  // An @ after the host is part of an unescaped password, whose beginning would pass for the host and the port.
+  // Accept only an HTTP or HTTPS URL without an @ after the host. Such an @ is part of an unescaped password, whose beginning would pass
+  // for the host and the port.
   if (url && /^https?:$/.test(url.protocol) && !(url.pathname + url.search + url.hash).includes("@")) return url;
   throw new DialError(`invalid ${variable}: use http://HOST:PORT or https://HOST:PORT, with a percent-encoded USER:PASSWORD@ if needed`);
 }
 
 /** @param {number} status @param {string} address */
 function explainRefusal(status, address) {
-  // tinyproxy answers a wrong password with 401.
+  // Treat status 401 like 407, as a demand for valid credentials, because tinyproxy answers a wrong password with 401.
   if (status === 407 || status === 401) return `it wants valid credentials (HTTP ${status}); check USER:PASSWORD@ in its URL`;
   if (status === 403) return `it forbids connections to ${address} (HTTP 403); allow that host and port there, or add the host to NO_PROXY`;
   return `it did not reach ${address} (HTTP ${status})`;
@@ -130,7 +131,10 @@ export class Outbound {
     return whenReady(net.connect({ ...this.#options, host, port, noDelay: true }), "connect", signal);
   }
 
-  /** Connects through the proxy, if one applies. @param {Endpoint} endpoint @param {boolean} forTLS @param {AbortSignal} signal */
+  /**
+   * Connects to an endpoint through the proxy if one applies, and otherwise directly.
+   * @param {Endpoint} endpoint @param {boolean} forTLS @param {AbortSignal} signal
+   */
   dial(endpoint, forTLS, signal) {
     return this.usesProxy(endpoint, forTLS) ? this.#throughProxy(variableFor(forTLS), endpoint, signal) : this.direct(endpoint, signal);
   }

@@ -80,7 +80,7 @@ function agentFor(url, tls = {}) {
  * @param {URL} url @param {RequestInit} init @param {ConnectionOptions} [tls] it applies only to the URL's origin @returns {Promise<Response>}
  */
 export async function fetchThroughProxy(url, init, tls, redirects = 0) {
-  // Bun and Deno read the variables themselves, and Bun's `fetch` takes TLS options.
+  // On Bun and Deno, leave the proxy to the runtime's `fetch`, which reads the variables itself. Bun's also takes the TLS options.
   if (process.versions.bun) return fetch(url, { ...init, ...tls && { tls } });
   const choosesItsWay = "dispatcher" in init || process.versions.deno;
   const needsProxy = !choosesItsWay && new Outbound({}, process.env).usesProxy(endpointOf(url), url.protocol === "https:");
@@ -113,7 +113,7 @@ async function send(request, body, agent, signal) {
   const incoming = await new Promise((resolve, reject) => {
     const outgoing = http.request({ ...endpointOf(url), agent, method: request.method, path: url.pathname + url.search, headers }, resolve);
 
-    // A request that still waits for its connection reports no error until the dial has ended.
+    // On an abort, reject at once and destroy the request. One that still waits for its connection reports no error until the dial ends.
     const abort = () => {
       reject(signal?.reason);
       outgoing.destroy(signal?.reason);

@@ -29,7 +29,10 @@ export class BackendRegion {
     return takes ? undefined : this.#name;
   }
 
-  /** Records a tunnel whose registration has asked for the node's region. @param {import("../tunnel/tunnel.js").Tunnel} tunnel @param {string} remote */
+  /**
+   * Adopts the region of a tunnel's node as the backend's, and remembers that node's address and round trip.
+   * @param {import("../tunnel/tunnel.js").Tunnel} tunnel @param {string} remote
+   */
   take({ nodeRegion, heartbeatTime }, remote) {
     this.#name = nodeRegion;
     this.#source = { remote, roundTrip: heartbeatTime };

@@ -18,7 +18,7 @@ import { waitAtMost } from "./nodes.js";
 
 /** The pause between a handshake and its probe. An immediate probe would also measure the node's work, or a proxy's delayed ACK. */
 const PROBE_DELAY_MS = 100;
-/** How long to wait for a node to pause requests. It exceeds the time within which a node answers. */
+/** How long a backend that moves to a nearer node waits for its current node to pause requests. A node answers within less time. */
 const PAUSE_MS = 7000;
 /** The time between two warnings that requests keep the backend at a far node. */
 const POSTPONED_LOG_INTERVAL_MS = 600_000;
@@ -200,7 +200,7 @@ export function allowManyListeners(signal) {
   try {
     setMaxListeners(0, signal);
   } catch {
-    // The signal is not Node's own, as under jsdom, and then has no limit.
+    // Ignore the error: the signal is not Node's own, as under jsdom, and then has no limit on listeners.
   }
 }
 

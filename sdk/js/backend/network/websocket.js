@@ -6,7 +6,7 @@ import { DialError, exchange } from "./outbound.js";
 
 export const TUNNEL_PATH = "/tunnel/v1";
 const SUBPROTOCOL = "trunkline.tunnel.v1";
-/** The constant of RFC 6455 §1.3. */
+/** The text that follows the handshake's key in the hash for Sec-WebSocket-Accept (RFC 6455 §1.3). */
 const ACCEPT_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const CONTINUATION = 0, BINARY = 2, CLOSE = 8, PING = 9, PONG = 10;
 const FINAL = 0x80, MASKED = 0x80, MAX_CONTROL = 125;
@@ -55,10 +55,10 @@ function encodeFrame(opcode, payload) {
   return frame;
 }
 
-/** The client's end of the stream. It ignores the boundaries of messages, and so buffers none. */
+/** The client's end of a WebSocket, as a byte stream. It ignores the boundaries of messages, and so buffers none. */
 export class FrameStream extends Duplex {
   #socket;
-  /** The beginning of a header or of a control frame. @type {Buffer} */
+  /** The received bytes of a frame header or control frame that is still incomplete. @type {Buffer} */
   #unfinished = Buffer.alloc(0);
   /** The missing payload bytes of the current data frame. */
   #remaining = 0;
