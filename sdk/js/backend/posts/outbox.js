@@ -53,7 +53,10 @@ export class Outbox {
     this.#snapshot = undefined;
   }
 
-  /** Returns the section for a checkpoint, which stays the same object until the posts change. @param {string} name the room's, or "" */
+  /**
+   * Returns the unsent posts and the last counter for a checkpoint. The result stays the same object until the posts change.
+   * @param {string} name the room's, or ""
+   */
   snapshot(name) {
     if (!this.#lastCounter) return undefined;
     this.#snapshot ??= { lastCounter: this.#lastCounter, name: this.#posts.size ? name : "", posts: [...this.#posts] };

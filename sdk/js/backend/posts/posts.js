@@ -108,12 +108,12 @@ class Unpacker {
     return String(bytes);
   }
 
-  /** Returns a copy, which does not keep the whole input in memory. */
+  /** Reads bytes with a four-byte length prefix. It returns a copy, which does not keep the whole input in memory. */
   data() {
     return Buffer.from(this.#take(this.#take(4).readUInt32BE()));
   }
 
-  /** Reads items up to the end. @template T @param {() => T} read */
+  /** Calls `read` until the input is used up, and returns the results. @template T @param {() => T} read */
   rest(read) {
     const items = [];
     while (this.#at < this.#bytes.length) items.push(read());
@@ -126,7 +126,10 @@ function ensure(condition) {
   if (!condition) throw new RangeError("damaged input");
 }
 
-/** Returns undefined for damaged input. @template T @param {Buffer} bytes @param {(input: Unpacker) => T} read */
+/**
+ * Decodes bytes with `read`, and returns the result, or undefined if the input is damaged.
+ * @template T @param {Buffer} bytes @param {(input: Unpacker) => T} read
+ */
 function unpack(bytes, read) {
   try {
     return read(new Unpacker(bytes));

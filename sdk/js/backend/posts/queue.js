@@ -34,7 +34,7 @@ export class PostQueue {
     this.id = id;
   }
 
-  /** Returns the posts of the next try. @param {string} name the sender's */
+  /** Returns the oldest posts that fit into one batch, and at least one, for the next try. @param {string} name the sender's */
   nextBatch(name) {
     let size = batchHeadSize(name), count = 0;
     for (const post of this.posts) {
@@ -75,7 +75,8 @@ export class PostQueue {
   }
 
   /**
-   * Returns the first posts that are given up after a failed try. They stay in the queue until the room has been told.
+   * Returns the posts at the front of the queue that are given up after a failed try: the tried ones that are too old, and those that an
+   * operator has given up. They stay in the queue until the room has been told.
    * @param {number} tried the number of posts in that try @param {number} givenUpTo the counter up to which an operator has given them up
    */
   giveUp(tried, givenUpTo) {
@@ -86,7 +87,7 @@ export class PostQueue {
     return firstKept < 0 ? this.posts : this.posts.slice(0, firstKept);
   }
 
-  /** Whether the next try is far enough away for an idle room to rest. */
+  /** Whether the next try is far enough away for an idle room to rest, which means to be released until its reminder loads it again. */
   get allowsRest() {
     return this.retryAt !== undefined && this.retryAt - Date.now() >= NEAR_MS;
   }

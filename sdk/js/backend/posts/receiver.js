@@ -109,7 +109,8 @@ export class PostReceiver {
     if (exchange.ended) return;
     const { outcome, hasThrown, detail = DETAILS[outcome ?? HANDLED] } = await this.#handleWatched(delivery, batch.posts[delivery.finished], stored);
 
-    // An abandoned room has dropped the changes of the batch's earlier posts, so it can confirm none of them.
+    // Work out the answer for the sender. An abandoned room has dropped the changes of the batch's earlier posts, so it confirms none: it
+    // reports the first post's exception, or else closes the request as undelivered.
     const failure = hasThrown && !delivery.finished && Reply.text(HANDLER_FAILED, detail);
     if (stored.abandoned) return failure ? exchange.prepare(failure).send() : exchange.close(UNDELIVERED);
     if (failure) return delivery.answer(failure);
@@ -205,7 +206,11 @@ export class PostReceiver {
     }
   }
 
-  /** Tells the next backend of an abandoned room that a post has failed, and starts its pause. @param {Batch} batch @param {BatchedPost} post @param {StoredRoom} stored */
+  /**
+   * Records a post as failed for the next backend of an abandoned room, and starts the pause before the post's retry. After a repeated
+   * failure, it also pauses all failed posts of the room for REST_MS.
+   * @param {Batch} batch @param {BatchedPost} post @param {StoredRoom} stored
+   */
   #recordFailure(batch, post, stored) {
     const { retries } = this.#router;
     stored.recordFailure(originOf(batch, post), post.counter);

@@ -22,7 +22,7 @@ import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, de
 const MAX_TRIES = 64;
 /** The timeout of a try, which is one attempt to deliver a batch of posts. It is longer than the node's own timeout. */
 const TIMEOUT_MS = 35_000;
-/** The age up to which a post waits for a backend that declares its target's kind, unless its sender retries. */
+/** The age up to which a post waits for a backend that declares its target's kind. If the try has `retries` set, there is no limit. */
 const UNKNOWN_KIND_WAIT_MS = 600_000;
 /** How long a leaving room waits for its open tries, and the polling interval. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
@@ -230,7 +230,7 @@ export class PostSender {
     const queue = new PostQueue(id);
     this.#queues.set(id, queue);
 
-    // The pause after an exception in `postFailed` outlasts the reload that the exception has caused.
+    // Start the new queue paused if the pause after an exception in `postFailed` still runs. That pause outlasts the room's reload.
     const dueAt = this.#router.retries.dueAt(this.#failures.retryKey(id)), left = dueAt - Date.now();
     if (left > 0 && !this.#givenUp.has(id)) {
       queue.wait(dueAt, "the room's own handler for failed posts has failed; see its backend's log");

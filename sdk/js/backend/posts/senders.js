@@ -69,7 +69,7 @@ export class SenderList {
     }
   }
 
-  /** Returns the section for a checkpoint, which stays the same object until the list changes. */
+  /** Returns the list of senders and its horizon for a checkpoint. The result stays the same object until the list changes. */
   snapshot() {
     if (!this.#horizon && !this.#byRoom.size) return undefined;
     this.#snapshot ??= { horizon: this.#horizon, list: [...this.#byRoom.values()] };

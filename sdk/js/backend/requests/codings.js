@@ -1,4 +1,5 @@
-// `fetch` decodes a body but keeps the headers of the encoded one, and each runtime decodes other content codings.
+// Tells which content codings `fetch` has decoded. `fetch` decodes a body but keeps the headers of the encoded one, and each runtime
+// decodes other codings.
 
 import zlib from "node:zlib";
 /** @import { Transform } from "node:stream" */
@@ -24,7 +25,8 @@ export function wasDecoded({ url, status, headers }) {
   const coding = url && headers.get("content-encoding");
   if (!coding) return false;
   if (bun) return (isAtLeast(bun, "1.4") ? /^(identity, *)?(gzip|x-gzip|deflate|br|zstd)$/i : /^(gzip|deflate|br|zstd)$/).test(coding);
-  // Deno does not decode partial responses. Before version 2.9, it removed the coding's headers from a response that it had decoded.
+  // On Deno, only gzip and br count as decoded, from version 2.9 on and never in a partial response. Older versions removed the coding's
+  // headers from a response that they had decoded.
   if (deno) return isAtLeast(deno, "2.9") && /^(gzip|br)$/i.test(coding) && status !== 206;
   return decodersOf(headers).length > 0;
 }

@@ -87,7 +87,8 @@ export class Exchange {
   send() {
     const { reply } = this;
     if (this.ended || !reply) return;
-    // An EventSource gives up after an error status, but reconnects after the node has dropped its connection.
+    // Close an EventSource's request with TRY_LATER instead of sending a temporary refusal. An EventSource gives up after an error status,
+    // but reconnects after the node has dropped its connection.
     if (reply.temporary && this.head.isEventSource) return this.close(TRY_LATER);
 
     const head = encodeResponseHead(reply.status, reply.headers, reply.whole);

@@ -35,7 +35,7 @@ export async function fetchRoom(access, room, path = "", init = {}) {
   if (access.backendVersion) headers.set("trunkline-backend-version", encodeURIComponent(access.backendVersion));
   if (access.region) headers.set("trunkline-region", encodeURIComponent(access.region));
 
-  // The node passes Authorization on if the token is in the query.
+  // Send the token as Authorization. If the caller has set that header, put the token in the query, so that the node passes the header on.
   if (headers.has("authorization")) url.search += `${url.search && "&"}token=${token}`;
   else headers.set("authorization", `Bearer ${token}`);
   return fetchThroughProxy(url, { ...init, headers }, access.tls || undefined);

@@ -12,7 +12,10 @@ const parseErrors = new WeakSet();
 /** @param {unknown} error */
 export const isParseError = (error) => parseErrors.has(/** @type {object} */ (error));
 
-/** Makes a request remember its parse errors. Clones of the request do the same. @param {Request} request */
+/**
+ * Wraps `json` and `formData` of a request and of its clones, so that they add their parse errors to `parseErrors`.
+ * @param {Request} request
+ */
 function watchParsing(request) {
   /** @param {"json" | "formData"} method */
   const watch = (method) => ({

@@ -40,7 +40,10 @@ export class KeyBudget {
     this.#costs.delete(entry);
   }
 
-  /** Returns the entry that must be evicted, or undefined if all can stay. */
+  /**
+   * Returns the keyed request to evict: the oldest one, or the oldest of the caller with the largest share if that share is too large. It
+   * returns undefined if all can stay.
+   */
   loser() {
     const { limit, floor, ceiling } = this.#bounds;
     if (this.#total <= limit) return undefined;

@@ -10,9 +10,12 @@ import { Reply } from "./reply.js";
 /** @import { Caller } from "./requests.js" */
 
 const MAX_REQUESTS = 4096, MAX_RESPONSE = 16 << 10, MAX_RESPONSES = 256 << 10;
-/** The offsets in an entry. */
+/** The byte offsets of the fields in the stored entry of a keyed request. */
 const FINGERPRINT = 16, STATUS = 32, LENGTH = 34, RESPONSE = 38;
-/** These bytes replace the hashes of a stored list's first entry if it is no request, but the table of the others' callers and times. */
+/**
+ * The first entry of a stored list may be a table of the other entries' callers and times. These bytes mark it as such, in place of a
+ * request's hashes.
+ */
 const TABLE_HASHES = Buffer.concat([Buffer.from("table of callers")], STATUS);
 const CALLER_SIZE = 8, ROW_SIZE = CALLER_SIZE + 4, UNKNOWN_CALLER = "\0".repeat(CALLER_SIZE);
 /** How many keys may be evicted for each new one. It is more than one, so that a list that has outgrown its limit shrinks again. */
@@ -116,7 +119,11 @@ export class KeyedRequests {
     for (const entry of this.#entries.values()) if (!isRecent(entry)) this.#remove(entry);
   }
 
-  /** Returns the response to a request whose key is listed. @param {Buffer} identity the result of `identify` */
+  /**
+   * Returns the remembered response for a request's Idempotency-Key, or undefined if the key is not listed. If the key belongs to another
+   * request, the response has status 422.
+   * @param {Buffer} identity the result of `identify`
+   */
   replay(identity) {
     const entry = this.#entries.get(keyOf(identity))?.bytes;
     if (!entry) return undefined;
