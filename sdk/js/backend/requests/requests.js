@@ -25,7 +25,10 @@ import { Reply } from "./reply.js";
 
 /** The number of a room's requests that can wait for their handler or for their commit. */
 const MAX_WAITING = 1024;
-/** The time that begun requests get in a move or a stop, while the sessions wait. The node's wait of `finishWithin` comes first. */
+/**
+ * The most time that begun requests get at the end of a move or a stop, while the room's sessions wait. It follows the node's wait of
+ * `finishWithin`.
+ */
 export const LAST_WAIT_MS = 3000;
 const TRY_LATER = [429, 503];
 
@@ -68,7 +71,7 @@ export class RoomRequests {
     return this.#waiting.size + this.#begun.size;
   }
 
-  /** Whether any open request is more than a wake. */
+  /** Whether any open request has a real caller, unlike a wake, with which a node only asks to load the room. */
   get hasCaller() {
     return this.#begun.size > 0 || [...this.#waiting.keys()].some(({ head }) => !head.wake);
   }
@@ -116,7 +119,11 @@ export class RoomRequests {
     this.#watchers.delete(watcher);
   }
 
-  /** Like `settle`, but gives up after LAST_WAIT_MS if the room has sessions or waiting requests. @param {number} ms */
+  /**
+   * Waits up to `ms` for the requests that have begun, like `settle`. If the room has sessions or waiting requests, it gives up after
+   * LAST_WAIT_MS.
+   * @param {number} ms
+   */
   async settleForRelease(ms) {
     for (let left = ms; left > 0 && !this.#isSettled(); left -= LAST_WAIT_MS) {
       await this.settle(Math.min(left, LAST_WAIT_MS));
@@ -141,13 +148,13 @@ export class RoomRequests {
     return Boolean(this.#room.stored) && isInquiry(exchange);
   }
 
-  /** Tells the node that the room has loaded. */
+  /** Answers the waiting wakes, which are a node's requests to load the room, with status 204. */
   answerWakes() {
     const reply = new Reply(204);
     for (const exchange of this.#waiting.keys()) if (exchange.head.wake && !this.#isInquiry(exchange)) exchange.prepare(reply).send();
   }
 
-  /** Lets the node repeat the requests that no handler has seen. */
+  /** Closes the requests that no handler has seen with the code UNHANDLED, so that the node repeats them. */
   refuseWaiting() {
     for (const exchange of this.#waiting.keys()) exchange.close(UNHANDLED);
   }
@@ -262,7 +269,11 @@ export class RoomRequests {
     else finish(true);
   }
 
-  /** Returns the response to a request that must not reach the handler. @param {RequestHead} head */
+  /**
+   * Returns status 501 for a request that the room cannot handle, and 502 for a repeated write to a room without a store. It returns
+   * undefined if the request may reach the handler.
+   * @param {RequestHead} head
+   */
   #refusal(head) {
     if (!this.#room.handlers.request) return Reply.text(501, "the room's backend takes no HTTP requests; add the handler request");
     if (!head.supported) return Reply.text(501, "the room's backend does not support this method");
@@ -303,7 +314,11 @@ export class RoomRequests {
     return reply;
   }
 
-  /** Adds a keyed request to the next commit, unless its response asks for a retry that can do no harm. @param {Buffer} identity @param {Reply} reply */
+  /**
+   * Adds a keyed request and its response to the next commit. It stores nothing if the response asks for a retry and the handler has left
+   * the room unchanged, so that the retry reaches the handler.
+   * @param {Buffer} identity @param {Reply} reply
+   */
   async #remember(identity, reply) {
     const { stored } = this.#room;
     if (TRY_LATER.includes(reply.status) && await stored?.isUnchangedSince(this.#room.before)) return;

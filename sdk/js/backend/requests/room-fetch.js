@@ -127,7 +127,10 @@ async function readBody(request, signal) {
   return Buffer.concat(chunks);
 }
 
-/** Returns a FetchRequest. @param {string} target @param {Request} request @param {Buffer} body */
+/**
+ * Encodes a request to the room `target` as the bytes of a FetchRequest. It throws for an invalid header, or a head that is too large.
+ * @param {string} target @param {Request} request @param {Buffer} body
+ */
 export function encodeRequest(target, request, body) {
   const { pathname, search } = new URL(request.url);
   const lines = [...request.headers].map(([name, value]) => {

@@ -44,7 +44,7 @@ export class RoomAlarm {
     this.#router = router;
   }
 
-  /** Whether the alarm is due too soon for the room to rest. */
+  /** Whether the alarm is due within NEAR_MS, so that the room stays loaded instead of resting. */
   get near() {
     return this.#left < NEAR_MS;
   }
@@ -62,15 +62,19 @@ export class RoomAlarm {
     return `${this.#room.id} alarm`;
   }
 
-  /** Returns when this process may run an alarm, or Infinity for none. @param {Alarm | undefined} alarm */
+  /**
+   * Returns when this process may run an alarm: at its time, or after the pause that follows a failed run. Without an alarm, it returns
+   * Infinity.
+   * @param {Alarm | undefined} alarm
+   */
   dueAt(alarm) {
     if (!alarm?.retries) return alarm?.time ?? Infinity;
     return Math.max(alarm.time, this.#router.retries.dueAt(this.#retryKey));
   }
 
   /**
-   * Whether the alarm is due, and the store knows that, so that a crash counts as a failed run. The next run also waits for the commit of
-   * the last one.
+   * Whether the alarm's handler may run now: the room runs handlers, the alarm is due, and the last run is committed. The committed alarm
+   * must be due too, so that a crash counts as a failed run.
    */
   get #ready() {
     const { stored, runsHandlers } = this.#room, isStored = (stored?.committed.alarm?.time ?? Infinity) <= Date.now();
@@ -109,7 +113,10 @@ export class RoomAlarm {
     }, Math.min(Math.max(this.#left, 0), MAX_SLEEP_MS)).unref();
   }
 
-  /** Takes over the stored alarm. Its runs that have crashed backends count as failed. Only a task of the room may call it. */
+  /**
+   * Starts the alarm of a loaded room, and runs it if it is due. If the alarm has crashed backends, those runs count as failed, and the
+   * room first commits the alarm's delay or end. Only a task of the room may call it.
+   */
   async start() {
     const { stored, trace } = this.#room, alarm = this.current;
     const crashes = alarm && sameAlarm(alarm, stored?.committed.alarm) ? trace.crashesOf(alarm.time) : 0;
@@ -169,7 +176,8 @@ export class RoomAlarm {
   }
 
   /**
-   * Returns the alarm's next try after crashes, if any. Each crash brings a new process, so this pause is kept in the stored time.
+   * Returns the alarm's next try after it has crashed backends, or drops the alarm after too many failed runs. Each crash brings a new
+   * process, so the pause before that try is kept in the alarm's stored time.
    * @param {Alarm} alarm @param {number} crashes
    */
   #afterCrashes(alarm, crashes) {
@@ -179,7 +187,8 @@ export class RoomAlarm {
   }
 
   /**
-   * Returns the alarm's next try after an exception, if any. Its time is that of the first failure, so any other process finds it due.
+   * Returns the alarm's next try after an exception, or drops an alarm that has failed for too long. The try keeps the time of the first
+   * failure, so only this process pauses, and any other finds the alarm due.
    * @param {Alarm} alarm
    */
   #afterException(alarm) {
@@ -187,7 +196,7 @@ export class RoomAlarm {
     if (!alarm.retries) retries.forget(this.#retryKey);
     retries.fail(this.#retryKey);
 
-    // Also require a minimum of runs, because the alarm may have spent its retry time without any backend.
+    // Drop the alarm once its retry time is over. Also require a minimum of runs, because that time may have passed without any backend.
     if (Date.now() - time >= RETRY_TIME_MS && runs > MAX_CRASH_RETRIES) return this.#drop(runs);
     return { time, retries: Math.min(runs, MAX_COUNT) };
   }

@@ -27,7 +27,8 @@ export class Deletion {
   }
 
   closeSessions() {
-    // A session that a deleted room has passed to its successor also counts as resumed. `wasStored` excludes it: the successor is new.
+    // Close the sessions that had joined, and the resumed ones if the room was stored. A room that was not stored is the successor of a
+    // deleted one, whose passed-on sessions also count as resumed but must stay.
     const { sessions, wasStored } = this.#room, returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed);
     for (const session of [...this.#present, ...returning]) sessions.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }

@@ -10,7 +10,8 @@ const ALARM_CHECK_MS = 1000;
  */
 export class Expiry {
   /**
-   * Whether callers who have a token or were accepted have come, and with requests or sessions. It decides when the empty room is released.
+   * How callers that have a token or were accepted have used the room: not at all, only with requests, or with sessions. The value decides
+   * when the empty room is released.
    * @type {"nobody" | "requests" | "sessions"}
    */
   #use = "nobody";
@@ -49,7 +50,10 @@ export class Expiry {
     if (this.#use === "nobody") this.#use = "requests";
   }
 
-  /** Call it when a client with a token has come. It leaves the room's release to the application and to its option `releaseAfter`. */
+  /**
+   * Records that a client with a token has come for a session. From then on, only the application or its option `releaseAfter` releases the
+   * room.
+   */
   expectSession() {
     this.#use = "sessions";
   }
@@ -88,7 +92,7 @@ export class Expiry {
     clearTimeout(this.#timer);
   }
 
-  /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */
+  /** Restarts the room's idle minute. With the option `releaseAfter` it does nothing, because a game loop would keep the room forever. */
   postpone() {
     if (!this.#releaseAfter) this.#lastUsed = Date.now();
   }

@@ -161,7 +161,10 @@ export class RoomKind {
     return () => handlers.create ? handlers.create(api, creation.user, isDeclared ? rest : creation.data) : handlers.load?.(api);
   }
 
-  /** Gives a loading room the name that a caller has brought, unless other handlers have written what the store has. */
+  /**
+   * Gives a loading room the name that a caller has brought. If the name selects other handlers than those that have written the stored
+   * room, the room does not take the name, and is refused if it then has no handlers.
+   */
   #findName() {
     const { api, naming, stored, wasStored } = this.#room, { offered } = naming, { kinds } = this.#router;
     const storedKind = stored?.committed.kind, own = storedKind || kinds.selectedBy(api.id);

@@ -5,7 +5,7 @@ import { ALARM, MORE_RETRIES } from "../tunnel/bodies.js";
 
 /** The kinds of Alarm frames. */
 export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
-/** The pauses before the backend repeats a pin that has no answer, and one that the node has refused. */
+/** The pauses before the backend asks again to pin a room's reminder: after no answer, and after the node's refusal. */
 const REPEAT_MS = 2000, REFUSED_MS = 30_000;
 /** The shortest time between two reports of the alarm's time to the node. */
 const REPORT_MS = 250;
@@ -78,7 +78,7 @@ export class Reminder {
     this.#onAnswer();
   }
 
-  /** Repeats on a new tunnel what the node may have lost with the old one. */
+  /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, and the alarm's time. */
   resume() {
     if (this.#state === "asked" || this.#state === "refused") this.#ask();
     if (this.#time) this.#report();
@@ -90,13 +90,16 @@ export class Reminder {
     if (uplink.tunnel.alarms) uplink.send(this.#frame(DELETED, 0));
   }
 
-  /** Sets the reminder to the committed alarm and posts. The release must follow directly, and the result of every commit must be known. */
+  /**
+   * Tells the node when the reminder must load the room again, for its committed alarm and posts. The room's release must follow directly,
+   * and the result of every commit must be known.
+   */
   rest() {
     const { uplink, posts, alarm, stored } = this.#room, { tunnel } = uplink;
     this.stop();
     if (!this.exists || !tunnel.alarms) return;
 
-    // A retry is reported separately, because the cluster may run it late, and runs it early after a deploy.
+    // Keep the time of a retry apart from the due time, because the cluster may run a retry late, and runs it early after a deploy.
     const alarmAt = alarm.dueAt(stored?.committed.alarm), hasAlarmFailed = alarmAt > this.#time;
     const retry = Math.min(posts.rest.retry, hasAlarmFailed ? alarmAt : Infinity);
     let due = Math.min(posts.rest.due, hasAlarmFailed ? Infinity : alarmAt);
@@ -111,7 +114,7 @@ export class Reminder {
     this.#onAnswer();
   }
 
-  /** Asks the node to pin the reminder, unless the room has already asked. */
+  /** Asks the node to pin the room's reminder, which makes it due at once. It does nothing if the room has already asked. */
   require() {
     if (this.#state !== "unused") return;
     this.#state = "asked";
