@@ -19,14 +19,16 @@ const SPACE = /\p{White_Space}/u, BLANK = /[\p{White_Space}\ufeff\u200b]/u;
 export const trim = (text) => trimEnd(text, BLANK).replace(/^[\p{White_Space}\ufeff\u200b]+/u, "");
 
 /**
- * Returns a secret without stray white space or encoding marks, and then its less cleaned readings, which an existing app may have.
+ * Returns the possible readings of a secret's text. The first has no stray white space or encoding marks. The others are less cleaned,
+ * because an existing app may have such a secret.
  * @param {string} text @param {boolean} [exact] whether the text is the only reading
  */
 export function readSecret(text, exact) {
   checkText("secret", text, 1, 1024);
   if (exact) return [text];
 
-  // Node reads the byte order mark of UTF-16 as two replacement characters, and keeps the zero bytes of ASCII letters.
+  // Recognize ASCII text from a file in UTF-16. Node reads its byte order mark as two replacement characters, and keeps the zero bytes of
+  // its letters.
   const [, little, big] = /^(?:\ufffd\ufffd)?(?:((?:[\t-~]\0)+)|((?:\0[\t-~])+))$/.exec(text) ?? [];
   if (!little && !big && /^\ufffd\ufffd.*\0/s.test(text)) {
     throw new TypeError("secret was read from a file in UTF-16 or UTF-32: save the file as UTF-8, or set exactSecret if the app has these bytes");

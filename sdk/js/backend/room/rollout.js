@@ -87,7 +87,10 @@ function encodeID(id) {
   return bytes;
 }
 
-/** Runs a copy of a stored room. @param {Router} router @param {Tunnel} tunnel @param {bigint} id @returns {Promise<Answer>} */
+/**
+ * Reads a stored room, runs a copy of it in a Rehearsal, and returns the outcome for a rollout's check.
+ * @param {Router} router @param {Tunnel} tunnel @param {bigint} id @returns {Promise<Answer>}
+ */
 async function rehearse(router, tunnel, id) {
   const stored = router.bucket && await readRoom(router.bucket, id.toString(36));
   if (!stored?.content) return { code: NOTHING };

@@ -12,7 +12,7 @@ const STALL_MS = 1000, CHECK_MS = 100;
 /** The minimum time between two log lines for one cause, and how many rooms a line names. */
 const LOG_INTERVAL_MS = 5000, MAX_LOGGED_ROOMS = 10;
 
-/** The numbers of the reasons that clients get. */
+/** The number with which clients are told each reason why their room stands still. */
 const REASONS = { "moving": 3, "loading": 6, "slow-store": 8, "no-lease": 9, "congested": 10 };
 
 /**

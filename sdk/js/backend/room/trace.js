@@ -12,7 +12,7 @@ import { handlerNumber, handlerWithNumber } from "../handlers.js";
 /** @import { TracedHandler } from "../handlers.js" */
 
 const START = 1, END = 3, ON = 4, ON_ASKING = 5, ALARM_FAILED = 8, SKIP = 9, FAILED = 10, POSTPONED = 11;
-/** The code of ON for a room that has blocked another backend. */
+/** The code in a Trace frame of the kind ON which says that the room has blocked another backend. */
 const HAS_BLOCKED = 1;
 
 /** A room stops announcing its calls once the announcements have cost 1/SHARE of the trace's duration. */
@@ -56,7 +56,7 @@ export class RoomTrace {
   #until = 0;
   /** The milliseconds that further announcements may cost. */
   #allowance = 0;
-  /** The time before which only repeated calls are announced. */
+  /** The time before which paced calls, such as ticks, are not announced to the node. */
   #pacedUntil = -Infinity;
   #firstMessages = 0;
   /** How many reliable messages each sender has sent during the trace. @type {Map<string, number> | undefined} */
@@ -112,7 +112,8 @@ export class RoomTrace {
   }
 
   /**
-   * Sends an announcement, and counts its cost.
+   * Tells the node in a Trace frame which handler is about to start, and waits until the frame has left the process. Unless the call is
+   * essential, that wait is subtracted from the time that announcements may cost.
    * @param {TracedHandler} handler @param {Call} call
    * @param {{ start: number, isPaced: boolean, isEssential: boolean }} options
    */

@@ -10,7 +10,8 @@ const IDLE_BEATS = 10;
 /** The cells that the two threads share: the beats that the main thread has missed, and whether a watched call runs. */
 const MISSED = 0, WATCHES = 1;
 
-// The worker counts its own beats instead of elapsed time, so it does not kill a process that was suspended as a whole.
+// The script of the worker thread, which kills the process once a watched call has blocked the main thread for MISSED_BEATS beats. It
+// counts its own beats instead of elapsed time, so it does not kill a process that was suspended as a whole.
 const WORKER = `
 const { workerData: cells } = require("node:worker_threads");
 setInterval(() => {
@@ -25,8 +26,9 @@ class Watchdog {
   #idleBeats = 0;
 
   /**
-   * Watches the handler that the pending microtasks start, until it waits for something. A later block may be another room's.
-   * A breakpoint looks like a block, so a process with a debugger is not watched.
+   * Lets the worker thread kill the process if the next handler, which the pending microtasks start, blocks it. The watch ends when that
+   * handler first waits for something, because a later block may be another room's. A breakpoint looks like a block, so a process with a
+   * debugger is not watched.
    */
   watchNextCall() {
     if (inspector.url()) return;

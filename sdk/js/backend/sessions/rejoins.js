@@ -4,7 +4,11 @@ import { hash } from "../requests/keyed.js";
 /** @import { SessionState } from "./session.js" */
 /** @import { State } from "../store/store.js" */
 
-/** Returns a player's ID. It derives from the user, if any, who may return with another client. @param {SessionState} session */
+/**
+ * Returns a player's ID, which is a hash of the session's user, because a user may return with another client. Without a user, it is a
+ * hash of the client's ID.
+ * @param {SessionState} session
+ */
 function playerOf({ key }) {
   const user = Buffer.from(key.slice(32)), client = user.length ? Buffer.alloc(16) : Buffer.from(key, "hex");
   return hash(user, client).toString("hex", 0, 8);

@@ -132,8 +132,8 @@ export class RoomSessions {
     if (!this.#isCurrent(channel) || session.joined) return;
 
     session.lastHandled = previous?.lastHandled ?? 0;
-    // A client that stayed connected after its previous session ended has missed the broadcasts in between.
-    // A node that resumes sessions detects the new session by its numbers.
+    // Report a gap to a client that may have stayed connected after its previous session ended, because it has missed the broadcasts in
+    // between. A node that resumes sessions needs no report, because it detects the new session by its numbers.
     const stayedConnected = previous?.connection === session.connection;
     const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
     if ((stayedConnected || mayBeForgotten) && !channel.uplink.tunnel.resumes) channel.reportGap();
@@ -319,7 +319,8 @@ export class RoomSessions {
     channel.unregister();
     session.removeChannel(channel);
 
-    // Skipping unused sessions bounds the room's memory while a handler hangs.
+    // Queue the session's end. In a backlog, a session that has neither joined nor sent a message instead loses its queued join and ends at
+    // once, which bounds the room's memory while a handler hangs.
     if (!joinTask || session.hasMessages || this.present.has(session.api) || this.#room.backlog < BACKLOG) return this.#room.enqueue(finish);
     this.#room.dequeue(joinTask);
     finish();
@@ -421,7 +422,7 @@ export class RoomSessions {
     if (!unreliable) this.#lastBroadcast++;
     const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : this.#lastBroadcast;
 
-    // A frame can exclude one channel, so the session's other channels leave the room's broadcasts for that frame.
+    // A Broadcast frame can exclude only one channel, so take the excluded session's older channels out of the broadcasts for this frame.
     const older = !unreliable && excluded?.joined && this.#room.uplink.tunnel.resumes ? excluded.channels.slice(0, -1) : [];
     for (const each of older) this.#room.uplink.send({ type: SEQUENCE, channel: each.id, seq: 0, index: 0 });
     const sent = this.#room.uplink.sendMessage({ type: BROADCAST, flags, channel, seq, room: this.#room.id, epoch: this.#room.epoch, payload });
@@ -444,7 +445,7 @@ export class RoomSessions {
     for (const [key, { lastHandled: index }] of clients) if (index) uplink.send({ type: HANDLED, room, epoch, index, ...splitSessionKey(key) });
   }
 
-  /** Call it when the room's tunnel has closed. */
+  /** Drops the channels of all sessions, and marks the sessions as waiting to resume. Call it when the room's tunnel has closed. */
   suspend() {
     for (const session of this.byKey.values()) {
       if (!session.resumeTimer) this.#suspended.add(session);
@@ -453,7 +454,7 @@ export class RoomSessions {
     }
   }
 
-  /** Call it when the room has a new tunnel. */
+  /** Counts the sessions that do not resume within RESUME_MS as disconnected. Call it when the room has a new tunnel. */
   resume() {
     const { uplink } = this.#room;
     if (!this.#suspended.size) return;

@@ -72,7 +72,8 @@ async function findByName(bucket, ids, name) {
 }
 
 /**
- * Reads a folder while its writers create and delete records. docs/internals/design/store.md explains the rules.
+ * Returns a room's newest state and the files of its folder, or undefined if the folder has no record. It lists and reads repeatedly,
+ * because writers create and delete records meanwhile. docs/internals/design/store.md explains the rules.
  * @param {ReadOnlyBucket} bucket @param {string} id
  */
 async function readNewest(bucket, id) {
@@ -92,7 +93,7 @@ async function readNewest(bucket, id) {
     const later = await readRoomAt(bucket, id, target);
     if (!later) continue;
 
-    // The same epoch has written a later record, so the earlier record did not come from a fenced writer.
+    // Return the earlier record if the same epoch has written a later one, which proves that its writer was not fenced.
     if (room && later.epoch === room.epoch) return { room, files };
     room = later;
     read = target;

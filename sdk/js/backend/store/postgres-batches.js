@@ -28,7 +28,10 @@ export class Batches {
     this.#inTurn = inTurn;
   }
 
-  /** Returns the values of a call. @param {Call} call */
+  /**
+   * Runs a call in a batch with other calls, and returns its values. A call whose file is too large gets a statement of its own.
+   * @param {Call} call
+   */
   async run(call) {
     if (sizeOf(call) <= MAX_SHARED_FILE) {
       /** @type {Answer} */
