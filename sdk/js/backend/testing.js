@@ -42,7 +42,7 @@ const forEach = (names, call) => concurrently(async (writer) => {
   for (let i = writer; i < names.length; i += WRITERS) await call(names[i]);
 });
 
-/** The folder of one rule. Its methods write through the first instance, and read through the second. */
+/** The folder in which one rule of buckets is tested. Its methods write through one instance of the bucket, and read through a second. */
 class Folder {
   /** @param {Bucket} first @param {Bucket} second @param {string} name */
   constructor(first, second, name) {
@@ -177,7 +177,7 @@ const RULES = {
     await folder.delete("a");
   },
 
-  // This reads and lists before each change, which fills any cache.
+  // This rule creates and deletes a file repeatedly. It reads and lists before each change, so that any cache fills and goes stale.
   async "every call sees all earlier calls"(folder) {
     for (let round = 0; round < 10; round++) {
       await folder.expectMissing("a");

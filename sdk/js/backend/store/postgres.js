@@ -42,7 +42,8 @@ const statements = (table) => ({
   read: `SELECT data FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
   list: `SELECT name FROM ${table} WHERE prefix = $1 AND folder = $2`,
   folders: `SELECT DISTINCT folder FROM ${table} WHERE prefix = $1`,
-  // This changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
+  // Insert and delete a row. That changes nothing, but it is a write, so its commit waits until synchronous standbys have all earlier
+  // commits.
   flush: `DO $$ BEGIN
     INSERT INTO ${table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
     DELETE FROM ${table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
@@ -175,11 +176,15 @@ class StatementQueue {
 /** The buckets of a pool share its queue. @type {WeakMap<PostgresPool, StatementQueue>} */
 const statementQueues = new WeakMap();
 
-/** Works around the defaults of a Pool of pg, which would turn an outage of the database into one of the backend. @param {any} pool */
+/**
+ * Gives a Pool of pg a listener for errors and a StatementQueue, and warns if it lacks timeouts. The pool's defaults would turn an outage
+ * of the database into one of the backend.
+ * @param {any} pool
+ */
 function guardPool(pool) {
   if (!("idleCount" in pool && pool.options)) return;
 
-  // The pool drops an idle connection that breaks, and emits an error. Without a listener, that ends the process.
+  // Ignore the error that the pool emits when it drops a broken idle connection. Without a listener, that error ends the process.
   if (!pool.listenerCount("error")) pool.on("error", () => {});
   const { max, connectionTimeoutMillis } = pool.options;
   if (max && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
@@ -222,7 +227,7 @@ function adviceFor(error) {
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return "use a host name that the database's certificate has";
   if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return "check the database's certificate and this machine's clock";
 
-  // Unlike psql, the driver pg verifies the certificate with sslmode=require too.
+  // For other certificate errors, advise adding the CA. Unlike psql, the driver pg verifies the certificate with sslmode=require too.
   if (/CERT|SIGNATURE/.test(code)) {
     return "the database's certificate is not trusted, so download your provider's CA certificate, and add sslrootcert=FILE to the URL";
   }
@@ -239,7 +244,8 @@ async function prepare(pool, sql) {
 
   let state = await inspect(), createError;
   if (state === "missing") {
-    // Even with IF NOT EXISTS, this fails if another backend creates the table at the same time.
+    // Create the table, and inspect it again even after an error. Despite IF NOT EXISTS, the statement fails if another backend creates
+    // the table at the same time.
     createError = await query(pool, sql.createTable).then(() => "it is still missing", reason);
     state = await inspect();
   }

@@ -14,7 +14,7 @@ export const MAX_KIND = 32;
 /** The kinds of records. */
 export const SEAL = 1, STATE = 2;
 const MAGIC = "TRS1";
-/** The magic of a record with sections. */
+/** The magic bytes that mark a record as one with sections. */
 const MAGIC_SECTIONS = "TRS2";
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
 /**
@@ -52,7 +52,7 @@ function encodeAlarm(alarm) {
   return bytes;
 }
 
-/** Returns undefined for a damaged section. @param {Buffer} bytes */
+/** Decodes an alarm's time and count of retries from its section, or returns undefined if that is damaged. @param {Buffer} bytes */
 function decodeAlarm(bytes) {
   const alarm = bytes.length === ALARM_SIZE && { time: Number(bytes.readBigUInt64BE()), retries: bytes[8] };
   return alarm && isValid(alarm) ? alarm : undefined;
@@ -67,7 +67,7 @@ function encodeKind(name) {
   return Buffer.from(name);
 }
 
-/** Returns undefined for a damaged section. @param {Buffer} bytes */
+/** Decodes the name of a room's kind from its section, or returns undefined if that is damaged. @param {Buffer} bytes */
 const decodeKind = (bytes) => isKindName(String(bytes)) ? String(bytes) : undefined;
 
 /** @param {Buffer} bytes */
@@ -85,7 +85,7 @@ const SECTIONS = [
   { field: "senders", encode: encodeSenders, decode: decodeSenders },
 ];
 
-/** Returns two parts for each section that is not empty. @param {State} state */
+/** Encodes each section of a state that is not empty as two buffers: its tag and length, and then its bytes. @param {State} state */
 function encodeSections(state) {
   return SECTIONS.flatMap(({ field, encode }, i) => {
     const bytes = state[field] ? encode(state[field]) : undefined;

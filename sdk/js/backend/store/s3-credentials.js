@@ -74,7 +74,8 @@ export class CredentialsSource {
   /** @param {URL} url */
   region(url) {
     const { region, accessKey } = this.#options, { env } = process;
-    // The variables describe the process's own account, and fixed keys may belong to another server.
+    // Take the region from the option, the host name or the AWS variables, or else use us-east-1. Skip the variables with fixed keys, which
+    // may belong to another server than the process's own account.
     return (region || AMAZON_HOST.exec(url.hostname)?.[1] || !accessKey && (env.AWS_REGION || env.AWS_DEFAULT_REGION) || "us-east-1").trim();
   }
 }

@@ -109,7 +109,7 @@ export class S3Request {
     const attempt = new AbortController(), abort = () => attempt.abort(deadline.reason ?? new Error("timeout"));
     let cancel = afterOrOnAbort(timeout + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS, deadline, abort), response, data;
     try {
-      // A redirect would reveal the session token, and can turn a PUT into a GET that succeeds.
+      // Send the request without following redirects, which would reveal the session token, and can turn a PUT into a GET that succeeds.
       response = await fetchThroughProxy(url, { method, headers, body: /** @type {any} */ (body), redirect: "manual", signal: attempt.signal });
       cancel();
       cancel = afterOrOnAbort(Infinity, deadline, abort);
@@ -123,7 +123,7 @@ export class S3Request {
 
     if (!data) throw new RangeError(`${operation}: the response exceeds 64 MiB; check the bucket's URL`);
     if (response.headers.has("x-guploader-uploadid")) throw new Error(GOOGLE);
-    // Cloudflare R2 can send the header, but keeps no versions.
+    // Note whether the response names a version of the file. Ignore that header from Cloudflare R2, which keeps no versions.
     this.hasVersion = response.headers.has("x-amz-version-id") && !url.hostname.endsWith(".r2.cloudflarestorage.com");
 
     if (response.ok) return data;

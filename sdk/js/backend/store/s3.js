@@ -61,7 +61,7 @@ export function s3Bucket(options) {
     create: (folder, name, data) => withDeadline(async (signal) => {
       const put = request("PUT", folder, name, data);
       if (await put.run(signal, 412)) return true;
-      // The file may come from an attempt whose response was lost.
+      // The file exists. Count it as created if an attempt whose response was lost may have written it, and it has the same bytes.
       return put.mayHaveSucceeded && Boolean((await request("GET", folder, name).run(signal, 404))?.equals(data));
     }),
     read: (folder, name) => withDeadline((signal) => request("GET", folder, name).run(signal, 404)),

@@ -162,7 +162,7 @@ export class TestBackend {
     };
   }
 
-  /** Returns the handlers for `serve`. @returns {Handlers} */
+  /** Returns the user's handlers of all kinds for `serve`, wrapped so that they tell the test what has run. @returns {Handlers} */
   #observedHandlers() {
     const { declared, others } = this.#kinds;
     const kinds = Object.fromEntries([...declared].map(([name, handlers]) => [name, this.#observe(handlers)]));

@@ -62,7 +62,7 @@ export class Journal {
     if (this.#fatal) throw this.#fatal;
   }
 
-  /** Call it after any change that a wait may depend on. */
+  /** Checks the conditions of all pending waits again. Call it after any change that a wait may depend on. */
   changed() {
     for (const check of this.#waits) check();
   }

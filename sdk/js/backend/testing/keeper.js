@@ -13,8 +13,8 @@ const PORTS = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"];
 const STOP_MS = 2000;
 
 /**
- * Returns the program of @trunkline/cli. It searches the user's project first, because a linked copy of this package cannot see that
- * project's dependencies.
+ * Returns the path of the trunkline program in @trunkline/cli, or undefined if that package is missing. It searches the user's project
+ * first, because a linked copy of this package cannot see that project's dependencies.
  */
 async function findInPackage() {
   let entry;
@@ -28,7 +28,10 @@ async function findInPackage() {
   return String(binaryPath());
 }
 
-/** Returns the copy that `trunkline new` has left in a folder or above it. @param {string} folder @returns {string | undefined} */
+/**
+ * Returns the path of the trunkline program that `trunkline new` has left in a folder or above it.
+ * @param {string} folder @returns {string | undefined}
+ */
 function findInStarter(folder) {
   const path = join(folder, ".trunkline", process.platform === "win32" ? "trunkline.exe" : "trunkline");
   if (existsSync(path)) return path;

@@ -11,7 +11,7 @@ export class Markers {
   latest = 0;
   #prefix = randomBytes(PREFIX_SIZE);
 
-  /** Returns the latest marker. */
+  /** Returns the bytes of the latest marker: the kit's prefix, followed by the marker's number. */
   encode() {
     const marker = Buffer.concat([this.#prefix], SIZE);
     marker.writeUInt32BE(this.latest, PREFIX_SIZE);

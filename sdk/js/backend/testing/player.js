@@ -58,7 +58,7 @@ export class Roster {
     return this.#players.some((player) => player.user === user);
   }
 
-  /** Whether each connected player has the latest marker. */
+  /** Whether each connected player has received the latest marker, the kit's own message that follows all earlier messages. */
   get hasMarker() {
     return this.#players.every(({ session }) => session.status !== "connected" || session.marker === this.markers.latest);
   }

@@ -31,7 +31,7 @@ export class Relay {
     });
   }
 
-  /** Returns the address for the backend. */
+  /** Starts listening on a free local port, and returns the address that the backend dials in place of the node's. */
   async listen() {
     await once(this.#server.listen(0, HOST), "listening");
     return `${HOST}:${/** @type {AddressInfo} */ (this.#server.address()).port}`;
