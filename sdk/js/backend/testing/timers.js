@@ -74,9 +74,10 @@ export async function checkTimers(names) {
   if (stopped.length) throw new FakeTimersError(`fake timers have stopped ${stopped.join(", ")}`);
 }
 
-/** Throws unless a backend can start. It also needs setInterval then, for the heartbeats that renew its lease. */
+/** Throws if fake timers would keep a backend from starting. That includes setInterval, for the heartbeats that renew its lease. */
 export async function checkTimersForStart() {
-  // The SDK's imports keep the fake timers that were on when it was loaded, even after the runner has restored the real ones.
+  // If the real timers work, update the SDK's imports to them. Those imports keep the fake timers that were on when the SDK was loaded,
+  // even after the runner has restored the real ones.
   if (nextTurn !== timers.setImmediate || sleep !== timers.setTimeout) {
     const stopped = await stoppedTimers(["setImmediate", "setTimeout"]);
     if (!stopped.length) syncBuiltinESMExports();

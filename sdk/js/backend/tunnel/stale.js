@@ -60,7 +60,8 @@ export class StaleFilter {
     this.#last = { at: performance.now(), offset: this.#queued };
     this.#heartbeats.push({ ...this.#last, alone: !this.#heartbeats.length });
     this.#wantsHeartbeat = false;
-    // Check now instead of at the next message, because a late answer may end the lease, and rooms send nothing without a lease.
+    // If the tunnel is behind, allow no time to catch up for STRICT_MS. Check that now instead of at the next message, because a late
+    // answer may end the lease, and rooms send nothing without a lease.
     if (this.#isBehind()) this.#strictUntil = this.#last.at + STRICT_MS;
   }
 
