@@ -14,7 +14,7 @@ import (
 // attempt to reach that backend.
 type Upgrade struct{ call }
 
-// NewUpgrade returns the call for the upgrade r. The caller must call Close.
+// NewUpgrade returns an Upgrade for the client's request r, which counts as safe to repeat. The caller must call Close.
 func (s *Server) NewUpgrade(ctx context.Context, r *http.Request) *Upgrade {
 	u := &Upgrade{}
 	u.init(ctx, s, r)
@@ -25,7 +25,7 @@ func (s *Server) NewUpgrade(ctx context.Context, r *http.Request) *Upgrade {
 // Header returns the headers of the client.
 func (u *Upgrade) Header() http.Header { return u.http.Header }
 
-// Admitted is an upgrade that may enter its room.
+// Admitted has what an upgrade needs to join its room after it has passed admission: its join request, size limit, head and login.
 type Admitted struct {
 	Join       entrance.JoinRequest // without Out and Request
 	MaxMessage int                  // the app's size limit for a message
@@ -57,15 +57,16 @@ func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(cont
 	return u.forward(func() *Failure { return attempt(u.ctx, &u.fate) })
 }
 
-// NoChannel describes an attempt that the room has refused.
+// NoChannel returns the Failure that Run's attempt must return if the room has refused the join, so that the upgrade got no channel.
 func (u *Upgrade) NoChannel(why *entrance.Refusal) *Failure { return u.noChannel(why) }
 
-// Declined describes an attempt that the backend has answered with another status than 101.
+// Declined returns the Failure that Run's attempt must return if the backend has answered with another status than 101.
 func (u *Upgrade) Declined(why *entrance.Refusal) *Failure {
 	return &Failure{Why: why, verdict: u.fate.Declined()}
 }
 
-// Ended describes an attempt that has ended without a response. why is nil if the attempt's context has ended first.
+// Ended returns the Failure that Run's attempt must return if it has ended without a response. why is nil if the attempt's context has
+// ended first.
 func (u *Upgrade) Ended(why *entrance.Refusal) *Failure { return u.ended(why) }
 
 // Close stops counting the upgrade against its room's limit, and cancels its context.

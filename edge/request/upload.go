@@ -102,8 +102,9 @@ func (u *upload) run() {
 	}
 }
 
-// fail ends a request whose body has broken off. A client such as curl ends its upload when it sees the head of a refusal, so
-// the rest of the response gets a moment to arrive.
+// fail drops the kept copy of a body that has broken off, and ends the request with the problem for err. If the response has begun and the
+// body is not too large, fail first waits for Config.Linger, so that the rest of the response can arrive. A client such as curl ends
+// its upload when it sees the head of a refusal.
 func (u *upload) fail(err error) {
 	r := u.request
 	u.body.kept.drop()
@@ -113,8 +114,8 @@ func (u *upload) fail(err error) {
 	r.stop(u.body.problemOf(err))
 }
 
-// keep adds part to the copy of the body, for as long as the request may be repeated. Even a request with a large body is repeated, if
-// the backend has returned it unread.
+// keep appends part to the copy of the body that is kept for a repeat of the request. It drops that copy instead once the response has
+// begun, or once the backend has begun to read a body above the app's message limit.
 func (u *upload) keep(part []byte) {
 	r := u.request
 	b := u.body
