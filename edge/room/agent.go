@@ -41,7 +41,7 @@ func newAgentPeer(q *entrance.JoinRequest, modes *agentModes) *agentPeer {
 	return p
 }
 
-// cameToRoom reports whether a client came to /room/ or to an app's host.
+// cameToRoom reports whether the client's request was for a /room/ URL or for an app's host, and not for /agent/.
 func cameToRoom(q *entrance.JoinRequest) bool {
 	var head wire.RequestHead
 	return head.Decode(q.Request) == nil && head.Flags&wire.RequestAgentPath == 0
@@ -55,7 +55,8 @@ func (p *agentPeer) knownMode() wire.AgentMode {
 	return wire.AgentMode(p.mode.Load())
 }
 
-// meet records the backend on which the session is about to open. For a new backend, it takes the agent mode that the node remembers.
+// meet records the backend on which the session is about to open. If that is another backend than before, meet replaces the session's
+// agent mode with the one that the node remembers for that backend.
 func (p *agentPeer) meet(backend wire.BackendID) {
 	if p == nil {
 		return
@@ -72,7 +73,8 @@ func (p *agentPeer) receive(message []byte, unreliable bool) (passes bool) {
 	return p == nil || p.inspect(message, unreliable)
 }
 
-// inspect is the part of receive for plain WebSocket clients. It is separate so that the compiler can inline receive.
+// inspect reports whether a backend's message is forwarded to a plain WebSocket client. From the agent's hello it records the agent's
+// mode, and at the response head it ends the pending upgrade. It is separate so that the compiler can inline receive.
 func (p *agentPeer) inspect(message []byte, unreliable bool) (passes bool) {
 	kind, payload := wire.CutAgentControl(message)
 	switch {
@@ -93,8 +95,8 @@ func (p *agentPeer) inspect(message []byte, unreliable bool) (passes bool) {
 	return true
 }
 
-// takesDatagrams reports whether the client's unreliable messages may pass. A backend that is not an agent would mistake a control
-// message for a message from the client.
+// takesDatagrams reports whether the client's unreliable messages may be forwarded. For a plain WebSocket client, that is so only if the
+// backend is known to be an agent, because any other backend would mistake a control message for a message from the client.
 func (p *agentPeer) takesDatagrams() bool { return p == nil || p.knownMode() != 0 }
 
 // isCloseWithoutAgent reports whether message is from PassClose, and the room has since moved to a backend that has sent no hello.
@@ -114,7 +116,8 @@ func (p *agentPeer) pendingUpgrade() *delivery.Request {
 	return p.upgrade.Load()
 }
 
-// noteOpened records that the session is open on a tunnel. An upgrade has no body, so the backend can act on it at once.
+// noteOpened is called when the session is open on a tunnel. It marks a pending upgrade as both opened and sent, because an upgrade has
+// no body, so the backend can act on it at once.
 func (p *agentPeer) noteOpened() {
 	if fate := p.pendingUpgrade(); fate != nil {
 		fate.Opened()
@@ -122,7 +125,8 @@ func (p *agentPeer) noteOpened() {
 	}
 }
 
-// interrupt records the loss of the session's tunnel or path, and reports whether that ends the session.
+// interrupt tells a pending upgrade's delivery.Request that the session has lost its tunnel or path, and reports whether the session must
+// therefore end. Without a pending upgrade it returns false.
 func (p *agentPeer) interrupt() (ends bool) {
 	fate := p.pendingUpgrade()
 	if fate == nil {
@@ -146,7 +150,8 @@ func (p *agentPeer) forbidsResend(previous previousBackend) bool {
 	return p != nil && (previous.wasUnreachable || !leftCleanly)
 }
 
-// opensAsNew reports whether the next backend can treat the session as new. untouched means that no message has passed either way.
+// opensAsNew reports whether the next backend can treat the session as new instead of resumed. That holds for a plain WebSocket client
+// whose session is untouched, which means that no message has passed either way.
 func (p *agentPeer) opensAsNew(untouched bool) bool { return p != nil && untouched }
 
 // mustReconnect reports whether the next agent would close the session, because its mode is wire.AgentReconnects and a message has
@@ -155,8 +160,9 @@ func (p *agentPeer) mustReconnect(untouched bool) bool {
 	return p.knownMode() == wire.AgentReconnects && !untouched
 }
 
-// codeForClient replaces the node's codes that mean "reconnect", because libraries such as y-websocket treat 4400 to 4499
-// as final.
+// codeForClient returns the close code to send to the client. If the agent's mode is wire.AgentReconnects and no upgrade is pending, it
+// turns CodeUndelivered into CodeRestart and CodeSlow into CodeTryLater, because libraries such as y-websocket treat 4400 to 4499 as
+// final. In all other cases it returns code unchanged.
 func (p *agentPeer) codeForClient(code wire.Code) wire.Code {
 	if p.knownMode() != wire.AgentReconnects || p.isUpgrading() {
 		return code
@@ -170,7 +176,8 @@ func (p *agentPeer) codeForClient(code wire.Code) wire.Code {
 	return code
 }
 
-// kickReason returns the reason for a close by the backend. Only a plain WebSocket client can get an empty reason.
+// kickReason returns the reason that a client gets when the backend closes its session. It replaces an empty reason with the code's
+// default text, except for a plain WebSocket client, for which the reason stays empty.
 func (p *agentPeer) kickReason(code wire.Code, reason string) string {
 	if p == nil && reason == "" {
 		return code.Reason()
@@ -197,7 +204,8 @@ func (p *agentPeer) ending(out entrance.Out) *tunnel.Ending {
 	return &tunnel.Ending{Code: code, Reason: reason}
 }
 
-// AwaitAgent implements entrance.Session. An agent sends its hello before it accepts a session.
+// AwaitAgent blocks until it is known whether a plain WebSocket client's backend is an agent, and reports whether it is. An agent sends
+// its hello before it accepts a session. After Config.Hold without either, AwaitAgent closes the session. It implements entrance.Session.
 func (s *Session) AwaitAgent() bool {
 	if s.agent == nil {
 		return false
@@ -229,7 +237,8 @@ func (s *Session) AwaitAgent() bool {
 	return true
 }
 
-// PassClose implements entrance.Session.
+// PassClose tries once to queue the payload of a plain WebSocket client's close frame for the agent, as a control message. It returns
+// false if that fails, or if the backend is not known to be an agent. It implements entrance.Session.
 func (s *Session) PassClose(payload []byte) bool {
 	if s.agent == nil || s.agent.knownMode() == 0 {
 		return false

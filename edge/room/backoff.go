@@ -25,13 +25,14 @@ func (b *pathRetry) Extend(now time.Time) {
 	b.pause.StartNext(now, minBackoff, maxBackoff)
 }
 
-// Allows decides whether the room may open a path. The backoff applies only while the room has the row that was rejected.
+// Allows reports whether the room may try to open a path. It returns false while the backoff runs and the room still has the table row
+// for which the last path was rejected.
 func (b *pathRetry) Allows(sameRow bool, now time.Time) bool {
 	b.applies = sameRow && !b.pause.IsOver(now)
 	return !b.applies
 }
 
-// RetryAt returns when to call Allows again, or the zero time if its latest call has returned true.
+// RetryAt returns the end of the backoff that keeps the room from opening a path, or the zero time if Allows has last returned true.
 func (b *pathRetry) RetryAt() time.Time {
 	if !b.applies {
 		return time.Time{}

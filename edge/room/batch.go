@@ -72,8 +72,9 @@ func (b *Batch) RecordDelivery(payload []byte, recipients int) {
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
 }
 
-// Flush flushes all outputs, or leaves some to a background goroutine. The caller keeps reading meanwhile, so a client's next messages
-// can join the same write. Flush blocks while the node has no permit. The caller must hold no lock.
+// Flush writes the queued messages of all outputs in the batch, or leaves some outputs to a background goroutine. The caller keeps reading
+// meanwhile, so a client's next messages can join the same write. Flush blocks while the node's lease does not permit it to pass the
+// app's frames. The caller must hold no lock.
 func (b *Batch) Flush() {
 	for {
 		flushed := b.TryFlush()
@@ -83,7 +84,7 @@ func (b *Batch) Flush() {
 	}
 }
 
-// TryFlush is like Flush, but returns false instead of waiting for the permit.
+// TryFlush flushes the batch's outputs and empties the batch. Unlike Flush, it returns false instead of waiting for the node's lease.
 func (b *Batch) TryFlush() bool {
 	if b.background != nil {
 		permitted := b.limitReadAhead()
@@ -115,7 +116,8 @@ func (b *Batch) TryFlush() bool {
 	return true
 }
 
-// splitOutputs decides which outputs the reader flushes itself. These include every output that can throttle the reader.
+// splitOutputs divides the batch's outputs into those that the reader of the tunnel or flow flushes itself, and those that are left to a
+// background goroutine during a large broadcast. An output that can throttle the reader is always among the former.
 func (b *Batch) splitOutputs() (inline, later []*Output) {
 	n := len(b.outputs)
 	if b.hasLargeBroadcast {
@@ -141,7 +143,7 @@ func (b *Batch) spreadsOverClients() bool {
 }
 
 // limitReadAhead blocks until the background flushes finish, if the batch has reached MaxReadAhead or maxTotalReadAhead since they
-// started. It returns false if the permit expires first, because those flushes then wait for the permit too.
+// started. It returns false if the permit that the node's lease gives expires first, because those flushes then wait for the lease too.
 func (b *Batch) limitReadAhead() bool {
 	for (b.longestQueue >= MaxReadAhead || b.readAhead >= maxTotalReadAhead) && b.background != nil && !b.Env.Stopped() {
 		if !b.permit.Held() {

@@ -119,8 +119,9 @@ func (l *InFlightLog) LastSuspect(app wire.AppID, s *tunnel.Session) uint64 {
 	return lastSuspect
 }
 
-// judge returns the last suspect message of a session, and the last message to drop. Each is 0 if there is none. unreported
-// has the crashes that only the session knows.
+// judge goes through the backend crashes in which a session had messages in flight. It returns the number of the last message that was in
+// two crashes and is thus suspect, and of the last one that must be dropped after a third. Each is 0 if there is none. unreported adds
+// the crashes that only the session knows.
 func (l *InFlightLog) judge(app wire.AppID, s *tunnel.Session, unreported []crash) (lastSuspect, drop uint64) {
 	l.mu.Lock()
 	crashes, _ := l.crashes.Get(appSender{app, SenderOf(s)})

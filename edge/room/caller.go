@@ -59,7 +59,8 @@ func without[T interface{ position() *int }](list []T, item T) []T {
 	return slices.Delete(list, last, last+1)
 }
 
-// prepareWait sets a.wake to the caller's wake channel, so that the caller's events end a blocked message's wait for its next try.
+// prepareWait gives a blocked message's SendState the wake channel of its session or request, and creates that channel if necessary. An
+// event of the session or request then ends the message's wait, so that the message is tried again.
 func (c *caller) prepareWait(a *SendState) {
 	if c.wake == nil {
 		c.wake = make(chan struct{}, 1)
@@ -67,7 +68,8 @@ func (c *caller) prepareWait(a *SendState) {
 	a.wake = c.wake
 }
 
-// openChannel opens e, which has c embedded, on the room's path. next is the number of its next message.
+// openChannel opens a channel on the room's path for the session or request e, which embeds c, and wakes its waiting goroutine. next is
+// the sequence number of e's next message to the backend.
 func (c *caller) openChannel(e Endpoint, next uint64, previous Channel) {
 	c.Info.Epoch = c.room.row.Epoch
 	c.Info.Next = next
@@ -76,7 +78,8 @@ func (c *caller) openChannel(e Endpoint, next uint64, previous Channel) {
 	chans.Wake(c.wake)
 }
 
-// startOver closes a channel that no handler has seen. The caller gets new IDs, so that late frames of the old channel cannot affect it.
+// startOver closes the channel of a request or upgrade that no handler has seen, and gives the caller a new connection ID and client ID,
+// so that late frames of the old channel cannot affect it.
 func (c *caller) startOver() {
 	c.channel.Close(wire.CodeGoingAway)
 	c.Info.Conn.Seq = c.room.registry.lastConn.Add(1)

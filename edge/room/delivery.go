@@ -10,7 +10,8 @@ import (
 // This file passes the events of paths and clients to a session's two state machines, and carries out their decisions. It begins
 // with the session's part in a failover: it loses its path, reopens on the next one, and resends the messages in flight.
 
-// PathLost records that the session's path to a peer has ended.
+// PathLost pauses the session when its path to another node has ended. Except during an upgrade, it also counts the client's
+// unacknowledged messages in the metrics, and records in which way messages to the client may have been lost.
 func (s *Session) PathLost(how delivery.Loss) {
 	if !s.agent.isUpgrading() {
 		_, count := s.toBackend.InFlight()
@@ -20,7 +21,8 @@ func (s *Session) PathLost(how delivery.Loss) {
 	s.Pause()
 }
 
-// moveTo moves the session to the room's new path. previous is the table row for which the old path was opened.
+// moveTo reopens the session on the room's new path, or closes it if the backend in row cannot serve it. previous is the table row for
+// which the old path was opened.
 func (s *Session) moveTo(row, previous Row) {
 	switch refusal := s.checkBackend(row); {
 	case refusal != nil:
@@ -32,7 +34,8 @@ func (s *Session) moveTo(row, previous Row) {
 	}
 }
 
-// reopenUpgrade reopens a session that awaits its response head as a new session, unless the interruption has ended it.
+// reopenUpgrade moves a session whose WebSocket upgrade is still unanswered to the room's new path, where it opens as a new session with
+// new IDs. If the upgrade cannot survive the loss of its old path, reopenUpgrade closes the session instead.
 func (s *Session) reopenUpgrade() {
 	s.Interrupted()
 	if s.closeReason == nil {
@@ -41,7 +44,9 @@ func (s *Session) reopenUpgrade() {
 	}
 }
 
-// reopen resumes the session. Each of its steps may close it instead.
+// reopen resumes the session on the room's new path. It decides which of the client's unacknowledged messages are resent, records a crash
+// of the previous backend, checks whether the client has missed messages, and replaces the old channel. Each of these decisions may
+// close the session instead.
 func (s *Session) reopen(previous Row) {
 	r := s.room
 	moved := previous.Epoch != r.row.Epoch
@@ -82,7 +87,8 @@ func (s *Session) reopen(previous Row) {
 	}
 }
 
-// applyCrashes marks the session's suspect messages, and drops one that has been in flight in a third crash.
+// applyCrashes marks the client's messages that were in flight in two backend crashes as suspect, so that they are resent one at a time.
+// It drops a message that has been in flight in a third crash, and logs a warning for it.
 func (s *Session) applyCrashes() {
 	r := s.room
 	drop := s.byAcks.markSuspects(&r.registry.InFlight, r.App, &s.Info, &s.toBackend)
@@ -228,7 +234,8 @@ func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.R
 // OwnerChanged records that the session opens on a peer that did not have its previous channel. The backend then reports any gap itself.
 func (s *Session) OwnerChanged() { s.toClient.OwnerChanged() }
 
-// ChannelReady is called when the session's channel to a peer starts to carry messages.
+// ChannelReady is called when the session's channel to a peer starts to carry messages. It unblocks the client's waiting message, and
+// reports a gap to the client if the link may have lost messages.
 func (s *Session) ChannelReady() {
 	s.Resume()
 	s.applyToClient(s.toClient.ChannelReady())
@@ -242,7 +249,8 @@ func (s *Session) Sequence(next, first uint64) {
 	s.applyToClient(then)
 }
 
-// Gap is called when the backend or the owner node reports that the client may have missed messages.
+// Gap is called when the backend or the owner node reports that the client may have missed messages. Where the client must learn of
+// that, Gap sends it a gap notice or closes its session.
 func (s *Session) Gap() { s.applyToClient(s.toClient.Missed()) }
 
 // Lost tells the client that the backend has given up message seq. A client without an SDK can learn that only from a close code.
@@ -275,7 +283,8 @@ func (s *Session) AckNow(seq uint64) {
 // and its reply, and lets the backend free less than 32 KiB.
 const sweepsPerQuestion = 4
 
-// Sweep acknowledges the messages of a quiet session, so that the backend can free them.
+// Sweep gets the messages to a quiet client acknowledged, so that the backend can free them. It asks an SDK client for the acknowledgement
+// with a heartbeat, once in sweepsPerQuestion calls. For any other client, the node itself acknowledges the delivered messages.
 func (s *Session) Sweep() {
 	s.sweeps++
 	if s.usesSDK && s.sweeps%sweepsPerQuestion != 1 {
@@ -311,7 +320,8 @@ func (s *Session) Received(seq uint64) {
 }
 
 // leaveFlushToReader defers the flush of an acknowledgement, so that it shares the write that the client's reader makes next. For an SDK
-// client, only the reader calls Received. Deferring needs the permit, because missingLease takes a pending flush as proof of the permit.
+// client, only the reader calls Received. It defers only while the node's lease permits sending, because missingLease skips its check of
+// the lease while a flush is pending.
 func (s *Session) leaveFlushToReader() {
 	r := s.room
 	if s.usesSDK && len(r.flushes) == 1 && (s.unflushed == r.flushes[0] || s.unflushed == nil && r.permit.Held()) {

@@ -16,8 +16,9 @@ type Denial struct {
 	OnlyByID bool
 }
 
-// refuse returns the refusal for a caller, or nil if the caller must reach the backend. Posts and wakes always must: their senders have
-// their own backoff, and would give up a post although the load has merely failed.
+// refuse returns the wire.CodeRoomNotFound refusal for a session or request, or nil if the cached denial does not apply to it. An OnlyByID
+// denial does not apply to a caller that names the room. No denial applies to posts and wakes: their senders have their own backoff, and
+// would give up a post although the load has merely failed.
 func (d Denial) refuse(caller *tunnel.Session) *entrance.Refusal {
 	if caller.Kind.IsFromNode() || d.OnlyByID && IsByName(caller) {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The backend that has sent the fetch shows these errors to the developer.
+// These errors end a fetch whose response is too large or finds no memory. The backend that has sent it shows them to the developer.
 var (
 	errFetchTooBig   = errors.New("the response's body exceeds the limit of 1 MiB; ask for less at a time")
 	errFetchNoMemory = errors.New("the node has no memory left for the responses to this backend; make fewer large requests at a time")
@@ -80,7 +80,7 @@ func (g *Registry) Fetch(ctx context.Context, f *Fetch, reserve func(size int) b
 	}
 }
 
-// fetchEnd is the end of one attempt. It has a response, an error, or a refusal with its verdict.
+// fetchEnd is the outcome of one attempt to pass a fetch to its room: a response, an error, or a refusal with the verdict on repeating it.
 type fetchEnd struct {
 	response []byte
 	err      error
@@ -136,7 +136,8 @@ type fetchResponder struct {
 	end      *fetchEnd         // the first cause of the end, after which nothing changes; nil before
 }
 
-// await acknowledges the response's messages until the attempt ends.
+// await blocks until the attempt to fetch has ended or ctx is done, and returns the outcome. Meanwhile it acknowledges the response's
+// messages to the backend as they arrive.
 func (r *fetchResponder) await(ctx context.Context, q *Request) fetchEnd {
 	for {
 		woken := chans.Wait(ctx, r.changed)
@@ -163,7 +164,8 @@ func (r *fetchResponder) Deliver(message []byte) {
 	}
 }
 
-// add keeps a message, and returns the attempt's end if the message causes it.
+// add appends one message to the collected response, and parses the head from the first. It returns the attempt's outcome if the response
+// is now complete, is malformed, is too large or finds no memory. Otherwise it returns nil.
 func (r *fetchResponder) add(message []byte) *fetchEnd {
 	reserved := r.reserve(min(len(message), wire.MaxFetchMessage))
 	if !reserved {

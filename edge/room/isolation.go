@@ -41,7 +41,8 @@ func (g *Isolator) GaveUp() bool {
 	return g.gaveUp && time.Since(g.lastTurn) < isolationRest
 }
 
-// beginTurn reports whether there is time left to isolate a message.
+// beginTurn reports whether the next suspect message may be sent alone. It returns false, and records that the Isolator has given up, once
+// earlier turns have taken maxIsolation in total. That total starts over after isolationRest without a turn.
 func (g *Isolator) beginTurn() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -60,13 +61,14 @@ func (g *Isolator) endTurn() {
 	<-g.Turn
 }
 
-// Isolation is a session's turn at an Isolator. It is safe for concurrent use.
+// Isolation holds a session's turn at an Isolator, which is its right to send one suspect message alone. It is safe for concurrent use.
 type Isolation struct {
 	release atomic.Pointer[func()] // nil without a turn
 	shared  atomic.Bool            // the session's last suspect message was sent together with others
 }
 
-// Begin records that the session has acquired g.Turn. The turn ends with End, or after suspectTimeout.
+// Begin starts the session's turn to send a suspect message alone, after the session has acquired g.Turn. The turn ends with End, or after
+// suspectTimeout. If the Isolator has given up, Begin releases g.Turn at once, and records that the message is sent together with others.
 func (i *Isolation) Begin(g *Isolator) {
 	isolates := g.beginTurn()
 	i.shared.Store(!isolates)
@@ -103,7 +105,7 @@ func (w *turnWait) isWaiting() bool { return w.at != nil }
 
 func (w *turnWait) begin(g *Isolator) { w.at = g }
 
-// semaphore returns the channel to which the message must send, or nil if it does not wait.
+// semaphore returns the Isolator's Turn channel, to which a suspect message sends to get its turn, or nil if the message awaits no turn.
 func (w *turnWait) semaphore() chan<- struct{} {
 	if w.at == nil {
 		return nil
@@ -117,12 +119,12 @@ func (w *turnWait) acquired(session *Isolation) {
 	w.waitedAt = w.at
 }
 
-// timedOut lets a waiting message pass without a turn.
+// timedOut records that a suspect message has waited too long for its turn at an Isolator, so that its next try passes without a turn.
 func (w *turnWait) timedOut() {
 	if w.at != nil {
 		w.waitedAt = w.at
 	}
 }
 
-// end finishes the wait, whatever has ended it. It must be called before the next try.
+// end clears the Isolator at which the suspect message was waiting, whatever has ended that wait. It must precede the next try to send.
 func (w *turnWait) end() { w.at = nil }

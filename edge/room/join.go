@@ -32,7 +32,7 @@ var (
 // ReasonOtherStore is the refusal's reason if the app has backends, but none of them has the room's store.
 const ReasonOtherStore = "No backend has the room's store; correct the backends' store, or run 'trunkline apps adopt-store'"
 
-// newcomer is a caller that waits for a ready path.
+// newcomer is a joining session or request that is queued on its room until the room has a ready path to a backend.
 type newcomer struct {
 	*caller
 	home  string // the region that the client has named
@@ -90,7 +90,8 @@ func (g *Registry) checkJoin(q *entrance.JoinRequest) *entrance.Refusal {
 	return nil
 }
 
-// describe initializes a new caller from its join request.
+// describe fills in what the backend will learn of a new session or request, from its join request: its room, its user, a new connection
+// ID and the encoded wire.JoinBody. A client without an ID gets a random one. describe also keeps the backend version that it has named.
 func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	body := wire.JoinBody{
 		Room: []byte(q.RoomName), Name: []byte(q.Name), Data: q.Data, Transport: []byte(q.Transport),
@@ -133,7 +134,8 @@ func (g *Registry) joinRoom(ctx context.Context, c newcomer, q *entrance.JoinReq
 	return c.awaitChannel(ctx, q)
 }
 
-// enqueue makes c wait for a ready path, unless its user is banned or it would add a room beyond the limits.
+// enqueue adds a joining session or request to the room's list of those that wait for a ready path. It returns a refusal instead if the
+// user is banned, or if the join would add a room beyond the limits for new rooms.
 func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	g := r.registry
 	// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
@@ -238,7 +240,7 @@ func (r *Room) rejectJoins(why *entrance.Refusal) {
 	r.joining = nil
 }
 
-// denyJoins rejects the waiting joins to which a denial applies.
+// denyJoins rejects the room's waiting joins with the backend's answer that the room does not exist. Joins exempt from d keep waiting.
 func (r *Room) denyJoins(d Denial) {
 	var others []newcomer
 	for _, c := range r.joining {

@@ -19,7 +19,8 @@ type lingeringRooms struct {
 
 func (l *lingeringRooms) add(room lingerer, now time.Time) { l.since.Store(room, now) }
 
-// sweep ends the rooms that have lingered for lingerTime. The caller must not hold a room's lock.
+// sweep ends the lingering of the rooms that have lingered for lingerTime, so that those without clients can be removed. The caller must
+// not hold a room's lock.
 func (l *lingeringRooms) sweep(now time.Time) {
 	for room, since := range l.since.Range {
 		if now.Sub(since.(time.Time)) >= lingerTime {

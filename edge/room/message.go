@@ -177,7 +177,8 @@ func (s *Session) missingLease() <-chan struct{} {
 	return s.room.permit.Expired()
 }
 
-// send queues a message for the backend, unless the message must wait.
+// send queues a client's message on the session's channel, and keeps a copy for resends if the client has no SDK. It returns false if the
+// message is refused, or must wait for a backend, for space or for its turn as a suspect message. The SendState then tells which.
 func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 	r := s.room
 	seq := s.toBackend.Next()
@@ -223,7 +224,8 @@ func (r *Room) CheckSend(downlink *Downlink, kind tunnel.SessionKind, payload []
 		return true
 	}
 
-	// Limit the wait. The node does not read from a blocked client, so it would never notice a disconnect.
+	// The queue to the backend is full, so the message waits, and is refused after Config.Hold. The wait needs a limit because the node
+	// does not read from a blocked client, so it would never notice a disconnect.
 	stats.WaitsForSpace.Add(1)
 	now := time.Now()
 	if downlink.InDebugger != nil && downlink.InDebugger() {
@@ -295,7 +297,8 @@ func (s *Session) nextHeartbeat() <-chan time.Time {
 	return time.After(time.Until(s.heartbeatDue))
 }
 
-// Flush writes the messages that Down has queued, and acknowledges them if the backend does not.
+// Flush writes the client's messages that Down has queued for the backend. If that backend sends no acknowledgements, Flush then
+// acknowledges the messages to the client itself.
 func (s *Session) Flush() {
 	conn := s.TakeUnflushed()
 	if conn != nil {
@@ -303,7 +306,8 @@ func (s *Session) Flush() {
 	}
 }
 
-// TakeUnflushed is like Flush, but returns the connection to flush, or nil.
+// TakeUnflushed returns the connection on which Down has queued the client's messages, which the caller must flush, or nil. If the node
+// owes the client an acknowledgement, TakeUnflushed flushes that connection itself, sends the acknowledgement and returns nil.
 func (s *Session) TakeUnflushed() (conn Flusher) {
 	conn = s.unflushed
 	s.unflushed = nil
@@ -354,7 +358,8 @@ func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 	s.deliver(b, payload, nil, unreliable)
 }
 
-// deliver queues a message, by reference if shared is not nil.
+// deliver queues a backend's message for the client, by reference if shared is not nil, and adds the client to the Batch. It skips
+// duplicates and the agent's hello, first tells the client of a gap if there is one, and arranges an acknowledgement when one is due.
 func (s *Session) deliver(b *Batch, payload []byte, shared *memory.Shared, unreliable bool) {
 	if !unreliable {
 		d := s.toClient.Message()

@@ -37,7 +37,8 @@ func (l *newRoomLimits) init(cfg *env.Config, table roomCounter) {
 	l.spare = spareRooms{table: table, taken: make(map[wire.AppID]*ratelimit.Tally)}
 }
 
-// take counts a join against one limit after another, and stops at the first that refuses it. app is the consumer of q's app.
+// take reports whether a join may add a room. It counts the join against the rates of its address, its user and its app, and then against
+// the app's spare rooms, and stops at the first limit that refuses. Loopback addresses may be exempt. app is the consumer of q's app.
 func (l *newRoomLimits) take(q *entrance.JoinRequest, app ratelimit.Consumer, now time.Time) (allowed bool) {
 	if l.exemptLoopback && q.Addr.Unmap().IsLoopback() {
 		return true
@@ -80,7 +81,8 @@ type spareRooms struct {
 	taken map[wire.AppID]*ratelimit.Tally // has an entry for each app that was last seen within its last tenth
 }
 
-// take reports whether consumer may add a room, whose ID is 0 if it has none yet. The leader enforces the limit itself.
+// take reports whether consumer may add a room, whose ID is 0 if it has none yet. Within the last tenth of the app's limit of rooms, it
+// counts the room against the consumer, and refuses one that has too many of those rooms. The leader enforces the limit itself.
 func (s *spareRooms) take(key Key, consumer ratelimit.Consumer) (allowed bool) {
 	left, limit, counted := s.table.RoomsLeft(key.App, key.ID)
 	if counted || left <= 0 {

@@ -67,7 +67,8 @@ type holdAction struct {
 	lasted time.Duration // the length of that hold
 }
 
-// CheckHold starts, expires or ends the hold.
+// CheckHold times the hold, in which the room's clients wait for a ready path. It starts the hold when they begin to wait, and tells the
+// caller to close them once the hold has reached its limit. When they no longer wait, it ends the hold and returns its duration.
 func (o *outage) CheckHold(state holdState, now time.Time) holdAction {
 	if !state.held {
 		if !o.IsHolding() {
@@ -84,8 +85,10 @@ func (o *outage) CheckHold(state holdState, now time.Time) holdAction {
 	return holdAction{expire: now.Sub(o.heldSince) >= state.limit}
 }
 
-// holdStart returns the start of a new hold. A path to a peer stays ready while its backend is detached, so the sessions may
-// have waited long before that backend is gone. They still get one grace period, in which the room can be placed again.
+// holdStart returns the time from which the clients' wait for a ready path counts against Config.Hold. That is now, unless the backend has
+// ended during a reported pause. Then it is the start of that pause, but late enough to leave the sessions one grace period, in which the
+// room can be placed again. A path to a peer stays ready while its backend is detached, so the sessions may have waited long by then.
+//
 // The table may report the backend's end after the link has, so the start of a running hold can move back.
 func (o *outage) holdStart(state holdState, now time.Time) time.Time {
 	if !state.backendEnded || !o.reported {
@@ -97,13 +100,13 @@ func (o *outage) holdStart(state holdState, now time.Time) time.Time {
 	return o.pausedSince
 }
 
-// IsHolding reports whether a hold is running.
+// IsHolding reports whether the room's sessions or requests are waiting for a ready path, so that Config.Hold is running out for them.
 func (o *outage) IsHolding() bool { return !o.heldSince.IsZero() }
 
-// IsPaused reports whether a pause is running.
+// IsPaused reports whether the room is in a pause, in which no backend serves its sessions.
 func (o *outage) IsPaused() bool { return !o.pausedSince.IsZero() }
 
-// Told returns the reason to wait that the clients have learned.
+// Told returns the reason for the room's wait that its clients were last told, or wire.NotWaiting.
 func (o *outage) Told() wire.WaitReason { return o.told }
 
 // outageState is what Observe needs to know of a room. The room's first session represents all of its sessions.
@@ -139,8 +142,8 @@ type outageAction struct {
 	notify bool // tell the clients the new value of Told
 }
 
-// Observe starts or ends the pause, and schedules or cancels the notice. The clients learn of the end of a wait at once, and of
-// a reason after WaitNoticeDelay.
+// Observe starts the room's pause when no backend serves its sessions, and ends it when one does. It also schedules or cancels the notice
+// that tells the clients why they wait. The clients learn of the end of a wait at once, and of a reason after WaitNoticeDelay.
 func (o *outage) Observe(state outageState, now time.Time) (action outageAction) {
 	if state.isPaused() {
 		action = o.continuePause(state, now)
@@ -190,7 +193,7 @@ func (o *outage) endPause(state outageState, now time.Time) (action outageAction
 	return action
 }
 
-// Describe returns the running pause as a Hold with the given Until and Next.
+// Describe returns the report of the room's current pause for Registry.OnHold: its start, the epoch before it, and the given end and epoch.
 func (o *outage) Describe(until time.Time, next wire.Epoch) Hold {
 	return Hold{Since: o.pausedSince, Epoch: o.servedBy, Until: until, Next: next}
 }
@@ -218,7 +221,7 @@ func (o *outage) waitReason(state outageState) wire.WaitReason {
 	return wire.WaitNoBackend
 }
 
-// tell ends the pending notice, and reports whether the reason is new to the clients.
+// tell records reason as the one that the clients know for their wait, clears the pending notice, and reports whether the reason is new.
 func (o *outage) tell(reason wire.WaitReason) (isNew bool) {
 	isNew = reason != o.told
 	o.told = reason
@@ -227,7 +230,7 @@ func (o *outage) tell(reason wire.WaitReason) (isNew bool) {
 	return isNew
 }
 
-// A timerTarget is called in the timer's own goroutine.
+// A timerTarget is the room that an outage's timer calls when it fires, in the timer's own goroutine.
 type timerTarget interface{ timerFired() }
 
 // SetTimer sets the timer for the first of the hold's end, the notice and retryAt, which may be zero.
@@ -258,7 +261,8 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// Fired records that the timer has fired, so the caller must call SetTimer again. It reports whether the caller must also call Notify.
+// Fired records that the outage's timer has fired, so the caller must call SetTimer again. It reports whether the notice that tells the
+// clients why they wait is now due, in which case the caller must also call Notify.
 func (o *outage) Fired(now time.Time) (mustNotify bool) {
 	o.timerAt = time.Time{}
 	if o.noticeAt.IsZero() || now.Before(o.noticeAt) {
@@ -269,8 +273,8 @@ func (o *outage) Fired(now time.Time) (mustNotify bool) {
 	return true
 }
 
-// Notify completes the notice that is due, unless Observe has canceled it meanwhile. It reports whether to tell the clients the
-// new value of Told.
+// Notify records the current reason for the room's wait as Told, and reports whether it is new, so that the caller must send it to the
+// clients. It returns false if no notice is due, as when Observe has canceled it meanwhile.
 func (o *outage) Notify(state outageState) (notify bool) {
 	if !o.noticeDue {
 		return false
@@ -278,7 +282,8 @@ func (o *outage) Notify(state outageState) (notify bool) {
 	return o.tell(o.waitReason(state))
 }
 
-// limitHold is the step of reconcile that applies Config.Hold. It reports whether it has closed the sessions and requests.
+// limitHold is the step of reconcile that closes the room's sessions and requests once they have had no ready path for Config.Hold, and
+// reports whether it has closed them. If their wait has ended in time, it records the duration in the metrics.
 func (r *Room) limitHold(pathReady bool) (expired bool) {
 	held := len(r.sessions)+len(r.requests) > 0 && !pathReady
 	if !held && !r.outage.IsHolding() { // avoids reading the clock in the usual Update
@@ -391,7 +396,7 @@ func (r *Room) timerFired() {
 	})
 }
 
-// markHeld sets Session.held for all sessions, and returns the clients for which it has changed.
+// markHeld marks all of the room's sessions as waiting for a backend, or as not waiting, and returns the clients whose mark has changed.
 func (r *Room) markHeld(held bool) (changed []entrance.Out) {
 	for _, s := range r.sessions {
 		if s.held != held {
@@ -402,7 +407,7 @@ func (r *Room) markHeld(held bool) (changed []entrance.Out) {
 	return changed
 }
 
-// reportLeave reports the end of the wait for a session that leaves while it is held.
+// reportLeave tells Registry.OnHold that the wait of one session has ended, because the session leaves while it waits for a backend.
 func (r *Room) reportLeave(s *Session) {
 	var next wire.Epoch
 	if r.isServed(s) { // the room's pause lasts until its first session is served

@@ -23,8 +23,8 @@ type Answer struct {
 	Body   []byte
 }
 
-// Ask sends a room a wake that carries an operator's question, such as wire.WaitingHead. It repeats an attempt that was lost, so the
-// question must be safe to repeat.
+// Ask sends an operator's question, such as wire.WaitingHead, to a room as a wake request, and returns the room's answer or a refusal. It
+// repeats an attempt that was lost, so the question must be safe to repeat.
 func (g *Registry) Ask(ctx context.Context, key Key, head wire.RequestHead) (Answer, *entrance.Refusal) {
 	fate := &delivery.Request{Idempotence: delivery.Safe}
 	join := &entrance.JoinRequest{App: key.App, Room: key.ID, Transport: wire.HTTPTransport, Request: head.Append(nil), Fate: fate}

@@ -120,8 +120,9 @@ func (r *Room) closeReconnectingClients() (closedAny bool) {
 	return closedAny
 }
 
-// findBackend is the step of reconcile for a room that has clients and no path. It tries to open a path, and tries again after the room
-// has subscribed, in case a backend attached just before the subscription.
+// findBackend is the step of reconcile for a room that has clients and no path. It tries to open a path. If that fails, it subscribes the
+// room to changes of the app's backends, and reconcile calls it again, in case a backend attached just before. For a room without a
+// backend, it then asks the cluster to place the room, or rejects the waiting wakes if nothing else waits and they are needless.
 func (r *Room) findBackend(row Row) (stepped bool) {
 	opened := r.tryOpenPath(row)
 	if opened {

@@ -138,7 +138,8 @@ func (g *Registry) remove(r *Room, row Row) {
 	delete(sh.rooms, r.Key)
 }
 
-// Sweep deletes the expired entries of the registry's tables. It also applies changes of the node's lease.
+// Sweep deletes what has expired in the registry, such as cached denials, crash reports and agent modes, and ends the lingering of rooms.
+// It also makes the rooms wait if the node's lease has expired, and continue after a renewal.
 func (g *Registry) Sweep() {
 	g.sweepLease()
 	g.lingering.sweep(time.Now())

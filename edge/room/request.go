@@ -38,7 +38,8 @@ func (q *Request) enter() {
 	q.openChannel(q, 1, nil)
 }
 
-// reopen moves the request to the room's new path, unless the interruption has ended it or the new backend cannot serve it.
+// reopen moves the request to the room's new path, where it starts over with new IDs. It ends the request instead if the request cannot
+// survive the loss of its old path, or if the new backend cannot serve it.
 func (q *Request) reopen(row Row) {
 	q.Interrupted()
 	if refusal := q.checkBackend(row); refusal != nil {
@@ -50,7 +51,8 @@ func (q *Request) reopen(row Row) {
 	}
 }
 
-// Send implements entrance.Attempt.
+// Send queues the next message of the request's body, and blocks while the backend cannot take it. It returns false if ctx or the request
+// has ended first. It implements entrance.Attempt.
 func (q *Request) Send(ctx context.Context, message []byte) bool {
 	var a SendState
 	for {
@@ -59,7 +61,7 @@ func (q *Request) Send(ctx context.Context, message []byte) bool {
 			return true
 		}
 		if why := a.Refusal; why != nil {
-			// The backend has not received this message, so the refusal is not marked as the backend's.
+			// End the request with the refusal. The backend has not received this message, so the refusal is not marked as the backend's.
 			q.room.Update(func() { q.end(&entrance.Refusal{Code: why.Code, Reason: why.Reason}) })
 			return false
 		}
@@ -109,7 +111,7 @@ func (q *Request) trySend(message []byte, a *SendState) bool {
 	return true
 }
 
-// Flush implements entrance.Attempt.
+// Flush writes the messages that Send has queued for the backend. It implements entrance.Attempt.
 func (q *Request) Flush() {
 	if conn := q.unflushed; conn != nil {
 		q.unflushed = nil
@@ -117,7 +119,7 @@ func (q *Request) Flush() {
 	}
 }
 
-// Received implements entrance.Attempt.
+// Received acknowledges the response's messages up to seq to the backend, unless the request has ended. It implements entrance.Attempt.
 func (q *Request) Received(seq uint64) {
 	q.room.Update(func() {
 		if q.closeReason == nil {
@@ -126,7 +128,7 @@ func (q *Request) Received(seq uint64) {
 	})
 }
 
-// Cancel implements entrance.Attempt.
+// Cancel removes a request that is still open from its room, and gives the backend code and reason. It implements entrance.Attempt.
 func (q *Request) Cancel(code wire.Code, reason string) {
 	q.room.Lock()
 	if q.closeReason != nil {
@@ -139,7 +141,7 @@ func (q *Request) Cancel(code wire.Code, reason string) {
 	})
 }
 
-// Deliver implements Endpoint.
+// Deliver passes a reliable message of the backend's response to the responder, and drops an unreliable one. It implements Endpoint.
 func (q *Request) Deliver(b *Batch, payload []byte, unreliable bool) {
 	if !unreliable {
 		q.responder.Deliver(payload)
@@ -147,16 +149,18 @@ func (q *Request) Deliver(b *Batch, payload []byte, unreliable bool) {
 	}
 }
 
-// Acked implements Endpoint.
+// Acked tells the responder that the backend has read the body's messages up to seq. It implements Endpoint.
 func (q *Request) Acked(_ *Batch, seq uint64) { q.responder.Acked(seq) }
 
-// ChannelReady implements Endpoint. It is also called for a tunnel on this node.
+// ChannelReady records that the request's channel is open, and wakes a blocked Send. It implements Endpoint, and is also called for a
+// tunnel on this node.
 func (q *Request) ChannelReady() {
 	q.fate.Opened()
 	chans.Wake(q.wake)
 }
 
-// Interrupted implements Endpoint.
+// Interrupted tells the request's state machine that the channel has lost its tunnel or path. The request then either waits, or ends with
+// wire.CodeUndelivered. It implements Endpoint.
 func (q *Request) Interrupted() {
 	if q.closeReason != nil {
 		return
@@ -167,10 +171,10 @@ func (q *Request) Interrupted() {
 	}
 }
 
-// PathLost implements Endpoint.
+// PathLost treats the end of the path to a peer as an interruption, after which the request waits or ends. It implements Endpoint.
 func (q *Request) PathLost(delivery.Loss) { q.Interrupted() }
 
-// Kick implements Endpoint.
+// Kick ends the request with the backend's code and reason. It implements Endpoint.
 func (q *Request) Kick(code wire.Code, reason string) {
 	q.end(&entrance.Refusal{Code: code, Reason: reason, ByBackend: true})
 }

@@ -221,7 +221,7 @@ func (r *Room) FlushLater(f Flusher) {
 // AfterUnlock schedules f to run after the current Update unlocks the room.
 func (r *Room) AfterUnlock(f func()) { r.deferred = append(r.deferred, f) }
 
-// checkPermit reports whether this node may pass the room's frames. If not, it makes a later Sweep reconcile all rooms.
+// checkPermit reports whether this node's lease permits it to pass the room's frames. If not, it makes a later Sweep reconcile all rooms.
 func (r *Room) checkPermit() (permitted bool) {
 	permitted = r.permit.Held()
 	if !permitted {

@@ -41,7 +41,8 @@ type Session struct {
 	ackDue       uint64    // sequence number to acknowledge on behalf of the backend, or 0
 }
 
-// newSession returns a session that Registry.describe must complete.
+// newSession returns a session for a join request, with the sequence numbers of both directions set, and with a buffer for resends if the
+// client has no SDK. Registry.describe must then fill in its Info.
 func newSession(q *entrance.JoinRequest, modes *agentModes) *Session {
 	s := &Session{out: q.Out, usesSDK: q.Native, agent: newAgentPeer(q, modes)}
 	s.output.To = q.Out
@@ -99,16 +100,17 @@ func (s *Session) Accepted(*Batch) {
 // EverAccepted reports whether a backend has accepted the session.
 func (s *Session) EverAccepted() bool { return s.everAccepted }
 
-// RoomID implements entrance.Session.
+// RoomID returns the ID of the session's room. It implements entrance.Session.
 func (s *Session) RoomID() wire.RoomID { return s.room.Key.ID }
 
-// Pause is called when the session loses its tunnel or path.
+// Pause is called when the session loses its tunnel or path. It excludes the session from broadcasts, and may end a pending upgrade.
 func (s *Session) Pause() {
 	s.Mute()
 	s.Interrupted()
 }
 
-// Interrupted implements Endpoint. It ends only a session with a pending upgrade, because any other session can resume.
+// Interrupted closes the session if it has a pending WebSocket upgrade that cannot survive the loss of its tunnel or path. It does nothing
+// to any other session, which can resume. It implements Endpoint.
 func (s *Session) Interrupted() {
 	ends := s.agent.interrupt()
 	if ends {
@@ -142,8 +144,9 @@ func (s *Session) tellRoundTrip() {
 	}
 }
 
-// IsMovable implements entrance.Session. It takes the room's lock, so that a gap which the backend's sequence number has revealed is
-// queued for the client before IsMovable returns.
+// IsMovable reports whether the client could resume at another node without loss: its room is not waiting, the backend has accepted the
+// open session, and both agree on the message numbers. It takes the room's lock, so that a gap which the backend's sequence number has
+// revealed is queued for the client before IsMovable returns. It implements entrance.Session.
 func (s *Session) IsMovable() (movable bool) {
 	s.room.Update(func() {
 		runs := s.room.outage.Told() == wire.NotWaiting

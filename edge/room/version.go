@@ -54,8 +54,8 @@ func (c *caller) checkVersion(row Row) *entrance.Refusal {
 	return &entrance.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
 }
 
-// settleVersion is called when the client reaches a backend. It records in the table that the room requires its version, or marks the
-// client as having no requirement.
+// settleVersion is called when the client reaches a backend. If the client requires a backend version, settleVersion records in the table
+// that the room requires it too. Otherwise it marks the client as free of any requirement from now on.
 func (c *caller) settleVersion() {
 	if c.requiredVersion() == "" {
 		c.version.ignored.Store(true)
@@ -99,7 +99,8 @@ func chooseVersion(sessions, newcomers []string, kept KeptVersion, hasBackend fu
 		}
 	}
 
-	// A join that requires a version without backends must not block the room's other clients.
+	// No newcomer's version has a backend. If the room has sessions, or a newcomer takes any version, choose the kept version, so that
+	// such a join does not block them. Otherwise choose the first newcomer's version.
 	othersWait := len(sessions) > 0 || slices.Contains(newcomers, "")
 	if othersWait {
 		return kept.Version
@@ -147,7 +148,8 @@ func (v *Versions) init(e *env.Env) {
 	v.seenUntil = make(map[appVersion]time.Time)
 }
 
-// Kept returns the version that the next backend of a room must have, unless a newcomer requires another.
+// Kept returns the version that a room without a backend has required and still waits for. It returns the zero value if the room requires
+// none, has a backend, or has waited for Config.Hold while no backend had that version. A newcomer may still require another version.
 func (v *Versions) Kept(key Key) KeptVersion {
 	table := v.env.Table
 	hold := v.env.Config.Hold
