@@ -23,14 +23,15 @@ func isNavigation(r *http.Request, target string) bool {
 	return acceptsAnything && r.Header.Get("Sec-Fetch-Dest") == "" && path.Ext(target) == ""
 }
 
-// asksForPage reports whether a request comes from a browser's address bar or from a link. Over plain HTTP, only Accept reveals that.
+// asksForPage reports whether a request seems to come from a browser's address bar or from a link: its Accept header names HTML, but
+// neither JSON nor GIF. Over plain HTTP, no other header reveals that.
 func asksForPage(r *http.Request) bool {
 	accept := r.Header.Get("Accept")
 	isFromJava := accepts(accept, "image/gif") // by default, Java's HttpURLConnection asks for HTML and GIF
 	return accepts(accept, "text/html") && !accepts(accept, "application/json") && !isFromJava
 }
 
-// isBrowser reports whether a request comes from a browser. Over plain HTTP, only User-Agent shows that.
+// isBrowser reports whether a request's User-Agent begins with "Mozilla/". Over plain HTTP, no other header reveals a browser.
 func isBrowser(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "Mozilla/") }
 
 // encoding is a content encoding, together with the suffix of the files that are compressed with it.

@@ -19,7 +19,7 @@ import (
 
 const (
 	indexFile = "index.html"
-	// wellKnown is the one hidden folder that is meant for the public (RFC 8615).
+	// wellKnown is the URL path of the only folder that is served although its name begins with a dot (RFC 8615).
 	wellKnown = "/.well-known/"
 	// maxLinks is the number of symbolic links after which leadsToHidden treats a name as hidden. os.Root follows fewer for one name.
 	maxLinks = 64

@@ -23,12 +23,13 @@ func (w *response) serveContent(r *http.Request, f *file, encoding string) {
 		r.Header.Del("Range")
 	}
 
-	// There is no Last-Modified, because builds may fix their files' times, and a rollback brings earlier ones.
+	// Send the file with a zero time, so that the response has no Last-Modified. Builds may fix their files' times, and a rollback brings
+	// earlier ones.
 	http.ServeContent(w, r, "", time.Time{}, f.content())
 }
 
-// WriteHeader completes the headers, and counts the response. It sets Content-Encoding only at this point, because http.ServeContent
-// would otherwise omit the length.
+// WriteHeader counts the response's status and sends it. It forbids caching of an error, and adds the Content-Encoding of a compressed
+// file. It sets that header only at this point, because http.ServeContent would otherwise omit the length.
 func (w *response) WriteHeader(status int) {
 	header := w.Header()
 	if (status == http.StatusOK || status == http.StatusPartialContent) && w.encoding != "" {

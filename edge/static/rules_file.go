@@ -16,7 +16,7 @@ import (
 const (
 	// rulesName is the file in which a site sets its headers, in the format of Netlify and Cloudflare Pages.
 	rulesName = "_headers"
-	// misnamedRules is the name under which Notepad and TextEdit save that file.
+	// misnamedRules is "_headers.txt", the name under which Notepad and TextEdit save the _headers file.
 	misnamedRules = rulesName + ".txt"
 	maxRulesSize  = 1 << 20
 )
@@ -53,7 +53,8 @@ type rulesFile struct {
 	rules  rules       // parsed from source; guarded by mu
 }
 
-// of returns the rules of a request's build, and logs their problems when the rules have changed. Its errors may be temporary.
+// of returns the parsed rules of the _headers file in dir. It parses the file and logs its problems only when the content has changed, and
+// otherwise returns the cached rules. Its errors may be temporary.
 func (f *rulesFile) of(dir folder) (rules, error) {
 	f.mu.Lock()
 	known, knownRules := f.source.settled, f.rules

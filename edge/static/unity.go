@@ -61,7 +61,8 @@ func hasUnityBuild(dir folder, subfolder string) bool {
 	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool { return unityScript.MatchString(entry.Name()) })
 }
 
-// hasUnityMarker looks for the comment by which Unity's loader sees that a file is still compressed.
+// hasUnityMarker reports whether the start of a gzip or Brotli file has the comment "UnityWeb Compressed Content", by which Unity's loader
+// sees that the file is still compressed.
 func hasUnityMarker(f *file, e encoding) bool {
 	start := make([]byte, maxMarkerEnd)
 	n, _ := f.ReadAt(start, 0) // most errors only say that the file is shorter
