@@ -128,7 +128,8 @@ func (l *listener) establish(ctx context.Context, from *path, packets <-chan []b
 
 // negotiate drives server until its handshake is done, and returns the last flight without sending it.
 func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, from *path, packets <-chan []byte) ([][]byte, error) {
-	// If its context ends just as the handshake does, the library stops reading without an error, and HandleDatagram blocks for ever.
+	// Start the handshake with a context that is never canceled. If its context ends just as the handshake does, the DTLS library stops
+	// reading without an error, and HandleDatagram blocks for ever.
 	err := server.Start(context.WithoutCancel(ctx))
 	for {
 		var flight [][]byte

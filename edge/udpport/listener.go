@@ -127,7 +127,8 @@ func (l *listener) register(s *Stream, id uint64, addr netip.AddrPort) bool {
 	return true
 }
 
-// move changes the address of s. If another connection has the new address, only the ID leads to s.
+// move updates the listener's index of connections by address when the client of s has a new address. If another connection already has
+// that address, it keeps the entry, and packets reach s only by their connection ID.
 func (l *listener) move(s *Stream, from, to netip.AddrPort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

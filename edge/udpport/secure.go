@@ -80,7 +80,8 @@ func (c *secureConn) handlePacket(from *path, packet []byte) {
 	}
 }
 
-// handleRecord returns the datagram in a record, if it has one, and reports whether the connection must end.
+// handleRecord passes one DTLS record to the library, and returns the decrypted datagram, if there is one. It also reports whether the
+// connection must end, after an error or after the library has repeated its last flight maxHandshakeRecords times.
 //
 // The library buffers up to 2 MB of encrypted handshake records, and a connection ID hides their type from the port. But the library
 // answers each such record by repeating its last flight, so a limit on those repeats bounds the buffer.
@@ -126,7 +127,8 @@ func (c *secureConn) queue(datagram []byte) {
 		return
 	}
 
-	// The library shows that the client has moved only by the address to which it sends data.
+	// If the DTLS library sends this record to a new address, register the connection under that address. The library has no other way to
+	// show that the client has moved.
 	if to := e.Addr.(*path); to != c.addr {
 		c.l.move(c.stream, c.addr.AddrPort(), to.AddrPort())
 		c.addr = to

@@ -95,7 +95,9 @@ func (s *Stream) handleDatagram(b []byte) Flusher {
 	return nil
 }
 
-// handleSegment applies one segment. It reports whether a closing stream has delivered its last byte.
+// handleSegment processes one segment of the reliable stream from the client. It applies the acknowledgement, buffers the data, sends or
+// schedules its own acknowledgement, and sends what the window now allows. It reports whether the stream is closing and the client has
+// acknowledged its last byte.
 func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 	now := time.Now()
 	s.mu.Lock()
