@@ -51,14 +51,14 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 		},
 		ApplicationProtocols: []string{protocol},
 		CheckOrigin:          func(*http.Request) bool { return true },
-		// Safari requires all three limits. Chromium ignores them.
+		// Announce limits for bidirectional streams, unidirectional streams and data. Safari requires all three. Chromium ignores them.
 		Config: &webtransport.Config{MaxIncomingStreams: 1, MaxIncomingUniStreams: 1, MaxIncomingData: int64(window)},
 	}
 	return s
 }
 
-// withoutPrefix ignores everything before "/connect/". Browsers use one node URL for both transports, and that URL may have the
-// path prefix of an HTTP proxy, which QUIC bypasses.
+// withoutPrefix returns a handler that removes everything before "/connect/" from a request's path, and then calls next. Browsers use one
+// node URL for both transports, and that URL may have the path prefix of an HTTP proxy, which QUIC bypasses.
 func withoutPrefix(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if i := strings.LastIndex(r.URL.Path, "/connect/"); i > 0 {
