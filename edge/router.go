@@ -57,7 +57,7 @@ type Deps struct {
 	Gate Gate
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
-	// DialLane connects to a peer on the path of a connection that DialLink has returned. If it is nil, DialLink is used.
+	// DialLane opens a further connection to a peer, by the same route as one that DialLink has returned. If it is nil, DialLink is used.
 	DialLane func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
@@ -68,7 +68,8 @@ type Deps struct {
 	OnHold func(Hold)
 	// OnProcess, if set, gets what the agents on this node report about their rooms' processes. It must not block.
 	OnProcess func(ProcessReport)
-	// Follow, if set, calls Owner.Move with a backend in the region of the room's users, or returns owner.ErrNoTarget.
+	// Follow, if set, moves a room to a backend in the region of the room's users, by calling Owner.Move. It returns owner.ErrNoTarget if
+	// that region has no backend for the room.
 	Follow func(context.Context, owner.FollowRequest) error
 	// Targets, if set, finds the next backend of a room that its current backend cannot load or commit.
 	Targets owner.Targets
@@ -202,7 +203,8 @@ func (r *Router) Join(ctx context.Context, q entrance.JoinRequest) (entrance.Ses
 	return r.rooms.Join(ctx, &q)
 }
 
-// Request implements entrance.Router. A draining node still answers a request. The client then reconnects, so no request is lost.
+// Request begins an attempt to pass an HTTP request to its room. It refuses the request if this node is stopping, or takes no clients for
+// the room. A node that only drains still answers, and the client then reconnects, so no request is lost. It implements entrance.Router.
 func (r *Router) Request(ctx context.Context, q *entrance.JoinRequest, to entrance.Responder) (entrance.Attempt, *entrance.Refusal) {
 	if r.env.Draining.Load() && r.env.Stopping.Load() {
 		return nil, refusalDraining
@@ -223,10 +225,10 @@ func (r *Router) ServeTunnels(ctx context.Context, ln net.Listener, tlsConfig *t
 	return r.owner.Serve(ctx, ln, tlsConfig)
 }
 
-// AcceptsTunnel implements client.Tunnels.
+// AcceptsTunnel reports whether this node accepts a backend's tunnel from the address remote. It implements client.Tunnels.
 func (r *Router) AcceptsTunnel(remote net.Addr) bool { return r.owner.Accepts(remote) }
 
-// AdoptTunnel implements client.Tunnels.
+// AdoptTunnel hands a connection from the client port to package owner, which serves it as a tunnel. It implements client.Tunnels.
 func (r *Router) AdoptTunnel(nc net.Conn) { r.owner.Adopt(nc) }
 
 // ServeLink attaches an incoming connection from a peer to its link. It closes the connection if the handshake fails.

@@ -108,8 +108,8 @@ func (r *Router) reconcileAll() {
 // reconcileBackend closes stale connections to a backend and updates its rooms. It then notifies the backend of users who
 // left while it was unreachable.
 func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
-	// Read the entry first. If the backend moves during this call, SendSynced must not notify the new owner node before the
-	// sessions have reopened there.
+	// Read the backend's table entry before reconciling anything. If the backend moves during this call, SendSynced must not notify the new
+	// owner node before the sessions have reopened there.
 	entry, live := r.env.LiveBackend(id)
 	r.rooms.Versions.NoteBackend(entry)
 	settled := r.owner.Reconcile(id)
