@@ -57,7 +57,7 @@ const backend = serve({ nodes, secret: "dev-secret", plain: true, store, grace: 
     const player = returning ?? { user, name: name.slice(0, 24), hue: randomInt(360), score: 0, ...randomPoint() };
     session.data = { player, target: player };
 
-    // The present players come first, so the limit drops only absent ones.
+    // Save at most MAX_SAVED_PLAYERS players. The present ones come first, so the limit drops only absent ones.
     const present = room.sessions.map(({ data }) => data.player);
     room.data.players = [...new Set([...present, ...saved])].slice(0, MAX_SAVED_PLAYERS);
   },
@@ -68,7 +68,7 @@ const backend = serve({ nodes, secret: "dev-secret", plain: true, store, grace: 
     session.data.target = { x: Math.min(Number(x), WIDTH), y: Math.min(Number(y), HEIGHT) };
   },
 
-  // The alarm awards the coin that `tick` has claimed.
+  // The alarm gives a point to the player for whom `tick` has claimed the coin, and places the next coin.
   alarm({ data }) {
     for (const player of data.players) {
       if (player.user === data.claim.user) player.score++;
@@ -83,7 +83,7 @@ const backend = serve({ nodes, secret: "dev-secret", plain: true, store, grace: 
   error(room, error, { handler, session }) {
     if (handler !== "message") return "reload"; // the room's state may be half changed
 
-    // An invalid message has changed nothing, so only its sender has to leave.
+    // An invalid message has changed nothing, so close only its sender's session, and let the room continue.
     console.warn(error);
     session?.close(4601, "Send a target such as '320 180'");
     return "continue";

@@ -1,4 +1,4 @@
-// Two guests trade. A page does the same, and needs no option for that.
+// This script connects two guests, who trade a sword for a shield and try to join a guild. A page can make the same calls.
 import { connect, isRefusal } from "@trunkline/rooms/client";
 import WebSocket from "ws";
 import type { rooms } from "./rooms.ts";
@@ -22,7 +22,7 @@ await ann.guild().joined.catch((error) => console.log(`Ann cannot join: ${isRefu
 
 await Promise.all([ann.close(), bob.close()]);
 
-/** Waits for a post to change a bag. */
+/** Waits until isDone returns a truthy value, and checks again whenever the bag changes, as it does after a post. */
 async function until(bag: typeof hers, isDone: () => unknown) {
   while (!isDone()) await new Promise<void>((resolve) => bag.subscribe(resolve));
 }

@@ -14,7 +14,7 @@ const room = new URLSearchParams(location.search).get("room") || "notes";
 login({ nodes: `http://${NODE}`, app: APP, remember: true }).then((token) => {
   const doc = new Doc();
 
-  // With a BroadcastChannel, two windows of one browser would not need the server.
+  // Sync the document with its room. disableBc turns off the BroadcastChannel, by which two windows of one browser would bypass the server.
   const provider = new WebsocketProvider(`ws://${NODE}/room`, encodeURIComponent(room), doc, { params: { token }, disableBc: true });
   provider.on("sync", (synced) => {
     state.textContent = synced ? `Connected to the room "${room}".` : "Waiting for the server. Keep typing.";
