@@ -27,7 +27,7 @@ type Load struct {
 	Waiting    int  `admission_waiting:"Handshakes, logins and held clients that wait for a slot."`
 }
 
-// Delays has the samples from which the node derives its Load.
+// Delays has the histogram of how long input waits for a processor, from which the node derives its Load.
 type Delays struct {
 	Input Histogram `input_delay_seconds:"Time that input waits for a processor, sampled ten times a second."`
 }

@@ -72,7 +72,7 @@ type Relay struct {
 	Bytes       atomic.Uint64 `relay_bytes_total:"Bytes that this node has relayed between other nodes."`
 }
 
-// Raft describes a running replica.
+// Raft has the gauges of a node's Raft replica: whether it leads, its term, its log indexes, and the delays of applying and proposing.
 type Raft struct {
 	Leading         bool          `raft_leading:"1 while this node considers itself the leader, otherwise 0."`
 	Term            uint64        `raft_term:"Current Raft term."`
@@ -83,7 +83,7 @@ type Raft struct {
 	ProposalWaiting time.Duration `raft_proposal_waiting_seconds:"Age of this node's oldest pending proposal, or 0 if there is none."`
 }
 
-// RaftEvents counts what a replica has done.
+// RaftEvents counts the Raft entries that a node has proposed, and the times that it gave up leadership for committing too slowly.
 type RaftEvents struct {
 	Proposed  atomic.Uint64 `raft_entries_proposed_total:"Committed entries that this node proposed. An entry can contain many commands."`
 	Transfers atomic.Uint64 `raft_watchdog_transfers_total:"Leadership transfers because this node could not commit in time."`

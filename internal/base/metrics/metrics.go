@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// Emit reports one sample, as admin.Emit describes.
+// Emit is a function that receives one sample of a metric: its name, its value and its labels. admin.Emit has the rules for them.
 type Emit = func(name string, value float64, labels ...string)
 
 // Help returns the help text of every metric, by name.

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Node describes the process as a whole.
+// Node has the gauges of the process as a whole: whether the node is draining, and how far its clock is from those of its peers.
 type Node struct {
 	Draining    bool          `draining:"1 while this node is drained or stops, otherwise 0."`
 	ClockOffset time.Duration `clock_offset_seconds:"How far this node's clock is ahead of the median of its peers; negative if behind."`
@@ -81,7 +81,8 @@ type Webhook struct {
 	Queued    int    `webhook_queued:"Events queued for each app's webhook."`
 }
 
-// UsageFile describes the recorder of usage. The metrics of usage itself are the rows of admin.Metrics.
+// UsageFile has the size of the file that records usage, and counts its dropped events and failed writes. The metrics of usage itself are
+// the rows of admin.Metrics.
 type UsageFile struct {
 	Bytes         int64  `usage_file_bytes:"Bytes of --usage-size in use."`
 	DroppedEvents uint64 `usage_events_dropped_total:"Events not recorded because too many were waiting to be written."`
@@ -94,7 +95,7 @@ type UsagePackets struct {
 	Lost uint64 `usage_packets_lost_total:"Packets to clients that were lost."`
 }
 
-// Scrape describes the scrape itself.
+// Scrape counts the samples that the last scrape of the metrics has omitted, by reason.
 type Scrape struct {
 	Refused map[string]int `metrics_refused:"Samples omitted from the last scrape, by reason." labels:"reason"`
 }

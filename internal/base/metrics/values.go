@@ -51,7 +51,7 @@ func (d *Duration) Store(to time.Duration) { d.nanos.Store(int64(to)) }
 // Add adds to the duration.
 func (d *Duration) Add(more time.Duration) { d.nanos.Add(int64(more)) }
 
-// Raise sets the duration, unless it is longer already.
+// Raise stores the longer of the current duration and the given one, atomically.
 func (d *Duration) Raise(to time.Duration) {
 	for now := d.nanos.Load(); now < int64(to) && !d.nanos.CompareAndSwap(now, int64(to)); {
 		now = d.nanos.Load()

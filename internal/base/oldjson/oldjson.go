@@ -26,7 +26,7 @@ var (
 	Member = Names{"leaseId": "nodeSession", "status": "state"}
 )
 
-// userField holds JSON that a user wrote, which must stay as it is.
+// userField names the field whose value is JSON that a user wrote. The fields inside that value are never renamed.
 const userField = "pinnedLogin"
 
 // Add returns a value that is encoded like v, and repeats each renamed field under its deprecated name.
