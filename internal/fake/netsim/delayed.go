@@ -202,7 +202,7 @@ func closeWrite(nc net.Conn) error {
 	return nc.Close()
 }
 
-// SetDeadline applies to reads only, because a write deadline would also discard data in flight.
+// SetDeadline sets only the read deadline, because a write deadline would also discard data in flight.
 func (c *delayedConn) SetDeadline(t time.Time) error { return c.Conn.SetReadDeadline(t) }
 
 func (c *delayedConn) SetWriteDeadline(time.Time) error { return nil }

@@ -43,7 +43,7 @@ type Conn struct {
 	readDeadline time.Time
 }
 
-// Rewrap returns a Conn for nc, which replaces the connection of an inactive Conn.
+// Rewrap returns a new Conn that puts nc behind the same simulated network as c, or nil if c is nil. It replaces an inactive Conn.
 func (c *Conn) Rewrap(nc net.Conn) *Conn {
 	if c == nil {
 		return nil
@@ -73,10 +73,12 @@ func (c *Conn) LosesMessage() bool { return c != nil && c.drawLoss() }
 
 func (c *Conn) drawLoss() bool { return rand.Float64() < c.path().Loss }
 
-// IsActive reports whether all further reads and writes must use c.
+// IsActive reports whether the Conn simulates delay or loss, so that all further reads and writes must go through it instead of the
+// wrapped connection.
 func (c *Conn) IsActive() bool { return c != nil && c.activeRelay() != nil }
 
-// activeRelay activates c if the last mile has a fault. It returns nil if c is inactive.
+// activeRelay returns the relay that delays the connection's data, and starts it if the simulated network has begun to have delay or loss.
+// It returns nil while the Conn is inactive.
 func (c *Conn) activeRelay() *relay {
 	if r := c.relay.Load(); r != nil || c.path() == (Path{}) {
 		return r

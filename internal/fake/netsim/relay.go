@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// relay copies between a client's connection and two pipes, which give the server's end its deadlines.
+// relay carries a client's data in both directions, with the simulated delay, between its real connection and two pipes. The server reads
+// and writes those pipes, so that its deadlines work.
 type relay struct {
 	input, output      net.Conn // the server's ends of the pipes
 	toServer, toClient *delayedConn
