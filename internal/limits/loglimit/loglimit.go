@@ -15,7 +15,7 @@ import (
 // Interval is the recommended minimum time between two lines of the same kind.
 const Interval = 10 * time.Second
 
-// Kinds and keys are limited, because both can be derived from a peer's input.
+// These constants limit how many kinds of log lines, and keys of each kind, a Limiter tracks. Both can be derived from a peer's input.
 const (
 	maxKinds = 256
 	maxKeys  = 50 // of each kind, so that one kind cannot silence the others

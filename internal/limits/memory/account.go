@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
-// Owner is what uses the memory of an Account.
+// Owner is the user of an Account's memory, such as a connection. The Budget asks it for its backlog, and tells it when it is evicted.
 type Owner interface {
 	// Backlog returns the bytes of the shared messages that the owner still has to send. They are not charged to its account, but
 	// its eviction may free them. Backlog is called under the Budget's lock, so it must not take any lock.
@@ -40,7 +40,7 @@ func (a *Account) Open(b *Budget) {
 	a.consumer = ratelimit.Stranger
 }
 
-// Budget returns the argument of Open.
+// Budget returns the Budget in which the account was opened, which may be nil.
 func (a *Account) Budget() *Budget { return a.budget }
 
 // Charge counts n more bytes against the Budget. A negative n releases bytes. If the charge exhausts the Budget, this owner or
@@ -151,7 +151,7 @@ type StandaloneAccount struct {
 	owner   funcOwner // the onClose of Budget.Account; never nil
 }
 
-// funcOwner is an Owner without shared messages.
+// funcOwner adapts a function to Owner. The function runs on eviction, and the backlog is always 0.
 type funcOwner func()
 
 func (funcOwner) Backlog() int64 { return 0 }
@@ -164,10 +164,10 @@ func (b *Budget) Account(onClose func()) *StandaloneAccount {
 	return s
 }
 
-// Charge is like [Account.Charge].
+// Charge counts n more bytes against the Budget, or releases bytes if n is negative, like [Account.Charge].
 func (s *StandaloneAccount) Charge(n int) { s.account.Charge(s.owner, n) }
 
-// SetConsumer is like [Account.SetConsumer].
+// SetConsumer sets the consumer against whom the account's memory counts, like [Account.SetConsumer].
 func (s *StandaloneAccount) SetConsumer(consumer ratelimit.Consumer) { s.account.SetConsumer(consumer) }
 
 // Close implements io.Closer, and never fails. It calls onClose, and then returns the memory to the Budget.

@@ -43,8 +43,8 @@ func ReturnBuffer(b []byte) {
 	}
 }
 
-// spoil makes a later read of a recycled buffer return zeros. The race detector reports such a read only if another goroutine
-// happens to reuse the buffer in time. These writes are hidden from it, because tracking them would be slow.
+// spoil fills a recycled buffer with zeros, so that a mistaken later read shows. The race detector reports such a read only if another
+// goroutine happens to reuse the buffer in time. These writes are hidden from the detector, because tracking them would be slow.
 //
 //go:norace
 func spoil(b []byte) { clear(b) }

@@ -2,5 +2,5 @@
 
 package memory
 
-// raceEnabled makes ReturnBuffer spoil the buffers that it recycles.
+// raceEnabled is true in builds with the race detector. ReturnBuffer then fills the buffers that it recycles with zeros.
 const raceEnabled = true

@@ -56,7 +56,8 @@ func (r *Reservation) GrowTo(size int) bool {
 	return true
 }
 
-// makeSpace evicts until more bytes fit. It returns false if r itself would be the next to be evicted.
+// makeSpace evicts reservations and accounts that rank above this Reservation, until the Budget has space for the additional bytes. It
+// returns false if the Reservation itself would be the next to be evicted.
 //
 // r competes with the size that its buffer may reach. If it competed with its present size, new uploads would keep evicting those
 // that are almost complete, and under overload none would finish.

@@ -66,7 +66,7 @@ func (m *Monitor) IsLate() bool { return m != nil && m.lateness.Load() > 0 }
 // IsOverloaded reports whether the node should refuse new clients.
 func (m *Monitor) IsOverloaded() bool { return m != nil && m.overloaded.Load() }
 
-// RefusesNewcomer is like IsOverloaded, and counts the refusal for the log.
+// RefusesNewcomer reports whether the node is overloaded and must refuse a new client. If so, it counts that refusal for the log.
 func (m *Monitor) RefusesNewcomer() bool {
 	if !m.IsOverloaded() {
 		return false
@@ -75,7 +75,7 @@ func (m *Monitor) RefusesNewcomer() bool {
 	return true
 }
 
-// Run takes samples until ctx ends.
+// Run measures, once per sampleInterval, how late Go's scheduler and the event loops are, and records the larger delay, until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	for due := time.Now().Add(sampleInterval); chans.Sleep(ctx, time.Until(due)); due = time.Now().Add(sampleInterval) {
 		m.record(max(time.Since(due), m.loopDelay()))

@@ -32,7 +32,8 @@ type rests struct {
 	end time.Time  // of the last rest
 }
 
-// left returns how long the current rest goes on, and begins a new one if that is due.
+// left returns how much longer the admission of new clients must pause, which is at most 0 if it may go on. workTime after the last pause,
+// it begins a new one if the CPU quota demands that, or if the input of connected clients is late.
 func (r *rests) left() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +67,8 @@ func NewQuota(read func() float64, used func() time.Duration) *Quota {
 	return &Quota{read: read, used: used, lastAt: time.Now(), lastUsed: used()}
 }
 
-// settle adds the processor time since its last call to the debt, and returns how long the intake of new clients should rest.
+// settle returns how long the intake of new clients should pause so that the process stays within quotaShare of its CPU quota. It keeps
+// a bounded debt, which grows with the processor time used since its last call and shrinks as time passes. Without a quota it returns 0.
 func (q *Quota) settle(now time.Time) time.Duration {
 	if q == nil {
 		return 0

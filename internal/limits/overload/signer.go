@@ -29,8 +29,8 @@ func (s *Slots) LimitSigning(config *tls.Config) *tls.Config {
 type signer struct {
 	crypto.Signer
 	slots *Slots
-	// inLine limits the signers that wait for a slot. A TCP client needs a slot for each step, and would otherwise queue behind all
-	// signers each time.
+	// inLine is a semaphore that limits how many QUIC and DTLS handshakes may wait for a slot to sign. A TCP client needs a slot for each
+	// step of its handshake, and would otherwise queue behind all of them each time.
 	inLine chan struct{}
 }
 

@@ -55,14 +55,15 @@ func (s *Slots) Take() Slot {
 	return slot
 }
 
-// Pass returns when a client that has waited for a backend may continue. Many such clients wake at once, and each has little to do, so
-// they release their slot immediately. They go ahead of the callers of Take.
+// Pass blocks until a client that has waited for a backend may continue: it waits for a slot, ahead of the callers of Take, and releases
+// that slot immediately. This spaces such clients, many of which wake at once, and each of which has little to do.
 func (s *Slots) Pass() {
 	if s == nil {
 		return
 	}
 	slot := s.take(&s.held)
-	// Without this yield the slot would be free again at once, and the other clients would stay in the run queue instead of s.held.
+	// Yield while holding the slot. Otherwise it would be free again at once, and the other clients would stay in Go's run queue instead
+	// of waiting in s.held.
 	runtime.Gosched()
 	s.Release(slot)
 }
@@ -112,7 +113,8 @@ func (s *Slots) handOverLocked() {
 	}
 }
 
-// watchLocked replaces the slots if none is released within stuckAfter. It repeats that while there are waiters.
+// watchLocked starts a timer. If no slot is released within stuckAfter, the timer writes the taken slots off, and hands new ones to the
+// waiting goroutines. It starts again for as long as there are waiters.
 func (s *Slots) watchLocked() {
 	s.watching = true
 	before := s.handovers

@@ -29,7 +29,8 @@ type party uint32
 // seed is random, so that nobody can choose a name whose resources count against another party.
 var seed = maphash.MakeSeed()
 
-// partyOf returns the party with a name. Names of different apps differ in scope.
+// partyOf returns the nonzero hash that identifies an app, room, user or address, from its kind and the hash of its name. scope is the
+// app of a room or user, so that equal names in different apps get different hashes.
 func partyOf(kind Kind, scope party, nameHash uint64) party {
 	return max(1, party(maphash.Comparable(seed, [2]uint64{uint64(kind)<<32 | uint64(scope), nameHash})))
 }
@@ -46,13 +47,13 @@ func AppConsumer(app [32]byte, listed bool) (h Consumer) {
 	return h
 }
 
-// InRoom adds a room of h's app.
+// InRoom returns a copy of the Consumer that also names the given room of its app.
 func (h Consumer) InRoom(room uint64) Consumer {
 	h[Room] = partyOf(Room, h[App], room)
 	return h
 }
 
-// AsUser adds a user of h's app, unless user is empty.
+// AsUser returns a copy of the Consumer that also names the given user of its app. An empty user changes nothing.
 func (h Consumer) AsUser(user string) Consumer {
 	if user != "" {
 		h[User] = partyOf(User, h[App], maphash.String(seed, user))
@@ -60,7 +61,7 @@ func (h Consumer) AsUser(user string) Consumer {
 	return h
 }
 
-// From adds an address and its subnet, unless addr is the zero Addr.
+// From returns a copy of the Consumer that also names the address, and its subnet for IPv6. The zero Addr changes nothing.
 func (h Consumer) From(addr netip.Addr) Consumer {
 	if addr.IsValid() {
 		h[Address] = partyOf(Address, 0, hashPrefix(Host(addr)))

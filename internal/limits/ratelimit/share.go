@@ -11,7 +11,7 @@ type Share struct {
 	Listed   bool // an operator has created the app
 }
 
-// HasRoom reports whether the app may add an entry.
+// HasRoom reports whether the app may add an entry to the shared table, given how full that is and how many entries the app has.
 func (s Share) HasRoom() bool {
 	open := s.Capacity
 	if !s.Listed {

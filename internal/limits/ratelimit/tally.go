@@ -35,8 +35,8 @@ func (t *Tally) amount(p party) int64 {
 	return min(*first, *second)
 }
 
-// TakeSpare counts one more place for h if more are free than its parties use together, and reports whether it did. So a party that
-// already has a place cannot take the last free one.
+// TakeSpare counts one more place for a consumer if more places are free than its parties, such as its user and its address, use together.
+// It reports whether it did. So a party that already has a place cannot take the last free one.
 func (t *Tally) TakeSpare(h Consumer, free int) bool {
 	var used int64
 	for _, p := range h {
