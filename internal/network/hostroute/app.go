@@ -11,7 +11,8 @@ import (
 type App struct {
 	// Exclusive closes /room/ and /agent/ to the app's clients.
 	Exclusive bool
-	// NeedsRoomTokens extends [Route.NeedsRoomTokens] of any route to the node's own entrances, but not to the app's other routes.
+	// NeedsRoomTokens is set if any of the app's routes accepts only tokens for one room. The node's own entrances then refuse tokens for
+	// all rooms too, but the app's other routes do not. See [Route.NeedsRoomTokens].
 	NeedsRoomTokens bool
 	// RoomRules is the wire.JoinBody.RoomRules of a client whose token is for one room. It must not be modified.
 	RoomRules []byte
@@ -21,10 +22,11 @@ type App struct {
 	routes []*Route
 }
 
-// With returns the app with one more route.
+// With returns a new App that combines the rules of the app's routes with those of one more route.
 func (a App) With(route *Route) App { return AppOf(append(slices.Clone(a.routes), route)) }
 
-// AppOf combines the routes of one app. They all lead to the same servers, so each rule counts on every host.
+// AppOf combines the routes of one app into an App. It is exclusive, or needs room tokens, if any route is or does. Its RoomRules list the
+// rules of all routes, because they all lead to the same servers, so each rule counts on every host.
 func AppOf(routes []*Route) App {
 	a := App{routes: routes}
 	var rules []string

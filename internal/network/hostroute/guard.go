@@ -36,7 +36,8 @@ func NewGuard(roomRules []byte, room wire.RoomID) (*Guard, error) {
 	return g, nil
 }
 
-// Allows reports whether no rule finds another room in the target and the headers that the server would receive.
+// Allows reports whether a request may go to the app's server. It returns false if any of the app's rules finds the name of another room
+// than the token's in the request's path, query or headers.
 func (g *Guard) Allows(target string, header http.Header) bool {
 	path, query, _ := strings.Cut(target, "?")
 	r := &guardedRequest{Guard: g, path: path, query: query, header: header}

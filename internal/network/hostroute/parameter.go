@@ -21,7 +21,7 @@ func ValuesOf(pair, parameter string) (values []string) {
 	return values
 }
 
-// phpNames changes a parameter's name as PHP does, unless its brackets are closed.
+// phpNames replaces spaces, dots and "[" in a parameter's name with underscores, as PHP does for a name without closed brackets.
 var phpNames = strings.NewReplacer(" ", "_", ".", "_", "[", "_")
 
 // isSpellingOf reports whether some server takes a decoded key for a parameter. ASP.NET ignores letter case. Express, Rails and

@@ -16,7 +16,7 @@ const exclusiveMark = "exclusive"
 // frameMark begins a stored rule that holds one of a route's frame ancestors. Nodes below feature level 6 ignore such a route.
 const frameMark = "frame:"
 
-// Spec is a route as an operator states it.
+// Spec has the unparsed settings that an operator gives for a route: its rules, default room, login, exclusiveness and frame ancestors.
 type Spec struct {
 	Rules          []string
 	DefaultRoom    string

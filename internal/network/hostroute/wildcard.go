@@ -16,7 +16,8 @@ const HostRule = "host"
 const (
 	wildcardPrefix = "*."
 	maxLabel       = 63 // bytes
-	// maxWildcard leaves space for "wildcard_", which stands for the star in the name of a certificate's record.
+	// maxWildcard is the maximum size of a wildcard host in bytes. It leaves space within MaxHost for "wildcard_", which stands for the
+	// star in the name of a certificate's record.
 	maxWildcard = MaxHost - 8
 )
 
@@ -76,7 +77,8 @@ func IsLabel(name string) bool {
 	return name[0] != '-' && name[len(name)-1] != '-' && !strings.ContainsFunc(name, isOther)
 }
 
-// LabelsOf returns the first labels of the hosts at which a browser finds a room, with the more readable one first.
+// LabelsOf returns the DNS labels that can begin a room's own host: the room's name, if that is a label which browsers accept, and then
+// the room's ID.
 func LabelsOf(room wire.RoomID, name string) []string {
 	if IsLabel(name) && !strings.HasPrefix(name, "xn--") { // browsers refuse most labels with that prefix
 		return []string{name, room.String()}

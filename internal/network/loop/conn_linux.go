@@ -43,7 +43,8 @@ func (r rawConn) Write(f func(fd uintptr) bool) error {
 	}
 }
 
-// try calls f, unless the socket is closed or the deadline of d has passed. d may be nil.
+// try calls f once with the socket's descriptor, which stays open during the call. It returns an error instead if the socket is closed,
+// or if the deadline of the direction d has passed. d may be nil.
 func (s *Socket) try(d *direction, f func(fd uintptr) bool) (done bool, err error) {
 	s.mu.Lock()
 	switch {
@@ -108,7 +109,7 @@ func (s *Socket) Write(p []byte) (written int, err error) {
 	return written, os.NewSyscallError("write", err)
 }
 
-// CloseWrite ends the output.
+// CloseWrite half-closes the TCP connection, by shutting down its sending side.
 func (s *Socket) CloseWrite() (err error) {
 	closed := rawConn{s}.Control(func(fd uintptr) { err = syscall.Shutdown(int(fd), syscall.SHUT_WR) })
 	return errors.Join(closed, os.NewSyscallError("shutdown", err))

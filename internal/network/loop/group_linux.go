@@ -130,7 +130,7 @@ func (g *Group) startLoopLocked() {
 	go l.run()
 }
 
-// grow starts another loop, unless each core has one.
+// grow starts another event loop, unless the Group is closed or already has Config.MaxLoops.
 func (g *Group) grow() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -155,7 +155,8 @@ func (g *Group) retire(l *loop) bool {
 	return true
 }
 
-// beginTurn finds the sockets of the events. A descriptor may by now belong to another socket, whose reader then finds nothing.
+// beginTurn maps a batch of epoll events to their sockets, counts those as active, and returns them with the plan for what the loop does
+// after handling them. A descriptor may by now belong to another socket, whose reader then finds nothing.
 func (g *Group) beginTurn(events []unix.EpollEvent, ready []event, now time.Time) (_ []event, plan turnPlan) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

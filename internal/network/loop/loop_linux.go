@@ -27,7 +27,7 @@ type event struct {
 	flags  uint32
 }
 
-// turnPlan says what a loop does after its turn.
+// turnPlan says whether an event loop, after handling its ready sockets, waits for more input, and whether it first lets input gather.
 type turnPlan struct {
 	isLast   bool // no other loop runs, so this one waits for the next input
 	collects bool // it first lets input gather
@@ -53,7 +53,9 @@ type loop struct {
 	wasStuck bool // the watchdog has freed the loop in this turn
 }
 
-// run continues the current turn, and then takes further ones. It returns when the loop has ended or has a new owner.
+// run is the body of an event loop. In each turn it runs the readers of the ready sockets, flushes the connections that they have written
+// to, and polls for more events. It begins with the rest of the current turn, and returns when the loop has ended or has moved to another
+// goroutine.
 func (l *loop) run() {
 	for {
 		for l.next < len(l.ready) {
@@ -111,7 +113,8 @@ func (l *loop) handle(e event) bool {
 	return true
 }
 
-// leave gives the loop to a new goroutine, if the owner is running the reader of s.
+// leave continues the event loop in a new goroutine if the loop is running the reader of s, so that this reader may block. Otherwise it
+// does nothing.
 func (l *loop) leave(s *Socket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,8 +172,8 @@ func (l *loop) flush(f Flusher) {
 	f.Flush()
 }
 
-// pace adds a loop after a long turn, or lets input gather after a short one. Replies do not wait, because other goroutines read the
-// tunnels and links.
+// pace starts another event loop if the last turn has taken longer than longTurn. After a short turn with many active sockets, the only
+// loop sleeps instead, so that more input gathers. Replies are not delayed, because other goroutines read the tunnels and links.
 func (l *loop) pace() {
 	if len(l.ready) == 0 {
 		return
@@ -194,7 +197,8 @@ func (l *loop) nap(d time.Duration) {
 	}
 }
 
-// poll fills l.events, and returns their number. It returns 0 if the loop has ended.
+// poll waits for epoll events, stores them in l.events, and returns their number. Only the last loop blocks. Any other loop that finds no
+// events ends, and poll then returns 0.
 func (l *loop) poll() (n int) {
 	if !l.plan.isLast {
 		if n = l.wait(0); n > 0 {
@@ -227,7 +231,8 @@ func (l *loop) wait(timeout time.Duration) int {
 	}
 }
 
-// waitOnce must not be inlined, because the start of a function is where Go can preempt a goroutine.
+// waitOnce makes one epoll call that waits up to millis for events, and returns their number. With Config.KeepsProcessor it bypasses Go's
+// scheduler. It must not be inlined, because the start of a function is where Go can preempt a goroutine.
 //
 //go:noinline
 func (l *loop) waitOnce(millis int) (int, error) {

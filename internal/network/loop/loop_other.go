@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Group adopts no connection on this system.
+// Group is an empty stub for systems other than Linux. It runs no event loop, and takes over no connection.
 type Group struct{}
 
 // NewGroup returns a Group without loops.
@@ -17,7 +17,7 @@ func (*Group) Adopt(*net.TCPConn) *Socket { return nil }
 func (*Group) Delay() time.Duration       { return 0 }
 func (*Group) Close()                     {}
 
-// Socket never exists on this system.
+// Socket is a stub for systems other than Linux, so that callers compile. No Group ever returns one.
 type Socket struct{ *net.TCPConn }
 
 func (*Socket) TakeInput() bool             { return false }

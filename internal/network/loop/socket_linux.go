@@ -48,7 +48,8 @@ func newSocket(fd int, c net.Conn) *Socket {
 	return &Socket{fd: int32(fd), local: c.LocalAddr(), remote: c.RemoteAddr(), in: direction{ready: true}}
 }
 
-// notify records an event, and returns the reader that the caller must run, or nil.
+// notify marks the socket as readable or writable, according to the flags of an epoll event, and wakes a waiting writer. If input has
+// arrived or ended, it returns the function that resumes the waiting reader, which the caller must run. Otherwise it returns nil.
 func (s *Socket) notify(flags uint32) (resume func()) {
 	const failed = unix.EPOLLERR | unix.EPOLLHUP
 	s.mu.Lock()
@@ -75,7 +76,8 @@ func (s *Socket) TakeInput() bool {
 	return ready || s.hungUp
 }
 
-// ExpectInput must follow a read that has filled its buffer, because the remaining input causes no event.
+// ExpectInput marks the socket as readable, so that the next TakeInput returns true. It must follow a read that has filled its buffer,
+// because the remaining input causes no event.
 func (s *Socket) ExpectInput() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +98,8 @@ func (s *Socket) park(d *direction, resume func()) bool {
 	return true
 }
 
-// LeaveLoop must precede anything that blocks the socket's reader or takes long. It does nothing unless a loop is running the reader.
+// LeaveLoop moves the event loop that is running the socket's reader to a new goroutine, so that the reader may block or take long. It
+// must precede any such work, and does nothing unless a loop is running the reader.
 func (s *Socket) LeaveLoop() {
 	if l := s.loop.Load(); l != nil {
 		l.leave(s)
@@ -111,8 +114,8 @@ func (s *Socket) FlushAfterTurn(f Flusher, size int) {
 	}
 }
 
-// Close ends all waits. The descriptor is closed only once no call uses it, so that no call can reach a later connection with the same
-// descriptor number.
+// Close closes the socket, and wakes its waiting reader and writer. The descriptor is closed only once no call uses it, so that no call
+// can reach a later connection with the same descriptor number.
 func (s *Socket) Close() error {
 	s.mu.Lock()
 	if s.closed {

@@ -22,7 +22,8 @@ func withCommas(noProxy string) string {
 
 // bypassesProxy reports whether the URL's host is on loopback, or listed in the value of NO_PROXY.
 func bypassesProxy(target *url.URL, noProxy string) bool {
-	// Package httpproxy only matches NO_PROXY here, because it would take a malformed proxy for a host name.
+	// Give package httpproxy a dummy proxy, so that it only matches the host against NO_PROXY. It must not parse the real proxy, because
+	// it would take a malformed one for a host name.
 	match := (&httpproxy.Config{HTTPProxy: "proxy", HTTPSProxy: "proxy", NoProxy: withCommas(noProxy)}).ProxyFunc()
 	proxy, _ := match(target)
 	return proxy == nil
@@ -62,7 +63,8 @@ func NewTransport() *http.Transport {
 
 var sharedTransport = sync.OnceValue(NewTransport)
 
-// DefaultClient returns [http.DefaultClient], or a copy if that would misread NO_PROXY.
+// DefaultClient returns [http.DefaultClient]. If NO_PROXY has separators that net/http would misread, and that client has the standard
+// transport, it returns a copy whose transport reads NO_PROXY correctly.
 func DefaultClient() *http.Client {
 	_, isStandard := http.DefaultTransport.(*http.Transport)
 	if !isStandard || http.DefaultClient.Transport != nil || !strings.ContainsAny(httpproxy.FromEnvironment().NoProxy, otherSeparators) {

@@ -113,7 +113,8 @@ func (d *Dialer) throughProxy(ctx context.Context, addr, variable, value string)
 	if !strings.Contains(value, "://") {
 		value = "http://" + value
 	}
-	// An @ after the host is part of an unescaped password, whose beginning would pass for the host and the port.
+	// Parse the proxy's URL, and refuse it if it has an @ after the host. That @ is part of an unescaped password, whose beginning would
+	// pass for the host and the port.
 	proxy, err := url.Parse(value)
 	isProxyURL := err == nil && defaultPorts[proxy.Scheme] != "" && proxy.Hostname() != ""
 	if !isProxyURL || strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") {

@@ -154,7 +154,7 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 		return total, nil
 	}
 
-	// Bytes that other goroutines queued during the system call must follow p.
+	// Put the unwritten bytes in p at the front of the queue, ahead of those that other goroutines queued during the system call.
 	if len(p) > 0 {
 		joined := append(memory.TakeBuffer(len(p)+len(c.pending)), p...)
 		joined = append(joined, c.pending...)
@@ -178,7 +178,7 @@ func (c *Conn) SetConsumer(consumer ratelimit.Consumer) { c.account.SetConsumer(
 // Consumer returns the consumer against whom the connection's memory counts.
 func (c *Conn) Consumer() ratelimit.Consumer { return c.account.Consumer() }
 
-// accountOwner is a Conn as the memory.Owner of its account. Only the budget may call these methods.
+// accountOwner adapts a Conn to memory.Owner, so that the memory budget can read its backlog and evict it. Only the budget may use it.
 type accountOwner Conn
 
 func (c *accountOwner) Backlog() int64 { return c.backlogged.Load() }

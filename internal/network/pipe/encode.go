@@ -26,7 +26,7 @@ func (w *Writer) AppendEncoded(b, p []byte, m *memory.Shared, encode Encoder) []
 	return b
 }
 
-// encodeAndContinue writes one piece, and then the rest of the batch.
+// encodeAndContinue yields to other goroutines, writes the encoded form of one piece, and then writes the rest of the Writer's batch.
 func (w *Writer) encodeAndContinue(encode Encoder, p []byte) {
 	runtime.Gosched() // or the goroutines of a long message would follow each other for a whole time slice
 	w.sendAndLock(encode(p), true)

@@ -362,8 +362,8 @@ func (w *Writer) sendAndLock(out []byte, pooled bool) {
 	}
 }
 
-// takeNextWrite returns the bytes for the next write. If pooled is true, the caller must pass out to ReturnBuffer after
-// writing. If encode is not nil, out is its input.
+// takeNextWrite removes and returns the bytes for the Writer's next write: its whole buffer, or the next piece of its backlog. If pooled is
+// true, the caller must pass out to ReturnBuffer after writing. If encode is not nil, the caller must write encode(out) instead.
 func (w *Writer) takeNextWrite() (out []byte, pooled bool, encode Encoder) {
 	if w.backlog == nil && (len(w.buf) <= pieceSize || w.base == nil || w.base.maxDelay == 0) {
 		out = w.buf

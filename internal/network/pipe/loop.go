@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/loop"
 )
 
-// EnterLoop lets g's loops run the connection's reader, and reports whether they will. That needs a TCP connection without pending bytes.
-// Until EnterLoop returns, other goroutines may only call Close.
+// EnterLoop moves the connection's socket into a group of event loops, which then run its reader. It returns false and changes nothing
+// if it cannot, as for a connection that is not TCP or has pending bytes. Until EnterLoop returns, other goroutines may only call Close.
 func (c *Conn) EnterLoop(g *loop.Group) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -28,10 +28,11 @@ func (c *Conn) EnterLoop(g *loop.Group) bool {
 	return true
 }
 
-// InLoop reports whether EnterLoop has succeeded.
+// InLoop reports whether the connection's socket belongs to a group of event loops, after a successful EnterLoop.
 func (c *Conn) InLoop() bool { return c.socket != nil }
 
-// LeaveLoop must precede anything that blocks the connection's reader, or takes long.
+// LeaveLoop moves the event loop that is running the connection's reader, if any, to a new goroutine, so that the reader may block or
+// take long. It must precede any such work.
 func (c *Conn) LeaveLoop() {
 	if c.socket != nil {
 		c.socket.LeaveLoop()

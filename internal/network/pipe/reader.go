@@ -157,7 +157,8 @@ func (c *Conn) TakeSlot(slots *overload.Slots) {
 	c.slot = slots.Take()
 }
 
-// ReleaseSlot ends TakeSlot, and reports whether the connection had a slot. Only the goroutine that reads the connection may call it.
+// ReleaseSlot returns the overload slot that TakeSlot has taken for the connection, and reports whether there was one. Only the goroutine
+// that reads the connection may call it.
 func (c *Conn) ReleaseSlot() (hadSlot bool) {
 	if c.slot == 0 {
 		return false

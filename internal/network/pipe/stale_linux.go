@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sendQueue returns the zero value if the kernel has sent all that it has accepted, or if c is not a TCP connection.
+// sendQueue asks the kernel for the connection's unsent bytes, its bytes in flight and its round trip. It returns the zero value if the
+// kernel has sent all that it has accepted, or if c is not a TCP connection.
 func (c *Conn) sendQueue() (q sendQueue) {
 	if c.Unsent() == 0 {
 		return q
@@ -20,7 +21,7 @@ func (c *Conn) sendQueue() (q sendQueue) {
 
 		q.unsent = int(info.Notsent_bytes) + c.Pending()
 		q.inFlight = int(info.Unacked) * int(info.Snd_mss)
-		// The smoothed round trip does not rise while the peer is silent, so the time since its last ACK counts too.
+		// Take the longer of the smoothed round trip and the time since the last ACK. The former does not rise while the peer is silent.
 		q.roundTrip = max(time.Duration(info.Rtt)*time.Microsecond, time.Duration(info.Last_ack_recv)*time.Millisecond)
 	})
 	return q

@@ -63,7 +63,7 @@ func Escape(path string) string {
 	})
 }
 
-// EscapedPath is like the method of u, but keeps the escapes with which u was parsed.
+// EscapedPath returns the escaped path of u. Unlike url.URL.EscapedPath, it always keeps the escapes with which u was parsed.
 func EscapedPath(u *url.URL) string {
 	if u.RawPath != "" && unescape(u.RawPath) == u.Path {
 		return Escape(u.RawPath)

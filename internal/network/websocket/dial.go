@@ -193,7 +193,8 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 	}
 }
 
-// readRefusal reads a response after its status line.
+// readRefusal reads the headers and up to maxRefusal bytes of the body of a response that refuses the upgrade, and returns them as a
+// Refusal. The caller has already read the status line.
 func readRefusal(status int, r io.Reader) *Refusal {
 	refusal := &Refusal{Status: status}
 	line := fmt.Sprintf("HTTP/1.1 %d\r\n", status)
@@ -237,7 +238,8 @@ func splitList(lists ...string) []string {
 	return strings.FieldsFunc(strings.Join(lists, ","), func(c rune) bool { return c == ',' || c == ' ' || c == '\t' })
 }
 
-// checkResponse applies RFC 6455 §4.1, and returns the chosen subprotocol.
+// checkResponse checks the headers of a server's 101 response against the request, as RFC 6455 §4.1 demands. It returns the subprotocol
+// that the server has chosen, and a HandshakeError if a header is missing or wrong.
 func checkResponse(header http.Header, key string, o Options) (protocol string, err error) {
 	accept := sha1.Sum([]byte(key + acceptSuffix))
 	protocol = append(splitList(header.Values("Sec-WebSocket-Protocol")...), "")[0]

@@ -42,7 +42,7 @@ func headerSize(b []byte) int {
 	return size
 }
 
-// parseHeader is ws.ReadHeader without its allocations. b is exactly one header.
+// parseHeader decodes the header of a WebSocket frame like ws.ReadHeader, but without allocating. b is exactly one header.
 func parseHeader(b []byte) (ws.Header, error) {
 	h := ws.Header{Fin: b[0]&0x80 != 0, Rsv: b[0] >> 4 & 7, OpCode: ws.OpCode(b[0] & 0x0f), Masked: b[1]&0x80 != 0, Length: int64(b[1] & 0x7f)}
 	switch h.Length {

@@ -20,8 +20,8 @@ import (
 // maxFrame is the largest payload of an outgoing frame, in bytes. Some proxies buffer whole frames.
 const maxFrame = 64 << 10
 
-// Stream is one end of a stream. It may lie between a pipe.Conn and a pipe.Reader, because a Read that has failed with a
-// timeout can be repeated.
+// Stream is a net.Conn that carries a byte stream in the binary frames of a WebSocket, for either side. It may lie between a pipe.Conn and
+// a pipe.Reader, because a Read that has failed with a timeout can be repeated.
 type Stream struct {
 	net.Conn
 	side ws.State // ws.StateServerSide or ws.StateClientSide
@@ -56,7 +56,7 @@ func NewStream(nc net.Conn, r io.Reader, side ws.State) *Stream {
 // NetConn returns the connection underneath, for pipe.Base.
 func (c *Stream) NetConn() net.Conn { return c.Conn }
 
-// Read returns io.EOF after a close frame.
+// Read fills p with the payloads of the received data frames, and handles control frames itself. It returns io.EOF after a close frame.
 func (c *Stream) Read(p []byte) (n int, err error) {
 	for n == 0 && err == nil && len(p) > 0 {
 		if c.err != nil {
@@ -157,7 +157,7 @@ func (c *Stream) checkedHeader() (ws.Header, error) {
 	return h, nil
 }
 
-// handleControl handles a complete control frame. An error ends the stream.
+// handleControl answers a ping with a pong, and returns io.EOF for a close frame. It ignores a pong. An error ends the stream.
 func (c *Stream) handleControl() error {
 	switch {
 	case c.frame.OpCode == ws.OpClose:

@@ -81,7 +81,8 @@ func (f *Inflater) Inflate(w io.Writer, message []byte, limit int) error {
 	}
 }
 
-// remember adds p to the window. p must not be larger than the window.
+// remember appends inflated bytes to the window to which the sender's later messages may refer, and drops the oldest bytes beyond its size.
+// It does nothing for a sender without context takeover. p must not be larger than the window.
 func (f *Inflater) remember(p []byte) {
 	if f.keepsWindow {
 		excess := max(0, len(f.window)+len(p)-wsflate.MaxLZ77WindowSize)
