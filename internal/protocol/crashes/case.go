@@ -27,7 +27,7 @@ type Case struct {
 	TraceFor time.Duration
 }
 
-// TryAt returns when the suspect may start on a backend that has been up since the given time.
+// TryAt returns when the room's suspect call may run again, on a backend that has been up since the given time.
 //
 // A crash proves nothing while several suspects run, so the suspects of one crash start at different times. The one that had started
 // last goes first, and the others are spread over half a probation. Each crash that leaves them undecided doubles these times.
@@ -42,7 +42,8 @@ func (c *Case) TryAt(upSince time.Time) time.Time {
 	return upSince.Add(wait)
 }
 
-// Postpones reports whether a join or a request must wait for TryAt. The zero Call stands for anything else that loads the room.
+// Postpones reports whether a join or a request must wait until the room's suspect call may run again, at Case.TryAt. The zero Call stands
+// for anything else that loads the room.
 //
 // The whole room waits if the suspect is its load or its alarm, or if two crashes in a row have hit its calls. One crash during a
 // tick or a save is too common for that.
@@ -51,7 +52,7 @@ func (r *Record) Postpones(c Call) bool {
 	return r.Crashes > 1 || r.HasSuspect() && (isLoadOrAlarm || c == r.Suspect)
 }
 
-// PostponesMessages reports whether the messages of a sender must wait for TryAt.
+// PostponesMessages reports whether a sender's messages must wait until Case.TryAt, because one of them is the room's suspect call.
 func (r *Record) PostponesMessages(sender [16]byte) bool {
 	return r.HasSuspect() && r.Suspect.IsMessage() && r.Suspect.Source == sender
 }

@@ -62,7 +62,8 @@ type roomAtCrash struct {
 	logged Record // the record before the crash
 }
 
-// Crash returns the new records of the rooms that a crash of the backend concerns, the most probable cause first.
+// Crash decides which of the calls that were running in a backend's crash become suspects, or whether one is now known to be fatal. It
+// returns the new records of the rooms that the crash concerns, the most probable cause first.
 func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record) {
 	rooms := t.latestCallFirst(lookup)
 	for _, r := range rooms {
@@ -129,7 +130,8 @@ func (r *roomAtCrash) hasOutlastedSuspect(end End) bool {
 	return min(wentOnTo.Sub(r.TryAt(end.UpSince)), wentOnTo.Sub(r.since)) > *r.busyTime(wire.HandlerLoad)+tryWindow
 }
 
-// discountEarlierCrashes keeps the room's earlier crashes from counting against its other calls.
+// discountEarlierCrashes resets the room's count of crashes in a row to 1, so that earlier crashes do not count against its other calls.
+// It also clears the recorded suspect if the running call may replace it.
 func (r *roomAtCrash) discountEarlierCrashes() {
 	r.Crashes = 1
 	if r.isRunning() && r.displacesSuspect() {
@@ -151,7 +153,7 @@ func (r *roomAtCrash) isInTry(end End) bool {
 // mayBeBadDeploy reports whether the backend has lived about as long as the backend of the suspect's last crash. That points to the
 // deploy, because a fatal call that starts later also crashes later.
 func (r *roomAtCrash) mayBeBadDeploy(end End) bool {
-	// A request need not start later, because its client may repeat it after a fixed pause.
+	// For a request, never blame the deploy. A request need not start later, because its client may repeat it after a fixed pause.
 	if r.call.Handler == wire.HandlerRequest {
 		return false
 	}
@@ -174,7 +176,7 @@ func (r *roomAtCrash) mayBeChance(end End) bool {
 	return ranFor >= promptly && (ranFor-earlier).Abs() >= ranFor/sameRunTime
 }
 
-// suspect records that the room's call was running in a crash.
+// suspect makes the room's running call its suspect, with the given rank, and records how long the call had run unless that was short.
 func (r *roomAtCrash) suspect(rank int, end End, blocked bool) {
 	r.setSuspect(r.call, rank, end, blocked)
 	if ranFor := end.At.Sub(r.began); ranFor >= promptly/2 { // see Record.RunTime
@@ -182,8 +184,8 @@ func (r *roomAtCrash) suspect(rank int, end End, blocked bool) {
 	}
 }
 
-// isDoubtful reports whether earlier crashes point to the room's call, or whether the call has waited behind a suspect and so has not
-// been tried either.
+// isDoubtful reports whether the room's running call stays a possible cause of a crash even though a suspect was running again. That is so
+// if earlier crashes point to the call, or if it has just waited behind its room's suspect, and so has not had a run of its own either.
 func (r *roomAtCrash) isDoubtful(now time.Time) bool {
 	hasJustWaited := r.hadSuspect && now.Sub(r.since) < backlogTime
 	return r.suspects(r.call) || (r.Crashes > 1 || r.HasFatalCall() || hasJustWaited) && r.call.isRepeated()
@@ -201,7 +203,8 @@ func (r *roomAtCrash) failTry(end End) {
 	r.markFatal(fatal, end)
 }
 
-// suspectAll makes suspects of the rooms' calls, of which the one that started last comes first.
+// suspectAll records each room's running call as its suspect, unless that call must not replace an earlier suspect. It ranks them so that
+// the call that started last runs again first.
 func suspectAll(rooms []*roomAtCrash, end End) {
 	for i, r := range rooms {
 		if r.displacesSuspect() {
@@ -244,8 +247,9 @@ func (r *room) runsRarely(now time.Time) bool {
 	return *r.busyTime(r.call.Handler)*rare <= now.Sub(r.since)
 }
 
-// noteUninvolved updates the record of a room that has not caused the crash. If another room's call was proven fatal, this room's suspect
-// gets the shortest wait, but still waits. Otherwise, if a deploy has broken many rooms, each proof would let all others crash a backend.
+// noteUninvolved updates the record of a room that has not caused the crash. It resets the room's blames if the room has neither a suspect
+// nor a fatal call. If another room's call was found fatal, it lowers the count of crashes to 1, so that this room's suspect gets the
+// shortest wait. The suspect still waits: if a deploy has broken many rooms, each finding would otherwise let all others crash a backend.
 func (r *roomAtCrash) noteUninvolved(isOtherFatal bool) {
 	if isOtherFatal {
 		r.Crashes = min(r.Crashes, 1)

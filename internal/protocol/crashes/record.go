@@ -106,7 +106,8 @@ func (r *Record) IsTry(c Call) bool { return r.suspects(c) }
 
 func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Suspect) }
 
-// RefusedUntil returns when the room's refused calls get their next try.
+// RefusedUntil returns until when the nodes refuse the room's fatal calls: firstRefusal after the last one was found, doubled for each
+// earlier finding up to a limit.
 func (r *Record) RefusedUntil() time.Time {
 	return time.UnixMilli(r.At).Add(firstRefusal << min(max(r.Findings, 1)-1, maxRefusalDoublings))
 }
@@ -118,8 +119,9 @@ func (r *Record) IsRefusing(now time.Time) bool {
 	return isInEffect && (r.Quarantined || slices.ContainsFunc(r.Fatal[:], isJoinOrRequest))
 }
 
-// Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. A backend is exempt only if it is
-// newer than the finding, and its version has not crashed. If another version sufficed, each that runs side by side would lose a backend.
+// Refuses reports whether a backend must not get the call, because the call is known to crash backends or the room is quarantined. The
+// zero Call stands for the whole room. A backend is exempt only if it has joined after the fatal call was found, and its version has not
+// crashed. If another version alone sufficed, each version that runs side by side would lose a backend.
 func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now time.Time) bool {
 	if !r.IsRefusing(now) {
 		return false
@@ -244,7 +246,8 @@ const (
 	Lifted         Action = "lifted" // the room gets all its calls again
 )
 
-// Action returns how a room with a fatal call is contained.
+// Action returns what the cluster currently does about a room's newest fatal call, such as quarantining the room, dropping the message or
+// refusing the user or request. It returns Lifted if such a refusal has ended.
 func (r *Record) Action(now time.Time) Action {
 	isLifted := !r.IsRefusing(now)
 	switch handler := r.Fatal[0].Handler; {

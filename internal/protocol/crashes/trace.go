@@ -75,7 +75,8 @@ func (t *Trace) Start(id wire.RoomID, c Call, now time.Time) (maybeSuspect bool)
 	return r.hadSuspect
 }
 
-// End records that the room's call has ended. If that may have been a suspect, the caller must pass it to Record.CallEnded.
+// End records that the room's running call has ended, adds its duration to its handler's total, and returns the call. If maybeSuspect is
+// true, the caller must pass the call to Record.CallEnded.
 func (t *Trace) End(id wire.RoomID, now time.Time) (ended Call, maybeSuspect bool) {
 	r := t.rooms[id]
 	if r == nil || !r.isRunning() {

@@ -85,7 +85,8 @@ func (b *ToBackend) InFlight() (first, count uint64) {
 	return acked + 1, b.sent - min(b.sent, acked)
 }
 
-// Offer decides on message seq: Send, Isolate or Skip. The message may still have to wait, so only Sent changes the state.
+// Offer decides what to do with the client's message seq: Skip if a resend must start with another message, Isolate if it is suspected of
+// crashing backends, and otherwise Send. The message may still have to wait, so only Sent changes the state.
 func (b *ToBackend) Offer(seq uint64) Action {
 	switch {
 	case b.state == rewound && seq != b.Next():
@@ -99,8 +100,9 @@ func (b *ToBackend) Offer(seq uint64) Action {
 // Sent records that message seq is on its way.
 func (b *ToBackend) Sent(seq uint64) { b.sent, b.state = seq, flowing }
 
-// Acked decides on the backend's acknowledgement: Send or Skip. A repeated acknowledgement is sent too, because the client awaits it for
-// a resent message, but isNew is then false. Acked is lock-free.
+// Acked records the backend's acknowledgement of the messages up to seq. It returns Send if the client must get it, and Skip if it is 0 or
+// outdated. A repeated acknowledgement is sent too, because the client awaits it for a resent message, but isNew is then false. Acked is
+// lock-free.
 func (b *ToBackend) Acked(seq uint64) (_ Action, isNew bool) {
 	if seq == 0 || seq < b.acked.Load() {
 		return Skip, false
@@ -137,7 +139,8 @@ func (b *ToBackend) Retry() Decision {
 	return Decision{}
 }
 
-// Rewind goes back to message first, and always decides on a Resend. The end of the range is open.
+// Rewind resets the position in the client's messages, so that the backend expects message first next. It always returns a Resend from
+// that message on, with an open end.
 func (b *ToBackend) Rewind(first uint64) Decision {
 	b.sent = first - 1
 	b.state = rewound
@@ -308,7 +311,9 @@ func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
 	return loss, then
 }
 
-// skipTo continues with message next. If sameSession is false, the backend has started a new session.
+// skipTo advances the count of the messages to the client so that next follows, and decides how the client learns of those skipped. An SDK
+// client gets a Gap. Any other client gets Close, unless the backend has started a new session of which it has missed nothing. sameSession
+// is false if the backend has started a new session.
 func (c *ToClient) skipTo(next uint64, sameSession bool) Decision {
 	from := c.delivered.Swap(next-1) + 1
 	switch {
@@ -359,7 +364,8 @@ func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 	return Decision{}
 }
 
-// OwnerChanged records that the new channel has another owner node or epoch. The backend then reports the gap itself.
+// OwnerChanged forgets that the last path may have lost messages in transit, because the new channel has another owner node or epoch. The
+// backend then reports the gap itself.
 func (c *ToClient) OwnerChanged() { c.losses &^= InTransit }
 
 // ChannelReady is called once the owner node has reopened the session. It decides on messages that the link may have lost: None or Gap.
@@ -371,8 +377,8 @@ func (c *ToClient) ChannelReady() Decision {
 	return c.suspect()
 }
 
-// suspect handles a possible loss. With a native backend it defers the decision, because that backend's count may show that nothing is
-// missing.
+// suspect handles a possible loss of messages to the client. With a legacy backend it decides at once, as Missed does. With a native one
+// it only notes the suspicion and returns None, because that backend's count may show that nothing is missing.
 func (c *ToClient) suspect() Decision {
 	if c.backend == Legacy {
 		return c.Missed()
@@ -391,7 +397,8 @@ func (c *ToClient) Accepted() Decision {
 	return Decision{}
 }
 
-// Missed decides how the client learns that it has lost messages whose numbers are unknown: None, Gap or Close.
+// Missed decides how the client learns that it has lost messages whose numbers are unknown. An SDK client gets a Gap. Any other client gets
+// Close if its backend is native, and None if it is legacy.
 func (c *ToClient) Missed() Decision {
 	c.duplicates.Store(0)
 	if c.is(Repairing) {

@@ -83,7 +83,8 @@ func (q *Request) LacksOnlyMemory() bool { return q.unhandled && q.bodyEvicted }
 // MayBeDuplicate reports whether a handler may already have seen a request with an Idempotency-Key. It then needs wire.RequestRepeated.
 func (q *Request) MayBeDuplicate() bool { return q.Idempotence == Keyed && q.lost > 0 }
 
-// Interrupted decides on an attempt whose channel has lost its tunnel or its path: Wait or End.
+// Interrupted decides on an attempt whose channel has lost its tunnel or its path. It returns End if the attempt has sent anything.
+// Otherwise it resets the attempt and returns Wait, so that the request continues on the next path.
 func (q *Request) Interrupted() Verdict {
 	if q.attempt.sent > 0 {
 		return End
@@ -92,8 +93,8 @@ func (q *Request) Interrupted() Verdict {
 	return Wait
 }
 
-// Ended decides on an attempt that has ended without a complete response. byBackend means that the code is from the backend or
-// its node. Ended also returns the code that describes the end best.
+// Ended decides whether to repeat a request whose attempt has ended without a complete response, or else how to fail it. It also returns
+// the code that describes the end best. byBackend means that the code is from the backend or its node.
 func (q *Request) Ended(code wire.Code, byBackend bool) (Verdict, wire.Code) {
 	code = q.attempt.interpret(code, byBackend)
 	q.attempt = attempt{}
@@ -117,8 +118,8 @@ func (q *Request) Ended(code wire.Code, byBackend bool) (Verdict, wire.Code) {
 	return Repeat, code
 }
 
-// interpret returns wire.CodeUndelivered if the attempt was lost after a handler may have seen it, and wire.CodeUnhandled if it
-// was lost before. Any other code is a refusal.
+// interpret converts the close code of a lost attempt: to wire.CodeUndelivered if a handler may have seen the request, and to
+// wire.CodeUnhandled if none has. It returns the code of a refusal unchanged.
 func (a attempt) interpret(code wire.Code, byBackend bool) wire.Code {
 	switch code {
 	case wire.CodeUndelivered, wire.CodeRestart, wire.CodeGoingAway:
@@ -127,7 +128,8 @@ func (a attempt) interpret(code wire.Code, byBackend bool) wire.Code {
 		}
 		return wire.CodeUnhandled
 	case wire.CodeNoBackend, wire.CodeTryLater:
-		// The backend's side refuses a message with these codes. That proves that no handler has started only if it was the first message.
+		// Count the attempt as lost if a handler may have seen it, unless the backend's side has refused its first message with this code.
+		// Only that refusal proves that no handler has started.
 		if a.mayBeSeen() && (!byBackend || a.sent > 1) {
 			return wire.CodeUndelivered
 		}
@@ -135,7 +137,8 @@ func (a attempt) interpret(code wire.Code, byBackend bool) wire.Code {
 	return code
 }
 
-// NoChannel decides on an attempt that has got no channel: SendWhole, Refuse or Fail. The room has already waited for a backend.
+// NoChannel decides on an attempt that has got no channel, although the room has waited for a backend. It returns SendWhole for
+// wire.CodeNoProxy, and otherwise gives the request up with Refuse or Fail.
 func (q *Request) NoChannel(code wire.Code) Verdict {
 	if code == wire.CodeNoProxy {
 		return SendWhole
@@ -146,7 +149,8 @@ func (q *Request) NoChannel(code wire.Code) Verdict {
 // Declined decides on an upgrade that its backend has answered with a status other than 101: always Relay.
 func (*Request) Declined() Verdict { return Relay }
 
-// GiveUp decides on a request that the node ends by itself: Refuse, Fail or Abort.
+// GiveUp decides how the node ends a request by itself: Abort if the response has begun, Fail if a request that is not Safe may have taken
+// effect, and otherwise Refuse.
 func (q *Request) GiveUp() Verdict {
 	switch {
 	case q.answered:
