@@ -33,7 +33,7 @@ plain: ## test the client connections with a goroutine each, as on macOS and Win
 	@$(LOGGED) env TRUNKLINE_NO_LOOPS=1 go test -count=1 -v ./edge/client ./edge/request
 
 # These packages share the most memory between goroutines. Package cluster does too, but is slow, and left to race-rest.
-RACE_PACKAGES = ./sdk ./sdk/internal/homing ./cmd/trunkline/reclaim $(filter-out ./cluster,$(call packages_of,./edge/... ./cluster/... ./server/... ./agent/... ./internal/... ./tunnel))
+RACE_PACKAGES = ./sdk ./sdk/internal/nearer ./cmd/trunkline/reclaim $(filter-out ./cluster,$(call packages_of,./edge/... ./cluster/... ./server/... ./agent/... ./internal/... ./tunnel))
 # The arithmetic of TLS handshakes shares no memory, and is many times slower with race instrumentation.
 RACE := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
 # Fewer garbage collections and page faults save about a quarter of the processor time under the race detector.

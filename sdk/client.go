@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
-	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -27,7 +27,7 @@ import (
 //   - outbox and frameReader (client_io.go) write and read one connection, which a silenceWatch (silence.go) watches.
 //   - joiner (client_join.go) opens a connection with a token from tokenKeeper (client_token.go), and nodeSearch retries that.
 //   - regionFinder (auto.go) chooses the region for ClientConfig.Auto.
-//   - nearerFinder (client_homing.go) returns to a nearer node. It probes with a gaugeSet (client_gauge.go), and moves with a trial
+//   - nearerFinder (client_nearer.go) returns to a nearer node. It probes with a gaugeSet (client_gauge.go), and moves with a trial
 //     (client_trial.go).
 //   - Package internal/dial has the transports, and chooses among the learned nodes.
 
@@ -229,7 +229,7 @@ func assembleClient(cfg ClientConfig, app wire.AppID) *Client {
 	rand.Read(c.join.id[:])
 	c.search = nodeSearch{join: &c.join, retry: redial.New(cfg.Addrs, cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
 	c.nearer = nearerFinder{cfg: &c.cfg, dialer: &c.dialer, regions: &c.regions.known, join: &c.join, queue: &c.queue}
-	c.nearer.returnWait = homing.NewWait()
+	c.nearer.returnWait = nearer.NewWait()
 	return c
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
-	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 )
 
 // probeResult is what a probe has found out about a node. rtt is valid only if the node is ready.
@@ -118,7 +118,7 @@ func newNodeGauge(dialer *dial.Dialer, target nodeTarget) *nodeGauge {
 		}
 		return dialTCP(ctx, network, addr)
 	}
-	g.http = &http.Transport{DialContext: g.dial, TLSClientConfig: dialer.TLSFor(u), IdleConnTimeout: 2 * homing.Interval}
+	g.http = &http.Transport{DialContext: g.dial, TLSClientConfig: dialer.TLSFor(u), IdleConnTimeout: 2 * nearer.Interval}
 	return g
 }
 
@@ -131,7 +131,7 @@ func (g *nodeGauge) read(ctx context.Context) probeResult {
 	}
 	defer func() { <-g.turn }()
 
-	if time.Since(g.probedAt) < homing.Interval*3/4 {
+	if time.Since(g.probedAt) < nearer.Interval*3/4 {
 		return g.last
 	}
 
@@ -146,7 +146,7 @@ func (g *nodeGauge) read(ctx context.Context) probeResult {
 // probe checks whether the node is ready, and measures the round trip. The TCP port has no /readyz route, so there a node counts as
 // ready if it accepts a connection. The trial before a move checks the rest.
 func (g *nodeGauge) probe(ctx context.Context) probeResult {
-	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
+	ctx, cancel := context.WithTimeout(ctx, nearer.Interval)
 	defer cancel()
 
 	if g.url.Scheme == "tcp" || g.url.Scheme == "tls" {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
-	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -137,7 +137,7 @@ func (t *trial) measure(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if movable && homing.Nearer(t.next.leastRTT, t.current.leastRTT) {
+		if movable && nearer.Nearer(t.next.leastRTT, t.current.leastRTT) {
 			return nil
 		}
 		if movable {

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
-	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -61,7 +61,7 @@ func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 	cfg := c.cfg
 	c.secret = newSecretSearch(cfg.Secret, secrets)
 	c.region = backendRegion{configured: cfg.Region != "", name: cfg.Region}
-	c.returnWait = homing.NewWait()
+	c.returnWait = nearer.NewWait()
 	c.grace = backendGrace{configured: cfg.Grace, log: cfg.Log}
 	c.nodes.Connect = c.dial
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -29,7 +29,7 @@ func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, r
 	case !r.remote.IsValid():
 		reg.TakesNodeRegion = true
 	case roundTrip > 0:
-		reg.TakesNodeRegion = !homing.Nearer(r.distance(), roundTrip)
+		reg.TakesNodeRegion = !nearer.Nearer(r.distance(), roundTrip)
 	default:
 		reg.TakesNodeRegion = r.name == "" && remote == r.remote
 	}

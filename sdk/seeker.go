@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
-	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -58,7 +58,7 @@ type seeker struct {
 	returnWait *failback.Wait
 
 	timer       *time.Timer             // for the next round; it stays stopped once the backend is at a near node
-	survey      homing.Survey[nodeAddr] // the probes since the last failed move
+	survey      nearer.Survey[nodeAddr] // the probes since the last failed move
 	wait        time.Duration           // how long a node must have been ready before a move
 	lists       int                     // how many lists of nodes the backend had learned at the last round
 	hadRequests bool                    // the tunnel has had requests between the last two rounds
@@ -68,8 +68,8 @@ type seeker struct {
 
 // start schedules the first round of probes, and chooses how long a node must be ready before the backend moves there.
 func (s *seeker) start() {
-	s.timer = time.NewTimer(homing.FirstDelay())
-	s.wait = homing.DrawWait(s.returnWait)
+	s.timer = time.NewTimer(nearer.FirstDelay())
+	s.wait = nearer.DrawWait(s.returnWait)
 	s.postponed.Interval = postponedLogInterval
 }
 
@@ -81,21 +81,21 @@ func (s *seeker) stop() {
 	if s.moved {
 		s.returnWait.Returned(time.Now())
 	} else {
-		s.returnWait.Lost(time.Now(), homing.LastingTime)
+		s.returnWait.Lost(time.Now(), nearer.LastingTime)
 	}
 }
 
 // round probes the nodes that are due. If one qualifies for a move, round pauses the tunnel's requests and returns a connection to it.
 func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	if s.old.tun.LeastRTT() == 0 {
-		s.timer.Reset(homing.Interval)
+		s.timer.Reset(nearer.Interval)
 		return node, false
 	}
 	addrs, limit := s.candidates()
 	if limit == 0 {
 		return node, false
 	}
-	s.timer.Reset(homing.Interval)
+	s.timer.Reset(nearer.Interval)
 	s.hadRequests = s.old.sawRequests.Swap(false)
 	return s.find(ctx, addrs, limit)
 }
@@ -103,10 +103,10 @@ func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 // candidates returns the nodes to consider, and the round trip that they must beat. limit is 0 if the backend has nothing to gain.
 func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	own := s.old.tun.LeastRTT()
-	if homing.Nearer(own, s.region.distance()) { // only another registration gives the backend this node's region
+	if nearer.Nearer(own, s.region.distance()) { // only another registration gives the backend this node's region
 		return []nodeAddr{s.old.addr}, s.region.distance()
 	}
-	if s.cfg.StayAtNode || own <= homing.Near {
+	if s.cfg.StayAtNode || own <= nearer.Near {
 		return nil, 0
 	}
 
@@ -147,7 +147,7 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 	}
 	_, learned, _ := s.nodes.Learned()
 	isSameNode := slices.Contains(learned, node.Remote) // any other address may be a load balancer's
-	if !isSameNode && !homing.Nearer(node.roundTrip, limit) {
+	if !isSameNode && !nearer.Nearer(node.roundTrip, limit) {
 		node.Discard()
 		return node, false
 	}
@@ -203,7 +203,7 @@ func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Dura
 
 // probe connects to a node, checks that it is ready, and measures the round trip. It sends no secret.
 func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
-	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
+	ctx, cancel := context.WithTimeout(ctx, nearer.Interval)
 	defer cancel()
 	d := s.nodes.DialOne(ctx, addr.origin, addr.learned)
 	if d.Err != nil {
@@ -244,7 +244,7 @@ func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 // moveFailed starts the search anew, and returns for how long a node must be ready from now on.
 func (s *seeker) moveFailed() (wait time.Duration) {
 	s.returnWait.SetBack()
-	s.survey = homing.Survey[nodeAddr]{}
-	s.wait = homing.DrawWait(s.returnWait)
+	s.survey = nearer.Survey[nodeAddr]{}
+	s.wait = nearer.DrawWait(s.returnWait)
 	return s.wait
 }

@@ -41,8 +41,8 @@ func (n *distantNode) drain() {
 	time.Sleep(3 * time.Second)
 }
 
-// homingWorld has a backend in syd, and the nodes syd, syd2, iad and fra. "balancer:1" leads to syd and syd2 in turn.
-type homingWorld struct {
+// seekerWorld has a backend in syd, and the nodes syd, syd2, iad and fra. "balancer:1" leads to syd and syd2 in turn.
+type seekerWorld struct {
 	t                   *testing.T
 	net                 *memnet.Network
 	backend             *memnet.Host
@@ -52,9 +52,9 @@ type homingWorld struct {
 	conns               sync.WaitGroup
 }
 
-func inHomingWorld(t *testing.T, test func(*homingWorld)) {
+func inSeekerWorld(t *testing.T, test func(*seekerWorld)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &homingWorld{t: t, net: memnet.New(1), attached: newEventLog(), log: newEventLog()}
+		w := &seekerWorld{t: t, net: memnet.New(1), attached: newEventLog(), log: newEventLog()}
 		w.backend = w.net.Host("backend", "10.0.1.1")
 		w.syd, w.syd2 = w.addNode("syd", "10.0.0.1:1", 6), w.addNode("syd", "10.0.0.2:1", 2)
 		w.iad, w.fra = w.addNode("iad", "10.0.0.3:1", 200), w.addNode("fra", "10.0.0.4:1", 280)
@@ -66,13 +66,13 @@ func inHomingWorld(t *testing.T, test func(*homingWorld)) {
 	})
 }
 
-func (w *homingWorld) Write(line []byte) (int, error) {
+func (w *seekerWorld) Write(line []byte) (int, error) {
 	w.log.record("%s", line)
 	return len(line), nil
 }
 
 // run starts a backend in a cluster of these nodes. By default, it lists only the first.
-func (w *homingWorld) run(cfg BackendConfig, nodes ...*distantNode) {
+func (w *seekerWorld) run(cfg BackendConfig, nodes ...*distantNode) {
 	var list []nodelist.Node
 	for _, n := range nodes {
 		list = append(list, nodelist.Node{Addrs: [][]netip.AddrPort{{n.addr}}, Ready: true, RTT: time.Duration(len(list)) * time.Second})
@@ -110,7 +110,7 @@ type addressedConn struct {
 func (c addressedConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
 // addNode starts a node at a round trip of ms milliseconds from the backend.
-func (w *homingWorld) addNode(region, addr string, ms time.Duration) *distantNode {
+func (w *seekerWorld) addNode(region, addr string, ms time.Duration) *distantNode {
 	n := &distantNode{sink: &sink{&tunnelNode{eventLog: newEventLog()}}, region: region, addr: netip.MustParseAddrPort(addr)}
 	host := w.net.Host(addr, n.addr.Addr().String())
 	w.net.SetBoth(w.backend.Name(), host.Name(), memnet.Path{Delay: ms * time.Millisecond / 2})
@@ -127,7 +127,7 @@ func (w *homingWorld) addNode(region, addr string, ms time.Duration) *distantNod
 }
 
 // connect dials a node. To the backend, the connection seems to lead to remote.
-func (w *homingWorld) connect(ctx context.Context, n *distantNode, remote netip.AddrPort) (net.Conn, error) {
+func (w *seekerWorld) connect(ctx context.Context, n *distantNode, remote netip.AddrPort) (net.Conn, error) {
 	nc, err := w.backend.Dial(ctx, n.addr.String())
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (w *homingWorld) connect(ctx context.Context, n *distantNode, remote netip.
 	return pipe.NewConn(addressedConn{nc, remote}, pipe.Options{}), nil
 }
 
-func (w *homingWorld) serve(n *distantNode, nc net.Conn) {
+func (w *seekerWorld) serve(n *distantNode, nc net.Conn) {
 	cfg := tunnel.Default()
 	cfg.Region, cfg.Nodes, cfg.Heartbeat = n.region, &n.nodes, time.Second
 	cfg.CanRegister = func() bool { return !n.draining.Load() }
@@ -156,7 +156,7 @@ func (w *homingWorld) serve(n *distantNode, nc net.Conn) {
 }
 
 // expect checks the registrations that happen up to the end of the time.
-func (w *homingWorld) expect(d time.Duration, want ...string) {
+func (w *seekerWorld) expect(d time.Duration, want ...string) {
 	w.t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
@@ -166,12 +166,12 @@ func (w *homingWorld) expect(d time.Duration, want ...string) {
 	w.attached.expect(w.t, want...)
 }
 
-func (w *homingWorld) logged(text string) (count int) {
+func (w *seekerWorld) logged(text string) (count int) {
 	return strings.Count(strings.Join(w.log.await(w.t, 0), ""), text)
 }
 
 // borrow starts a backend at syd, and drains that node.
-func (w *homingWorld) borrow(cfg BackendConfig) {
+func (w *seekerWorld) borrow(cfg BackendConfig) {
 	w.t.Helper()
 	w.run(cfg, w.syd, w.fra)
 	w.syd.drain()
@@ -181,7 +181,7 @@ func (w *homingWorld) borrow(cfg BackendConfig) {
 // Rule 45.4: A backend returns to its nearest node, and keeps its region meanwhile.
 func TestBackendReturnsHomeOnceItsNodeIsReady(t *testing.T) {
 	for _, cfg := range []BackendConfig{{}, {Addrs: []string{"10.0.0.1:1", "10.0.0.4:1"}, FixedAddrs: true}} {
-		inHomingWorld(t, func(w *homingWorld) {
+		inSeekerWorld(t, func(w *seekerWorld) {
 			w.borrow(cfg)
 			w.expect(30 * time.Second)
 			w.syd.draining.Store(false)
@@ -195,7 +195,7 @@ func TestBackendReturnsHomeOnceItsNodeIsReady(t *testing.T) {
 }
 
 func TestBackendWithStayAtNodeDoesNotReturn(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.borrow(BackendConfig{StayAtNode: true})
 		w.syd.draining.Store(false)
 		w.expect(time.Minute)
@@ -204,7 +204,7 @@ func TestBackendWithStayAtNodeDoesNotReturn(t *testing.T) {
 
 // Proves rule 45.4.
 func TestBackendFindsItsNearestNodeAndTakesItsRegion(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.run(BackendConfig{}, w.fra, w.iad, w.syd)
 		w.expect(20*time.Second, "fra as fra", "syd as syd")
 		w.syd.drain()
@@ -213,14 +213,14 @@ func TestBackendFindsItsNearestNodeAndTakesItsRegion(t *testing.T) {
 }
 
 func TestConfiguredRegionSurvivesEveryMove(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.run(BackendConfig{Region: "mel"}, w.fra, w.syd)
 		w.expect(time.Minute, "fra as mel", "syd as mel")
 	})
 }
 
 func TestBackendThatIsSentToANearerNodeTakesItsRegion(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.run(BackendConfig{StayAtNode: true}, w.fra, w.syd)
 		w.fra.drain()
 		w.expect(time.Minute, "fra as fra", "syd as fra", "syd as syd")
@@ -229,7 +229,7 @@ func TestBackendThatIsSentToANearerNodeTakesItsRegion(t *testing.T) {
 
 func TestBackendAtANearNodeNeitherMovesNorProbes(t *testing.T) {
 	for _, addrs := range [][]string{nil, {"10.0.0.1:1", "10.0.0.2:1", "10.0.0.4:1"}, {"balancer:1"}} {
-		inHomingWorld(t, func(w *homingWorld) {
+		inSeekerWorld(t, func(w *seekerWorld) {
 			w.run(BackendConfig{Addrs: addrs}, w.syd, w.syd2, w.fra)
 			if w.expect(10*time.Minute, "syd as syd"); w.dials.Load() != 1 {
 				t.Errorf("with the addresses %q, the backend has dialed %d times", addrs, w.dials.Load())
@@ -239,7 +239,7 @@ func TestBackendAtANearNodeNeitherMovesNorProbes(t *testing.T) {
 }
 
 func TestBackendWhoseNearestNodeIsFarProbesEverLessOften(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.run(BackendConfig{}, w.iad, w.fra)
 		if w.expect(10*time.Minute, "iad as iad"); w.dials.Load() > 16 {
 			t.Errorf("the backend has dialed %d times, want at most 16", w.dials.Load())
@@ -249,7 +249,7 @@ func TestBackendWhoseNearestNodeIsFarProbesEverLessOften(t *testing.T) {
 
 // Proves rule 45.7.
 func TestBackendWaitsLongerAfterAReturnThatDidNotLast(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.borrow(BackendConfig{})
 		for _, wait := range []time.Duration{7 * time.Second, 14 * time.Second, 28 * time.Second} {
 			w.syd.draining.Store(false)
@@ -262,7 +262,7 @@ func TestBackendWaitsLongerAfterAReturnThatDidNotLast(t *testing.T) {
 }
 
 func TestBackendPostponesItsReturnWhileARequestIsOpen(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.fra.busy.Store(true)
 		w.borrow(BackendConfig{})
 		w.syd.draining.Store(false)
@@ -275,7 +275,7 @@ func TestBackendPostponesItsReturnWhileARequestIsOpen(t *testing.T) {
 }
 
 func TestBackendKeepsItsTunnelIfTheNearerNodeRejectsIt(t *testing.T) {
-	inHomingWorld(t, func(w *homingWorld) {
+	inSeekerWorld(t, func(w *seekerWorld) {
 		w.syd.rejects.Store(true)
 		w.run(BackendConfig{Addrs: []string{"10.0.0.4:1", "10.0.0.1:1"}}, w.fra, w.syd)
 		if w.expect(55*time.Second, "fra as fra"); w.logged("cannot move to the nearer node") != 2 {

@@ -23,10 +23,10 @@ var (
 	transport string
 	//go:embed client/connection.js
 	connection string
-	//go:embed client/homing-rules.js
-	homingRules string
-	//go:embed client/homing.js
-	homing string
+	//go:embed client/nearer-rules.js
+	nearerRules string
+	//go:embed client/nearer.js
+	nearer string
 	//go:embed client/client.js
 	client string
 
@@ -43,6 +43,6 @@ var (
 // Client returns the JavaScript client as one module, by concatenating its files in dependency order. Top-level names must
 // therefore be unique across the files, and each import must be on one line.
 func Client() []byte {
-	inner := exports.ReplaceAllString(codec+runtime+stagger+api+remember+events+transport+connection+homingRules+homing, "")
+	inner := exports.ReplaceAllString(codec+runtime+stagger+api+remember+events+transport+connection+nearerRules+nearer, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))
 }

@@ -16,7 +16,7 @@ import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./c
 import { HOLD } from "./codec.js";
 import { parseAddress } from "./network/dial.js";
 import { explain } from "./network/explain.js";
-import { Backoff } from "./network/homing.js";
+import { Backoff } from "./network/nearer.js";
 import { Kinds } from "./room/kinds.js";
 import { LimitedWarning } from "./util/limited-warning.js";
 import { DEGRADED } from "./commit/monitor.js";

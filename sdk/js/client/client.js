@@ -2,7 +2,7 @@ import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEA
 import { addresses, createRoom, inOrder, warnUnknown } from "./api.js";
 import { codeOfStatus, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
-import { homing, passesTrial } from "./homing.js";
+import { passesTrial, seeker } from "./nearer.js";
 import { login, logout, remembered, userOf } from "./remember.js";
 import { quotaError, uniqueID } from "./runtime.js";
 import { staggered } from "./stagger.js";
@@ -93,7 +93,7 @@ export class Room {
   /** The held frames of a pending connection to a nearer node, while the current one still works. @type {Required<Frame>[] | undefined} */
   #trial;
   #acked = 0; // the last acknowledgement that arrived while a connection was pending
-  /** Undefined with `stayAtNode`. @type {ReturnType<typeof homing> | undefined} */
+  /** Undefined with `stayAtNode`. @type {ReturnType<typeof seeker> | undefined} */
   #seekNearer;
   /** Lets `#run` look for the next node. @type {(then: Reconnect) => void} */
   #continue = () => {};
@@ -137,7 +137,7 @@ export class Room {
     this.ready = new Promise((resolve, reject) => this.#settle = { resolve, reject });
     this.ready.catch(() => {}); // the status event also reports the error
     for (const event of EVENTS) globalThis.addEventListener?.(event, this.#retryNow);
-    if (!options.stayAtNode) this.#seekNearer = homing(options.nodes, (node) => this.#moveTo(node));
+    if (!options.stayAtNode) this.#seekNearer = seeker(options.nodes, (node) => this.#moveTo(node));
     this.#run(options.nodes);
   }
 

@@ -1,6 +1,6 @@
 // Decides which region a backend reports when it registers. sdk/region.go has the same rules.
 
-import { isNearer } from "./homing.js";
+import { isNearer } from "./nearer.js";
 
 /** The region of a backend: the configured one, or else that of the nearest node that the backend has used. */
 export class BackendRegion {

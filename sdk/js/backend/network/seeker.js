@@ -5,13 +5,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { encodeProbe } from "../tunnel/bodies.js";
 import { HEARTBEAT_ACK, HELLO } from "../codec.js";
 import { Exchange } from "../requests/exchange.js";
-import { INTERVAL_MS, NEAR_MS, Survey, firstDelay, isNearer } from "./homing.js";
+import { INTERVAL_MS, NEAR_MS, Survey, firstDelay, isNearer } from "./nearer.js";
 import { LimitedWarning } from "../util/limited-warning.js";
 import { waitAtMost } from "./nodes.js";
 /** @import { Duplex } from "node:stream" */
 /** @import { Log } from "../backend.js" */
 /** @import { Target } from "./dial.js" */
-/** @import { Backoff } from "./homing.js" */
+/** @import { Backoff } from "./nearer.js" */
 /** @import { Dialed, NodeDialer } from "./nodes.js" */
 /** @import { BackendRegion } from "./region.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */

@@ -1,6 +1,6 @@
 import type { Log } from "../backend.js";
 import type { Target } from "./dial.js";
-import type { Backoff } from "./homing.js";
+import type { Backoff } from "./nearer.js";
 import type { Dialed, NodeDialer } from "./nodes.js";
 import type { BackendRegion } from "./region.js";
 import type { Tunnel } from "../tunnel/tunnel.js";

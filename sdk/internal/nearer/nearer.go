@@ -1,10 +1,10 @@
-// Package homing decides when an SDK returns to a nearer node: which nodes it probes, and how long one must have been ready.
-// sdk/js/backend/network/homing.js has the same rules.
+// Package nearer decides when an SDK returns to a nearer node: which nodes it probes, and how long one must have been ready.
+// sdk/js/backend/network/nearer.js has the same rules.
 //
-// [Survey] (survey.go) holds the results of one connection's probes, and [NewWait] (homing.go) creates the wait before a return.
+// [Survey] (survey.go) holds the results of one connection's probes, and [NewWait] (nearer.go) creates the wait before a return.
 //
 // The package has no I/O and no clock, and starts no goroutines. Its types are not safe for concurrent use.
-package homing
+package nearer
 
 import (
 	"math/rand/v2"

@@ -1,4 +1,4 @@
-// Decides when a backend returns to a nearer node. It has no I/O and no clock. sdk/internal/homing has the same rules.
+// Decides when a backend returns to a nearer node. It has no I/O and no clock. sdk/internal/nearer has the same rules.
 // All times are in milliseconds.
 
 import { nthPause } from "../util/backoff.js";

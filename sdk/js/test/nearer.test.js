@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Backoff, INTERVAL_MS, Survey } from "../backend/network/homing.js";
+import { Backoff, INTERVAL_MS, Survey } from "../backend/network/nearer.js";
 import { BackendRegion } from "../backend/network/region.js";
 
 /** Runs rounds until a node is chosen, or for an hour. Each node maps a time to its round trip, or to undefined while it is not ready. */

@@ -11,10 +11,10 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/protocol/failback"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
-	"github.com/trunkline-edge/trunkline/sdk/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 )
 
-// sdk/js/client/homing.js does the same for the JavaScript client.
+// sdk/js/client/nearer.js does the same for the JavaScript client.
 const (
 	// nearEnough is the round trip below which a client sends no probes.
 	nearEnough = 20 * time.Millisecond
@@ -83,7 +83,7 @@ func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func()
 			h.former = formerNode{conn.target, conn.remote, conn.leastRTT}
 		}
 		if next == nil {
-			h.returnWait.Lost(time.Now(), homing.LastingTime)
+			h.returnWait.Lost(time.Now(), nearer.LastingTime)
 		}
 		return next
 	})
@@ -91,13 +91,13 @@ func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func()
 
 // search returns a connection to a nearer node, or nil if ctx has ended or there is no reason to keep looking.
 func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection {
-	var survey homing.Survey[nodeTarget]
+	var survey nearer.Survey[nodeTarget]
 	gauges := gaugeSet{cfg: h.cfg, dialer: h.dialer}
 	defer gauges.release()
 
 	began := time.Now()
 	wait := h.drawWait()
-	for pause := homing.FirstDelay(); conn.leastRTT >= nearEnough && chans.Sleep(ctx, pause); pause = homing.Interval {
+	for pause := nearer.FirstDelay(); conn.leastRTT >= nearEnough && chans.Sleep(ctx, pause); pause = nearer.Interval {
 		if age := time.Since(began); age > longNearerSearch || age > nearerSearch && !h.isDisplaced(conn) {
 			return nil
 		}
@@ -125,7 +125,7 @@ func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection
 
 // isDisplaced reports whether the client was once connected to a node that is nearer than the node of conn.
 func (h *nearerFinder) isDisplaced(conn *connection) bool {
-	return h.former.rtt > 0 && homing.Nearer(h.former.rtt, conn.leastRTT)
+	return h.former.rtt > 0 && nearer.Nearer(h.former.rtt, conn.leastRTT)
 }
 
 // isMissed reports whether target once led to a node that is nearer than the node of conn. Such a target is never classed as far,
@@ -135,7 +135,7 @@ func (h *nearerFinder) isMissed(conn *connection, target nodeTarget) bool {
 }
 
 func (h *nearerFinder) drawWait() time.Duration {
-	return homing.DrawWait(&h.returnWait) + clientExtraWait + rand.N(clientSpread)
+	return nearer.DrawWait(&h.returnWait) + clientExtraWait + rand.N(clientSpread)
 }
 
 // candidates returns the other nodes that the client knows.
@@ -160,7 +160,7 @@ func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 }
 
 // probe runs one round of probes and records the results in survey. While the session cannot move, no node is probed or counts as ready.
-func (h *nearerFinder) probe(ctx context.Context, conn *connection, survey *homing.Survey[nodeTarget], gauges *gaugeSet) {
+func (h *nearerFinder) probe(ctx context.Context, conn *connection, survey *nearer.Survey[nodeTarget], gauges *gaugeSet) {
 	now := time.Now()
 	due := survey.Due(now, h.candidates(conn), conn.leastRTT)
 	due = slices.DeleteFunc(due, survey.IsPlainlyFar) // unlike backends, clients are too many to keep probing
@@ -175,7 +175,7 @@ func (h *nearerFinder) probe(ctx context.Context, conn *connection, survey *homi
 		results = gauges.read(ctx, due)
 	}
 	for i, target := range due {
-		isNotBack := h.isMissed(conn, target) && !homing.Nearer(results[i].rtt, conn.leastRTT)
+		isNotBack := h.isMissed(conn, target) && !nearer.Nearer(results[i].rtt, conn.leastRTT)
 		survey.Record(now, target, results[i].ready && !isNotBack, results[i].rtt)
 	}
 }

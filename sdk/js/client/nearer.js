@@ -2,7 +2,7 @@
 
 import { CLOSE, GAP, GO_AWAY } from "./codec.js";
 import { addresses } from "./api.js";
-import { LASTING, LONG_SEARCH, NEAR, ROUND, SAMPLES, SEARCH, SLOWEST_ROUND, SPREAD, STEADY, TRIAL, TRIAL_POLL, isNearer } from "./homing-rules.js";
+import { LASTING, LONG_SEARCH, NEAR, ROUND, SAMPLES, SEARCH, SLOWEST_ROUND, SPREAD, STEADY, TRIAL, TRIAL_POLL, isNearer } from "./nearer-rules.js";
 import { timeoutSignal } from "./runtime.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Connection } from "./connection.js" */
@@ -59,7 +59,7 @@ const urlsOf = (list, node) => list.map(({ host, port, path = "$1" }) => node.re
  * @param {(node: string) => Promise<void>} move tries to replace the current connection
  * @returns {(connection: Connection, own: string) => Promise<void>} looks for a nearer node than `own` while the connection lasts
  */
-export function homing(nodes, move) {
+export function seeker(nodes, move) {
   let lastNode = "", began = 0; // of the latest connection
   let homeRTT = Infinity; // the shortest round trip of all connections
   /** @type {string[]} */

@@ -18,7 +18,7 @@ export type Gauge = {
  * @param {(node: string) => Promise<void>} move tries to replace the current connection
  * @returns {(connection: Connection, own: string) => Promise<void>} looks for a nearer node than `own` while the connection lasts
  */
-export declare function homing(nodes: (string | string[]) & {
+export declare function seeker(nodes: (string | string[]) & {
     nearest?: unknown;
 }, move: (node: string) => Promise<void>): (connection: Connection, own: string) => Promise<void>;
 /**

@@ -1,4 +1,4 @@
-package homing
+package nearer
 
 import (
 	"testing"
