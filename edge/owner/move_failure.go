@@ -18,7 +18,7 @@ import (
 // This file moves a room that has failed on its backend. The fault may be the backend's or the room's, and only a try on another backend
 // can tell. Each backend gets one try, so a room that fails everywhere stops moving.
 //
-// Every such move is a failureMove. The causes differ in who reports them, and in how the next backend is chosen:
+// Every such move is a failureMove. The causes differ in who reports them, and in their targetFinder:
 //   - The backend cannot load or commit the room, or its handlers keep failing. The room goes to a healthy backend.
 //   - An agent cannot start the room's process. The room goes to an agent with a free place (move_unstarted.go).
 //   - A new backend refuses the room in a rollout. The room returns to its former backend (move_trial.go).
@@ -105,10 +105,7 @@ func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 	}
 
 	f.handover.ProbesStore = isLoaded
-	mv.runAfterUnlock(f, func(ctx context.Context) error {
-		_, err := mv.moveToHealthyTarget(ctx, f, mv.forceRelease)
-		return err
-	})
+	mv.startAfterUnlock(h, func(ctx context.Context) { mv.moveByForce(ctx, f, mv.findHealthyTarget) })
 }
 
 // handlerFailed counts a handler's failure, and moves the room after maxHandlerFailures in a row. After each failure the backend releases
@@ -144,9 +141,9 @@ func (mv *mover) moveWithRelease(h *HostedRoom, handler wire.Handler) {
 
 	key := h.room.Key
 	source := f.move.tunnel
-	mv.runAfterUnlock(f, func(ctx context.Context) error {
+	steps := func(ctx context.Context) error {
 		source.failures.await(ctx, key.ID)
-		to, err := mv.moveToHealthyTarget(ctx, f, mv.awaitOrForceRelease)
+		to, err := mv.moveTo(ctx, f, mv.findHealthyTarget, mv.awaitOrForceRelease)
 		if err != nil {
 			source.releaser.reserveVersion(ctx, key.ID, h.epoch) // the release takes place after all
 			return err
@@ -154,7 +151,8 @@ func (mv *mover) moveWithRelease(h *HostedRoom, handler wire.Handler) {
 
 		mv.failures.update(key, handler, func(s *failureSeries) { s.movedTo = to })
 		return nil
-	})
+	}
+	mv.startAfterUnlock(h, func(ctx context.Context) { mv.runFailureMove(ctx, f, steps) })
 }
 
 // updateUnmovedRoom calls change inside Room.Update, if the room runs on t in the given epoch and has no move.
@@ -176,7 +174,7 @@ type failureMove struct {
 }
 
 // beginFailureMove makes the room's new sessions wait. The room must be locked, and have a tunnel and no move. The caller must pass the
-// result to runFailureMove or runAfterUnlock.
+// result to moveByForce or runFailureMove.
 func (h *HostedRoom) beginFailureMove(fault string) *failureMove {
 	return &failureMove{
 		hosted:   h,
@@ -192,48 +190,71 @@ func (mv *mover) canTransfer(key room.Key) bool {
 	return canCommit && !mv.rooms.Row(key).Pending
 }
 
-// runAfterUnlock calls runFailureMove in the background, once the caller has unlocked the room.
-func (mv *mover) runAfterUnlock(f *failureMove, steps func(context.Context) error) {
-	f.hosted.room.AfterUnlock(func() {
-		mv.env.Go(func(ctx context.Context) {
-			ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
-			defer cancel()
-			_ = mv.runFailureMove(f, func() error { return steps(ctx) }) // runFailureMove has logged the error
-		})
+// startInBackground calls run in a new goroutine, with a context that ends after failureMoveTimeout.
+func (mv *mover) startInBackground(run func(context.Context)) {
+	mv.env.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
+		defer cancel()
+		run(ctx)
 	})
 }
 
-// runFailureMove calls steps, which choose a target and call moveTo. It then ends the move, and counts and logs the outcome.
-func (mv *mover) runFailureMove(f *failureMove, steps func() error) error {
-	err := mv.run(f.hosted, f.move, steps)
+// startAfterUnlock calls startInBackground once the caller has unlocked the room.
+func (mv *mover) startAfterUnlock(h *HostedRoom, run func(context.Context)) {
+	h.room.AfterUnlock(func() { mv.startInBackground(run) })
+}
+
+// moveByForce runs the whole move after a failed load, commit, start or trial. It takes the room without waiting for its backend to save.
+// It returns the room's new backend, or 0 if the move has failed.
+func (mv *mover) moveByForce(ctx context.Context, f *failureMove, find targetFinder) (to wire.BackendID) {
+	mv.runFailureMove(ctx, f, func(ctx context.Context) (err error) {
+		to, err = mv.moveTo(ctx, f, find, mv.forceRelease)
+		return err
+	})
+	return to
+}
+
+// runFailureMove calls steps, which must call moveTo. It then ends the move, and counts and logs the outcome.
+func (mv *mover) runFailureMove(ctx context.Context, f *failureMove, steps func(context.Context) error) {
+	err := mv.run(f.hosted, f.move, func() error { return steps(ctx) })
 	mv.count("failed", err)
 	mv.logMoveAfterFailure(f.hosted, f.fault, err)
-	return err
 }
+
+// A targetFinder chooses the next backend of a room that has failed.
+type targetFinder func(context.Context, *failureMove) (wire.BackendID, error)
 
 // A releaseFunc makes a backend give up a room, and thereby decides the move: the move is then either released or canceled.
 type releaseFunc func(context.Context, *HostedRoom, *move)
 
-// moveTo takes a room from its backend, and assigns it to another one.
-func (mv *mover) moveTo(ctx context.Context, f *failureMove, to wire.BackendID, release releaseFunc) error {
+// moveTo takes a room from its backend, and assigns it to the one that find chooses. It returns that backend, or 0 with an error.
+func (mv *mover) moveTo(ctx context.Context, f *failureMove, find targetFinder, release releaseFunc) (wire.BackendID, error) {
+	to, err := find(ctx, f)
+	if err != nil {
+		return 0, err
+	}
+
 	h, m := f.hosted, f.move
 	key := h.room.Key
 	if mv.rooms.Row(key).Tentative { // only a firm row can be transferred
 		if err := mv.env.Placer.Confirm(ctx, key.App, key.ID, h.epoch); err != nil {
-			return err
+			return 0, err
 		}
 	}
 
 	release(ctx, h, m)
 	h.abortMove(m, errPanicked) // release has decided m, unless ctx has ended or its last step has panicked
 	if m.err != nil {
-		return m.err
+		return 0, m.err
 	}
 
 	handover := f.handover
 	handover.To = to
 	handover.Tried = mv.tried.of(key)
-	return mv.reassign(ctx, h, m, handover, mv.deps.Targets.HandOver)
+	if err := mv.reassign(ctx, h, m, handover, mv.deps.Targets.HandOver); err != nil {
+		return 0, err
+	}
+	return to, nil
 }
 
 // beginMoveToHealthy is like beginFailureMove, but returns nil if the room cannot move, or has no healthy backend left to try.
@@ -254,18 +275,12 @@ func (mv *mover) beginMoveToHealthy(h *HostedRoom, fault string, unproven bool) 
 	return f
 }
 
-// moveToHealthyTarget finds a healthy backend, moves the room there, and returns that backend.
-func (mv *mover) moveToHealthyTarget(ctx context.Context, f *failureMove, release releaseFunc) (wire.BackendID, error) {
-	to, err := mv.findTarget(ctx, f.hosted.backend.id, f.handover)
-	if err != nil {
-		return 0, err
-	}
-	return to, mv.moveTo(ctx, f, to, release)
-}
+// findHealthyTarget is the targetFinder that returns another backend which responds, and has the room's store.
+func (mv *mover) findHealthyTarget(ctx context.Context, f *failureMove) (wire.BackendID, error) {
+	key := f.handover.Key
+	source := f.hosted.backend.id
 
-// findTarget returns a backend other than source that responds, and has the room's store.
-func (mv *mover) findTarget(ctx context.Context, source wire.BackendID, probe Handover) (wire.BackendID, error) {
-	key := probe.Key
+	probe := f.handover
 	probe.Probe = true
 	probe.To = mv.nextTarget(key, source)
 

@@ -45,10 +45,12 @@ func (mv *mover) returnFromTrial(h *HostedRoom) {
 
 	f := h.beginFailureMove("a backend has failed to take over a room in a rollout")
 	f.move.endsTrial = true
-	mv.runAfterUnlock(f, func(ctx context.Context) error {
+
+	findSource := func(ctx context.Context, f *failureMove) (wire.BackendID, error) {
 		f.move.tunnel.failures.await(ctx, key.ID)
-		return mv.moveTo(ctx, f, source, mv.forceRelease)
-	})
+		return source, nil
+	}
+	mv.startAfterUnlock(h, func(ctx context.Context) { mv.moveByForce(ctx, f, findSource) })
 }
 
 // sourceOfTrial returns the backend to which a room would return, or 0 if the room is not on trial or has been loaded.

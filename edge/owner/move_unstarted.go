@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file moves a room whose process has failed to start on an agent. The move is a failureMove (move_failure.go), as after a failed
+// This file moves a room whose process has failed to start on an agent. moveByForce (move_failure.go) runs the move, as after a failed
 // load, with two differences:
 //   - The agent has accepted the room long before. So the agent asks for the move, and answers the clients itself if the room stays.
 //   - The room takes a note along, with the body of its create and the agents that it has tried. A start can take minutes, which is
@@ -73,9 +73,7 @@ type unstartedRoom struct {
 func (u unstartedMover) ask(q unstartedRoom) {
 	mv := u.mover
 	t := q.tunnel
-	mv.env.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
-		defer cancel()
+	mv.startInBackground(func(ctx context.Context) {
 		defer t.starts.endMove(q.note)
 
 		to := u.move(ctx, q)
@@ -92,23 +90,13 @@ func (u unstartedMover) ask(q unstartedRoom) {
 
 // move moves the room and returns its new backend, or 0 if the room has not moved.
 func (u unstartedMover) move(ctx context.Context, q unstartedRoom) (to wire.BackendID) {
-	mv := u.mover
 	f := u.begin(q)
 	if f == nil {
 		return 0
 	}
 
-	err := mv.runFailureMove(f, func() (err error) {
-		to, err = u.findTarget(ctx, q)
-		if err != nil {
-			return err
-		}
-		return mv.moveTo(ctx, f, to, mv.forceRelease)
-	})
-	if err != nil {
-		return 0
-	}
-	return to
+	find := func(ctx context.Context, _ *failureMove) (wire.BackendID, error) { return u.findTarget(ctx, q) }
+	return u.mover.moveByForce(ctx, f, find)
 }
 
 // begin starts the room's failureMove. It returns nil if the room may not move, or no backend can take it.
