@@ -109,6 +109,5 @@ func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {
 		activity := r.activity.measure(lease.Now())
 		answer.Activity = &activity
 	}
-	att.tun.SendNotice(answer)
-	att.scheduleFlush()
+	att.sendNotice(answer)
 }

@@ -11,10 +11,7 @@ func (att *attachment) offerReporting() (withdraw func()) {
 	if !att.b.runsProcesses() || !att.tun.SupportsProcesses() {
 		return func() {}
 	}
-	att.b.agent.SetTunnel(func(report agenthooks.Report) {
-		att.tun.SendNotice(tunnel.ProcessReport(report))
-		att.scheduleFlush()
-	})
+	att.b.agent.SetTunnel(func(report agenthooks.Report) { att.sendNotice(tunnel.ProcessReport(report)) })
 	return func() { att.b.agent.SetTunnel(nil) }
 }
 

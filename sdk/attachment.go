@@ -419,6 +419,12 @@ func (att *attachment) PostAnswered(try tunnel.PostTry, result wire.PostResult) 
 	}
 }
 
+// sendNotice queues a notice for the node, and schedules a flush. It does not block.
+func (att *attachment) sendNotice(n tunnel.Notice) {
+	att.tun.SendNotice(n)
+	att.scheduleFlush()
+}
+
 // Noticed passes the node's notice to the part of the backend that it concerns.
 func (att *attachment) Noticed(n tunnel.Notice) {
 	switch n := n.(type) {

@@ -31,8 +31,7 @@ type checkResult struct {
 // on a copy. It runs on the tunnel's reader, so it only starts the slow work.
 func (att *attachment) answerCheck(q tunnel.AskCheck) {
 	answer := func(result checkResult) {
-		att.tun.SendNotice(tunnel.Checked{Room: q.Room, Number: q.Number, Outcome: result.outcome, Body: result.body})
-		att.scheduleFlush()
+		att.sendNotice(tunnel.Checked{Room: q.Room, Number: q.Number, Outcome: result.outcome, Body: result.body})
 	}
 	inBackground := func(check func(context.Context) checkResult) {
 		ctx, cancel := context.WithCancel(context.Background())

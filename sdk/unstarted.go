@@ -15,6 +15,10 @@ import (
 
 // This file lets a room try another backend after it has been accepted. The agent needs that, because a node waits only a few seconds for
 // a new room, and a process may take minutes to start. Any other backend returns an error from NewRoom or Load.
+//
+// The node moves the room as after a failed load. But the backend cannot report the failure with Room.refuse, which ends the room at once:
+//   - The room must stay here if no other backend takes it. The agent may then start its process again, with the full timeout.
+//   - A refusal has no place for the startNote, without which the next agent would lack the body of the create.
 
 const (
 	// verdictTimeout limits a room's wait for the node to move it or to say that it stays. It exceeds the time that a node may take.
@@ -102,8 +106,7 @@ func (x *noteExchange) ask(ctx context.Context, att *attachment, r *Room, note s
 	if err := tunnel.SendNote(ctx, att.tun, r.id, r.epoch, 0, note.encode()); err != nil {
 		return err
 	}
-	att.tun.SendNotice(tunnel.Unstarted{Room: r.id, Epoch: r.epoch, Tried: tried, Waited: note.Waited})
-	att.scheduleFlush()
+	att.sendNotice(tunnel.Unstarted{Room: r.id, Epoch: r.epoch, Tried: tried, Waited: note.Waited})
 	return nil
 }
 
@@ -154,8 +157,7 @@ func (s *lateStart) Succeed(took time.Duration) {
 	if !att.tun.SupportsProcesses() {
 		return
 	}
-	att.tun.SendNotice(tunnel.Started{Room: r.id, Epoch: r.epoch, Failed: failed, Took: took})
-	att.scheduleFlush()
+	att.sendNotice(tunnel.Started{Room: r.id, Epoch: r.epoch, Failed: failed, Took: took})
 }
 
 func (s *lateStart) Fail(data []byte) (hasLeft bool) { return s.move(data, true) }
