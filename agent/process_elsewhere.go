@@ -148,8 +148,8 @@ func (v *visit) leave(use *roomUse, ttl time.Duration) {
 // awaitStart blocks Join until a process is ready, so that the agent acknowledges no message that another agent may have to deliver.
 func (v *visit) awaitStart(moving, stopping <-chan struct{}) (stays bool) {
 	for startOf(v.room).CanMove() && !chans.IsClosed(stopping) {
-		isReady, changed := v.readiness()
-		if isReady {
+		server, changed := v.currentServer()
+		if server != nil {
 			break
 		}
 		select {
@@ -165,12 +165,6 @@ func (v *visit) awaitStart(moving, stopping <-chan struct{}) (stays bool) {
 
 	v.markServed()
 	return true
-}
-
-func (m *match) readiness() (isReady bool, changed <-chan struct{}) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.listening != nil, m.changed.Next()
 }
 
 // releaseForMove stops a match that is still starting, and releases its room. It runs in a handler, so it cannot leave this work to

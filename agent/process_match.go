@@ -238,6 +238,13 @@ func (m *match) publish(server *upstream) {
 	m.changed.Broadcast()
 }
 
+// currentServer returns the process that listens, or nil, and a channel that is closed when that changes.
+func (m *match) currentServer() (server *upstream, changed <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.listening, m.changed.Next()
+}
+
 // find returns the process as soon as it listens, or the reason for the end of the match or of ctx.
 func (m *match) find(ctx context.Context, last *upstream, wasRead bool) (server *upstream, isNew bool, err error) {
 	server, err = m.awaitThat(ctx, func(server *upstream) bool { return server != nil || wasRead })
@@ -258,11 +265,7 @@ func (m *match) explainBreak(ctx context.Context, server *upstream) (reason *sdk
 
 func (m *match) awaitThat(ctx context.Context, wanted func(*upstream) bool) (*upstream, error) {
 	for m.ctx.Err() == nil {
-		m.mu.Lock()
-		server := m.listening
-		changed := m.changed.Next()
-		m.mu.Unlock()
-
+		server, changed := m.currentServer()
 		if wanted(server) {
 			return server, nil
 		}
