@@ -46,10 +46,12 @@ func (mv *mover) returnFromTrial(h *HostedRoom) {
 
 	f := h.beginFailureMove("a backend has failed to take over a room in a rollout")
 	f.move.endsTrial = true
-	mv.runAfterUnlock(f, func(ctx context.Context) error {
+
+	findSource := func(ctx context.Context, f *failureMove) (wire.BackendID, error) {
 		f.move.tunnel.failures.await(ctx, key.ID)
-		return mv.moveTo(ctx, f, source, mv.forceRelease)
-	})
+		return source, nil
+	}
+	mv.startAfterUnlock(h, func(ctx context.Context) { mv.moveByForce(ctx, f, findSource) })
 }
 
 // sourceOfTrial returns the backend that gets a room back if a rollout's new one refuses it. It is 0 if there is none, or after the load.
