@@ -60,15 +60,53 @@ const (
 	HandlerPostFailed
 )
 
-var handlerNames = [...]string{
-	"unknown", "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release",
-	"every", "disconnect", "reconnect", "rejoined", "post", "postFailed",
+// handlerRow is what the nodes and the Go SDK know of a handler.
+type handlerRow struct {
+	name         string
+	isUnprompted bool
+}
+
+// handlerTable is the one table of the handlers. Its row 0 stands for any unknown number.
+var handlerTable = [...]handlerRow{
+	0:                 {name: "unknown"},
+	HandlerCreate:     {name: "create"},
+	HandlerLoad:       {name: "load"},
+	HandlerJoin:       {name: "join"},
+	HandlerMessage:    {name: "message"},
+	HandlerLeave:      {name: "leave"},
+	HandlerRequest:    {name: "request"},
+	HandlerAlarm:      {name: "alarm", isUnprompted: true},
+	HandlerSave:       {name: "save", isUnprompted: true},
+	HandlerDo:         {name: "do", isUnprompted: true},
+	HandlerRelease:    {name: "release"},
+	HandlerEvery:      {name: "every", isUnprompted: true},
+	HandlerDisconnect: {name: "disconnect"},
+	HandlerReconnect:  {name: "reconnect"},
+	HandlerRejoined:   {name: "rejoined", isUnprompted: true},
+	HandlerPost:       {name: "post"},
+	HandlerPostFailed: {name: "postFailed"},
+}
+
+// HandlerNamed is the inverse of [Handler.String]. It returns 0 for an unknown name.
+func HandlerNamed(name string) Handler {
+	for number, row := range handlerTable {
+		if row.name == name {
+			return Handler(number)
+		}
+	}
+	return 0
 }
 
 // String returns the handler's name in the JavaScript SDK.
-func (h Handler) String() string {
-	if int(h) >= len(handlerNames) {
-		return handlerNames[0]
+func (h Handler) String() string { return h.row().name }
+
+// IsUnprompted reports whether a loaded room runs the handler by itself, as it does a tick. A failure of such a handler can repeat after
+// each load, without any client's input.
+func (h Handler) IsUnprompted() bool { return h.row().isUnprompted }
+
+func (h Handler) row() handlerRow {
+	if int(h) >= len(handlerTable) {
+		return handlerTable[0]
 	}
-	return handlerNames[h]
+	return handlerTable[h]
 }

@@ -114,7 +114,7 @@ func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 // handlerFailed counts a handler's failure, and moves the room after maxHandlerFailures in a row. After each failure the backend releases
 // the room, and the cluster usually places it on the same backend again.
 func (mv *mover) handlerFailed(t *Tunnel, failed failure) {
-	if failureGaps[failed.handler] == 0 {
+	if !failed.handler.IsUnprompted() {
 		return
 	}
 
@@ -348,14 +348,19 @@ func (s *triedBackends) sweep() {
 	s.rooms.Sweep()
 }
 
-// failureGaps lists the handlers that run without being triggered by a client, so that their failure repeats in the reloaded room. A
-// series of failures ends if no failure follows within the handler's gap.
-var failureGaps = map[wire.Handler]time.Duration{
-	wire.HandlerEvery:    10 * time.Second,
-	wire.HandlerDo:       10 * time.Second,
-	wire.HandlerAlarm:    10 * time.Second,
-	wire.HandlerSave:     20 * time.Second, // an SDK may try it five times before it reports a failure
-	wire.HandlerRejoined: time.Minute,      // it runs once for each load, and may first wait for clients
+// failureGap returns how long a series of failures lasts after a failure of the handler. It is 0 unless the handler is unprompted,
+// because only then does the failure repeat in the reloaded room.
+func failureGap(handler wire.Handler) time.Duration {
+	switch {
+	case !handler.IsUnprompted():
+		return 0
+	case handler == wire.HandlerSave:
+		return 20 * time.Second // an SDK may try it five times before it reports a failure
+	case handler == wire.HandlerRejoined:
+		return time.Minute // it runs once for each load, and may first wait for clients
+	default:
+		return 10 * time.Second
+	}
 }
 
 // failureSeries counts the consecutive failures of one room's handlers on this node's backends.
@@ -383,7 +388,7 @@ func (s *handlerFailures) update(key room.Key, handler wire.Handler, change func
 	series, _ := s.rooms.Get(key)
 	change(&series)
 	s.rooms.Take(key)
-	s.rooms.Add(key, series, failureGaps[handler])
+	s.rooms.Add(key, series, failureGap(handler))
 	return series
 }
 

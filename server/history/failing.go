@@ -15,17 +15,12 @@ const (
 	maxTimeToFailure = 2 * time.Minute
 )
 
-// unprompted lists the handlers that no client triggers. Any other handler fails because of one client's input, and the room then
-// continues to work.
-var unprompted = []string{
-	wire.HandlerEvery.String(), wire.HandlerDo.String(), wire.HandlerAlarm.String(), wire.HandlerSave.String(), wire.HandlerRejoined.String(),
-}
-
 // RepeatedFailure returns a room's failure if a failed handler has ended each of its last two loads, and otherwise nil. The room counts
 // as working again once it has run twice as long as before the last failure, plus settleTime. assignments are sorted oldest first.
 func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomFailure {
 	hasFailed := func(a admin.Assignment) bool {
-		return slices.Contains(unprompted, a.FailedHandler) && !a.FailedAt.IsZero()
+		// Only an unprompted handler counts. Any other fails because of one client's input, and the room then continues to work.
+		return wire.HandlerNamed(a.FailedHandler).IsUnprompted() && !a.FailedAt.IsZero()
 	}
 
 	i := len(assignments) - 1

@@ -21,16 +21,19 @@ type room struct {
 	since      time.Time  // when its trace last started; zero while epoch is 0
 	hadSuspect bool       // its record had a suspect at that time
 
-	call  Call              // zero if the room is idle
-	order uint64            // Trace.starts when the last call started, or 0 before the first
-	began time.Time         // when that call started
-	busy  [16]time.Duration // by handler, the total time of the calls that have ended since the trace started
+	call  Call      // zero if the room is idle
+	order uint64    // Trace.starts when the last call started, or 0 before the first
+	began time.Time // when that call started
+
+	// busy has each handler's total time in the calls that have ended since the trace started.
+	// Its key is the handler's name, so that all unknown numbers that a backend sends share one entry.
+	busy map[string]time.Duration
 }
 
 func (r *room) isRunning() bool { return r.call != Call{} }
 
 // busyTime returns the total time of a handler's calls that have ended.
-func (r *room) busyTime(h wire.Handler) *time.Duration { return &r.busy[int(h)%len(r.busy)] }
+func (r *room) busyTime(h wire.Handler) time.Duration { return r.busy[h.String()] }
 
 // Has reports whether the room is traced in an epoch.
 func (t *Trace) Has(id wire.RoomID, epoch wire.Epoch) bool {
@@ -44,7 +47,7 @@ func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r.epoch = epoch
 	r.since = now
 	r.hadSuspect = record.HasSuspect()
-	clear(r.busy[:])
+	clear(r.busy)
 }
 
 // AddWaiting adds a room that is not loaded yet, because it waits for the next run of a suspect call. A crash of this backend then
@@ -56,7 +59,7 @@ func (t *Trace) findOrAdd(id wire.RoomID) *room {
 		t.rooms = make(map[wire.RoomID]*room)
 	}
 	if t.rooms[id] == nil {
-		t.rooms[id] = &room{id: id}
+		t.rooms[id] = &room{id: id, busy: make(map[string]time.Duration)}
 	}
 	return t.rooms[id]
 }
@@ -81,7 +84,7 @@ func (t *Trace) End(id wire.RoomID, now time.Time) (ended Call, maybeSuspect boo
 	if r == nil || !r.isRunning() {
 		return Call{}, false
 	}
-	*r.busyTime(r.call.Handler) += now.Sub(r.began)
+	r.busy[r.call.Handler.String()] += now.Sub(r.began)
 	ended = r.call
 	r.call = Call{}
 	return ended, r.hadSuspect
