@@ -1,43 +1,54 @@
-// The one table of the handlers' names. Their signatures are in the type Handlers of backend.js.
+// The one table of the handlers' names and traits. Their signatures are in the type Handlers of backend.js.
 
 /**
- * Each handler's number in Trace frames, as in wire/trace.go.
- * The error for an unknown handler lists the names in this order.
+ * What the SDK knows of a handler.
+ * @typedef {object} Traits
+ * @property {number} [number] the handler's number in Trace frames, as in wire/trace.go
+ * @property {boolean} [isCallback] the application passes the handler to the room's method of that name, and not to `serve`
+ * @property {boolean} [isOptIn] an older class may have an unrelated method of that name, so only an own property counts as the handler
+ * @property {boolean} [isRepeated] the room's next backend repeats a call of the handler
+ * @property {boolean} [isTimer] a timer calls the handler after each load, without any client's action
+ * @property {boolean} [isUnrecoverable] the handler `error` sees the handler's exceptions, but cannot let the room go on
  */
-const NUMBERS = {
-  create: 1,
-  load: 2,
-  join: 3,
-  leave: 5,
-  disconnect: 12,
-  reconnect: 13,
-  rejoined: 14,
-  message: 4,
-  request: 6,
-  alarm: 7,
-  save: 8,
-  error: undefined, // it runs as a part of the handler that has failed
-  release: 10,
-  post: 15,
-  postFailed: 16,
-  do: 9,
-  every: 11,
+
+/**
+ * The error for an unknown handler lists the names in this order.
+ * @satisfies {Record<string, Traits>}
+ */
+const TABLE = {
+  create: { number: 1, isRepeated: true, isUnrecoverable: true },
+  load: { number: 2, isRepeated: true, isUnrecoverable: true },
+  join: { number: 3, isRepeated: true },
+  leave: { number: 5 },
+  disconnect: { number: 12 },
+  reconnect: { number: 13 },
+  rejoined: { number: 14, isTimer: true },
+  message: { number: 4 }, // room/trace.js finds out which messages may be repeated
+  request: { number: 6, isRepeated: true },
+  alarm: { number: 7, isRepeated: true },
+  save: { number: 8, isUnrecoverable: true },
+  error: {}, // it runs as a part of the handler that has failed
+  release: { number: 10 },
+  post: { number: 15, isOptIn: true },
+  postFailed: { number: 16, isOptIn: true },
+  do: { number: 9, isCallback: true },
+  every: { number: 11, isCallback: true, isTimer: true },
 };
 
-/** @typedef {keyof typeof NUMBERS} Handler */
+/** @typedef {keyof typeof TABLE} Handler */
 /** @typedef {Exclude<Handler, "error">} TracedHandler */
 
-/** Reports whether the application passes a handler to the room's method of that name, and not to `serve`. @param {string} handler */
-const isCallback = (handler) => handler === "do" || handler === "every";
+/** Returns a handler's row of the table, which is empty for an unknown name. @param {string} handler @returns {Traits} */
+export const traitsOf = (handler) => TABLE[/** @type {Handler} */ (handler)] ?? {};
 
 /** The handlers that `serve` accepts. */
-export const HANDLER_NAMES = Object.keys(NUMBERS).filter((handler) => !isCallback(handler));
+export const HANDLER_NAMES = Object.keys(TABLE).filter((handler) => !traitsOf(handler).isCallback);
 
 /** Returns what the log calls a handler. @param {string} handler */
-export const nameInLog = (handler) => isCallback(handler) ? `room.${handler}` : handler;
+export const nameInLog = (handler) => traitsOf(handler).isCallback ? `room.${handler}` : handler;
 
 /** Returns a handler's number in Trace frames, or 0 if it has none. @param {Handler} handler */
-export const handlerNumber = (handler) => NUMBERS[handler] ?? 0;
+export const handlerNumber = (handler) => traitsOf(handler).number ?? 0;
 
 /** Returns the name of the handler with this number in Trace frames, or undefined if there is none. @param {number} number */
-export const handlerWithNumber = (number) => Object.entries(NUMBERS).find(([, own]) => own === number)?.[0];
+export const handlerWithNumber = (number) => Object.keys(TABLE).find((handler) => traitsOf(handler).number === number);

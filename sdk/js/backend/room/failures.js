@@ -4,7 +4,7 @@ import { CloseError, warnOnce } from "../checks.js";
 import { LimitedWarning } from "../util/limited-warning.js";
 import { RecentKeys } from "../util/recent.js";
 import { catchRejections } from "./rejections.js";
-import { nameInLog } from "../handlers.js";
+import { nameInLog, traitsOf } from "../handlers.js";
 /** @import { Session } from "../api.js" */
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "../router.js" */
@@ -146,8 +146,8 @@ export class Failures {
     }
 
     this.giveUp(handler, error);
-    // These handlers would throw again in the reloaded room without any client's action, so delay the release, which waits for this task.
-    if (handler === "every" || handler === "rejoined") await sleep(Math.max(this.#room.acceptedAt + MIN_ROOM_AGE_MS - performance.now(), 0));
+    // A timer's handler would throw again in the reloaded room without any client's action, so delay the release, which waits for this task.
+    if (traitsOf(handler).isTimer) await sleep(Math.max(this.#room.acceptedAt + MIN_ROOM_AGE_MS - performance.now(), 0));
     return false;
   }
 
@@ -156,8 +156,8 @@ export class Failures {
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async report(handler, error, session) {
-    const goesOn = await this.#ask(handler, error, session), hasEffect = handler !== "create" && handler !== "load" && handler !== "save";
-    if (!goesOn || !hasEffect) return goesOn;
+    const goesOn = await this.#ask(handler, error, session);
+    if (!goesOn || traitsOf(handler).isUnrecoverable) return goesOn;
 
     this.survived.add(handler);
     this.#logLimited(`room ${this.#room.label} goes on after an exception in ${nameInLog(handler)}`, error);

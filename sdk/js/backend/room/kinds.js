@@ -1,10 +1,11 @@
 // Selects the handlers of each room. sdk/kinds.go is its twin.
 
 import { CloseError, checkKeys } from "../checks.js";
-import { HANDLER_NAMES } from "../handlers.js";
+import { HANDLER_NAMES, traitsOf } from "../handlers.js";
 import { waitAtMost } from "../network/nodes.js";
 import { MAX_KIND, isKindName } from "../store/record.js";
 /** @import { Handlers } from "../backend.js" */
+/** @import { Handler } from "../handlers.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "../router.js" */
 
@@ -70,12 +71,12 @@ export class Kinds {
   }
 
   /**
-   * Reports whether a set has a handler. A class that was written before posts existed may have unrelated methods named `post` or
-   * `postFailed`. Outside the declared kinds, those two therefore count only as own properties.
+   * Reports whether a set has a handler. A class that is older than a handler may have an unrelated method of that name, such as `post`.
+   * Outside the declared kinds, an opt-in handler therefore counts only as an own property.
    * @param {Handlers} set @param {string} name
    */
   has(set, name) {
-    const mayBeOlder = set === this.others && (name === "post" || name === "postFailed") && !Object.hasOwn(set, name);
+    const mayBeOlder = set === this.others && traitsOf(name).isOptIn && !Object.hasOwn(set, name);
     return Boolean(Reflect.get(set, name)) && !mayBeOlder;
   }
 
@@ -120,7 +121,7 @@ export class RoomKind {
     this.#router = router;
   }
 
-  /** @param {"post" | "postFailed"} handler */
+  /** @param {Handler} handler */
   has(handler) {
     return this.#router.kinds.has(this.handlers, handler);
   }

@@ -4,7 +4,7 @@
 import { FEATURE_TRACE, TRACE } from "../tunnel/bodies.js";
 import { sessionKey, splitSessionKey } from "../sessions/key.js";
 import { watchdog } from "./watchdog.js";
-import { handlerNumber, handlerWithNumber } from "../handlers.js";
+import { handlerNumber, handlerWithNumber, traitsOf } from "../handlers.js";
 /** @import { Log } from "../backend.js" */
 /** @import { Frame } from "../codec.js" */
 /** @import { RoomState } from "./room.js" */
@@ -21,11 +21,9 @@ const SHARE = 60;
 const MIN_COST_MS = 0.5;
 /**
  * Frequent calls, such as ticks and later messages, are paced. They go unannounced while their announcements have waited for more than
- * BURST_MS plus 1/PACE of the elapsed time.
+ * BURST_MS plus 1/PACE of the elapsed time. A handler whose calls the next backend repeats is not paced.
  */
 const BURST_MS = 100, PACE = 20;
-/** The handlers that are not paced, because the next backend repeats their calls. */
-const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
 /**
  * A returning client's first reliable messages are announced at any cost: one for each FIRST_MESSAGE_MS of the trace. A message that has
  * crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
@@ -102,7 +100,7 @@ export class RoomTrace {
   begin(handler, call = {}, mayBeResent = false) {
     this.end();
     const { tunnel } = this.#room.uplink;
-    const start = performance.now(), isPaced = !REPEATED.has(handler);
+    const start = performance.now(), isPaced = !traitsOf(handler).isRepeated;
     if (start >= this.#until) this.#stop();
 
     const isEssential = handler === "alarm" || mayBeResent && this.#countMessage(call);

@@ -2,7 +2,7 @@
 // for posts need a hook in the SDK.
 
 import { serve } from "../backend.js";
-import { HANDLER_NAMES } from "../handlers.js";
+import { HANDLER_NAMES, traitsOf } from "../handlers.js";
 import { Kinds } from "../room/kinds.js";
 import { Relay } from "./relay.js";
 import { GameLoops } from "./ticks.js";
@@ -255,7 +255,7 @@ export class TestBackend {
       recovery = await own.error?.(...args);
       return recovery;
     } finally {
-      const goesOn = recovery === "continue" && !["create", "load", "save"].includes(handler);
+      const goesOn = recovery === "continue" && !traitsOf(handler).isUnrecoverable;
       if (!goesOn && !this.#crashed) this.#journal.handlerFailed({ handler, room: room.name, error });
     }
   }
