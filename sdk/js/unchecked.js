@@ -11,8 +11,8 @@ const folders = {
   "examples/whiteboard": "backend.mjs",
   "examples/ws": "server.mjs",
   "sdk/js/backend": `
-    api.js backend.js checks.js router.js token.js commit/stored.js room/room.js sessions/sent.js sessions/session.js store/buckets.js
-    store/store.js tunnel/bodies.js tunnel/lease.js tunnel/tunnel.js tunnel/uplink.js util/queue.js`,
+    api.js backend.js checks.js router.js token.js collections/queue.js commit/stored.js room/room.js sessions/sent.js
+    sessions/session.js store/buckets.js store/store.js tunnel/bodies.js tunnel/lease.js tunnel/tunnel.js tunnel/uplink.js`,
   "sdk/js/bench": "echo.js server.js",
   "sdk/js/client": "api.js auto.js client.js connection.js events.js transport.js",
   "sdk/js": "codec.js",

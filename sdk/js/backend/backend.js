@@ -18,7 +18,7 @@ import { parseAddress } from "./network/dial.js";
 import { explain } from "./network/explain.js";
 import { Backoff } from "./network/homing.js";
 import { Kinds } from "./room/kinds.js";
-import { LimitedWarning } from "./util/limited-warning.js";
+import { LimitedWarning } from "./pacing/limited-warning.js";
 import { DEGRADED } from "./commit/monitor.js";
 import { NodeDialer, waitAtMost } from "./network/nodes.js";
 import { DialError } from "./network/outbound.js";
@@ -31,7 +31,7 @@ import { SecretSearch, trim } from "./secret.js";
 import { Seeker, allowManyListeners } from "./network/seeker.js";
 import { checkStore } from "./store/store.js";
 import { PROBE_MS, Tunnel } from "./tunnel/tunnel.js";
-import { nextPause, nthPause } from "./util/backoff.js";
+import { nextPause, nthPause } from "./pacing/backoff.js";
 
 export { CloseError, Room, Session };
 export { directoryBucket } from "./store/buckets.js";

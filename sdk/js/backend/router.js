@@ -4,7 +4,7 @@ import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, de
 import { Exchange } from "./requests/exchange.js";
 import { logGraceChange } from "./tunnel/grace.js";
 import { Lease } from "./tunnel/lease.js";
-import { LimitedWarning } from "./util/limited-warning.js";
+import { LimitedWarning } from "./pacing/limited-warning.js";
 import { FAILED, StoreMonitor } from "./commit/monitor.js";
 import { Retries } from "./room/retries.js";
 import { ASK_CHECK, answerCheck } from "./room/rollout.js";

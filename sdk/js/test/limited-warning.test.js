@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LimitedWarning } from "../backend/util/limited-warning.js";
+import { LimitedWarning } from "../backend/pacing/limited-warning.js";
 
 test("one line passes per key and interval, for a limited number of keys", (t) => {
   let now = 0;

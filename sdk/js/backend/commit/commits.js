@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { ROOM_STORE } from "../tunnel/bodies.js";
-import { Queue } from "../util/queue.js";
+import { Queue } from "../collections/queue.js";
 import { CommitSchedule, SAVE_INTERVAL_MS } from "./schedule.js";
 import { CAUSES } from "../room/stalls.js";
 import { sameAlarm } from "./stored.js";
-import { nthPause } from "../util/backoff.js";
+import { nthPause } from "../pacing/backoff.js";
 /** @import { RoomState, Task } from "../room/room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { SessionState } from "../sessions/session.js" */

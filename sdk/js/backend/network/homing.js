@@ -1,7 +1,7 @@
 // Decides when a backend returns to a nearer node. It has no I/O and no clock. sdk/internal/homing has the same rules.
 // All times are in milliseconds.
 
-import { nthPause } from "../util/backoff.js";
+import { nthPause } from "../pacing/backoff.js";
 
 /** The smallest gain that is worth a move. A backend whose round trip is no longer than this has no reason to probe. */
 export const NEAR_MS = 10;

@@ -6,7 +6,7 @@ import { encodeProbe } from "../tunnel/bodies.js";
 import { HEARTBEAT_ACK, HELLO } from "../codec.js";
 import { Exchange } from "../requests/exchange.js";
 import { INTERVAL_MS, NEAR_MS, Survey, firstDelay, isNearer } from "./homing.js";
-import { LimitedWarning } from "../util/limited-warning.js";
+import { LimitedWarning } from "../pacing/limited-warning.js";
 import { waitAtMost } from "./nodes.js";
 /** @import { Duplex } from "node:stream" */
 /** @import { Log } from "../backend.js" */

@@ -1,6 +1,6 @@
 import { batchHeadSize, batchedSize } from "./posts.js";
 import { MAX_RETRY_MS, RETRY_TIME_MS } from "../room/retries.js";
-import { nextPause } from "../util/backoff.js";
+import { nextPause } from "../pacing/backoff.js";
 /** @import { Post } from "./posts.js" */
 
 const MIN_PAUSE_MS = 250;

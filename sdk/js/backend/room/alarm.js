@@ -1,7 +1,7 @@
 import { MAX_ALARM_TIME } from "../store/record.js";
 import { FIRST_RETRY_MS, RETRY_TIME_MS } from "./retries.js";
 import { sameAlarm } from "../commit/stored.js";
-import { nthPause } from "../util/backoff.js";
+import { nthPause } from "../pacing/backoff.js";
 /** @import { Alarm } from "../store/record.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "../router.js" */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SurvivedErrors } from "./activity.js";
 import { CloseError, warnOnce } from "../checks.js";
-import { LimitedWarning } from "../util/limited-warning.js";
-import { RecentKeys } from "../util/recent.js";
+import { LimitedWarning } from "../pacing/limited-warning.js";
+import { RecentKeys } from "../collections/recent.js";
 import { catchRejections } from "./rejections.js";
 import { nameInLog, traitsOf } from "../handlers.js";
 /** @import { Session } from "../api.js" */

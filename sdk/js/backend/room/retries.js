@@ -1,7 +1,7 @@
 // The retry rule of the handlers alarm, post and postFailed, which run again after an exception. The pause is known only to the process in
 // which the handler has thrown, so a newly deployed backend retries at once. sdk/retries.go is the Go counterpart.
 
-import { nextPause } from "../util/backoff.js";
+import { nextPause } from "../pacing/backoff.js";
 
 /** The pause before a failed handler runs again doubles between these limits. */
 export const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300_000;

@@ -14,7 +14,7 @@ import { Inquiries } from "../posts/inquiries.js";
 import { RoomKind } from "./kinds.js";
 import { labelOf } from "./label.js";
 import { PostSender } from "../posts/sender.js";
-import { Queue } from "../util/queue.js";
+import { Queue } from "../collections/queue.js";
 import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "../sessions/rejoins.js";
 import { Reminder } from "./reminder.js";

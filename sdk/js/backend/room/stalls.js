@@ -1,5 +1,5 @@
 import { FEATURE_STALLS, STALL } from "../tunnel/bodies.js";
-import { LimitedWarning } from "../util/limited-warning.js";
+import { LimitedWarning } from "../pacing/limited-warning.js";
 /** @import { Log } from "../backend.js" */
 /** @import { Lease } from "../tunnel/lease.js" */
 /** @import { RoomState } from "./room.js" */

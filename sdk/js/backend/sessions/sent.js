@@ -1,5 +1,5 @@
 import { randomInt } from "node:crypto";
-import { Queue } from "../util/queue.js";
+import { Queue } from "../collections/queue.js";
 
 /** What each kept message counts in addition to its payload, in bytes. */
 const OVERHEAD = 64;

@@ -5,7 +5,7 @@ import { refuseHiddenLocation } from "./location.js";
 import { allowPeeks } from "./peek.js";
 import { Batches } from "./postgres-batches.js";
 import { CallRunner, ON_PRIMARY, asBuffer } from "./postgres-calls.js";
-import { Queue } from "../util/queue.js";
+import { Queue } from "../collections/queue.js";
 import { SetupError } from "./store.js";
 /** @import { CreateAndPeek } from "./peek.js" */
 /** @import { Call } from "./postgres-calls.js" */

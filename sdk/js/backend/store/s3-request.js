@@ -3,7 +3,7 @@
 import { fetchThroughProxy } from "../network/proxied.js";
 import { sign } from "./s3-credentials.js";
 import { MAX_RECORD } from "./record.js";
-import { nthPause } from "../util/backoff.js";
+import { nthPause } from "../pacing/backoff.js";
 /** @import { CredentialsSource, Keys } from "./s3-credentials.js" */
 
 const DEADLINE_MS = 10_000;

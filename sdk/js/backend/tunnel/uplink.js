@@ -1,6 +1,6 @@
 import { CLOSE, CONT, CREDIT, FRAGMENT, MORE, UNRELIABLE, encode } from "../codec.js";
 import { WINDOW } from "./bodies.js";
-import { Queue } from "../util/queue.js";
+import { Queue } from "../collections/queue.js";
 import { HIGH_WATER } from "./tunnel.js";
 import { Deliveries } from "./window.js";
 /** @import { Frame } from "../codec.js" */

@@ -1,6 +1,6 @@
 // Sizes what may be in flight to a distant receiver. internal/protocol/inflight has the same rules.
 
-import { Queue } from "../util/queue.js";
+import { Queue } from "../collections/queue.js";
 
 /** The size to which a window may grow. */
 const MAX_WINDOW = 3 << 20;

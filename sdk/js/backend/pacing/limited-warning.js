@@ -1,4 +1,4 @@
-import { RecentKeys } from "./recent.js";
+import { RecentKeys } from "../collections/recent.js";
 
 /** Limits the rate of one kind of log line. It lets one line per key and interval pass, and counts the rest. */
 export class LimitedWarning {
