@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -173,7 +174,7 @@ func (a *roomAlarm) countCrashes(crashes uint8) {
 	crashed := a.saved
 	isStored := a.current == crashed // Load may have set another alarm
 	runs := int(crashed.Retries) + int(crashes)
-	pause := firstRetryPause << min(runs-1, maxCrashRetries)
+	pause := backoff.Doubled(firstRetryPause, runs-1, maxRetryPause)
 	next := store.Alarm{Time: time.Now().Add(pause).UnixMilli(), Retries: uint8(runs)}
 	if runs > maxCrashRetries {
 		next = store.Alarm{}

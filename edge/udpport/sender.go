@@ -3,6 +3,7 @@ package udpport
 import (
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
@@ -145,5 +146,5 @@ func (s *sender) retransmitTimeout() time.Duration {
 	if s.smoothedRTT > 0 {
 		d = max(s.smoothedRTT+4*s.rttVariance, minRTO)
 	}
-	return min(d<<min(s.timeouts, 10), max(maxRTO, s.smoothedRTT+4*s.rttVariance))
+	return backoff.Doubled(d, s.timeouts, max(maxRTO, s.smoothedRTT+4*s.rttVariance))
 }

@@ -3,6 +3,8 @@ package crashes
 import (
 	"math"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 )
 
 // A call that was running when its backend crashed is a suspect. This file decides when a suspect gets its try, which is its next run.
@@ -12,8 +14,8 @@ const (
 	// probation is how long a backend must stay up before it gets a suspect call. A bad deploy or a series of kills ends the backend
 	// sooner, and so proves nothing against the suspect.
 	probation = 4 * time.Second
-	// maxProbationDoublings limits how often repeated crashes double the probation, so that it stays shorter than a record's TTL.
-	maxProbationDoublings = 6
+	// maxProbation limits the probation, which repeated crashes double, so that it stays shorter than a record's TTL.
+	maxProbation = 64 * probation
 
 	lastRank = math.MaxUint16
 )
@@ -32,7 +34,7 @@ type Case struct {
 // A crash proves nothing while several suspects run, so the suspects of one crash start at different times. The one that had started
 // last goes first, and the others are spread over half a probation. Each crash that leaves them undecided doubles these times.
 func (c *Case) TryAt(upSince time.Time) time.Time {
-	wait := probation << min(max(c.Crashes, 1)-1, maxProbationDoublings)
+	wait := backoff.Doubled(probation, int(c.Crashes)-1, maxProbation)
 	if c.Rank > 0 {
 		wait += wait/8 + wait/2*time.Duration(c.Rank)/lastRank
 	}

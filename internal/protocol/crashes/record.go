@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -53,14 +54,15 @@ const (
 	maxBlames = 4
 	// firstRefusal is how long calls are refused after a room's first fatal call is found. Each further finding doubles that time, which
 	// stays below TTL.
-	firstRefusal        = 15 * time.Second
-	maxRefusalDoublings = 5
+	firstRefusal = 15 * time.Second
+	maxRefusal   = 8 * time.Minute
 )
 
-// The SDKs run a failing alarm maxAlarmRuns times, with pauses that double from firstAlarmPause.
+// The SDKs run a failing alarm maxAlarmRuns times, with pauses that double from firstAlarmPause up to maxAlarmPause.
 const (
 	maxAlarmRuns    = 7
 	firstAlarmPause = 2 * time.Second
+	maxAlarmPause   = 5 * time.Minute
 )
 
 // A Record is what the cluster knows of one room's part in recent crashes. Its encoding by encoding/binary travels between nodes.
@@ -108,7 +110,8 @@ func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Su
 
 // RefusedUntil returns when the room's refused calls get their next try.
 func (r *Record) RefusedUntil() time.Time {
-	return time.UnixMilli(r.At).Add(firstRefusal << min(max(r.Findings, 1)-1, maxRefusalDoublings))
+	refusal := backoff.Doubled(firstRefusal, int(r.Findings)-1, maxRefusal)
+	return time.UnixMilli(r.At).Add(refusal)
 }
 
 // IsRefusing reports whether a fatal call currently makes the nodes refuse a join, a request or the whole room.
@@ -218,7 +221,8 @@ func (r *Record) countAlarmRuns(now time.Time) {
 	r.Quarantined = false
 	if r.AlarmRuns > 0 {
 		r.AlarmCrashes-- // the last finding has left one in Crashes
-		r.Quarantined = r.AlarmRuns >= maxAlarmRuns || now.Sub(time.UnixMilli(r.At)) < firstAlarmPause<<(r.AlarmRuns-1)
+		pause := backoff.Doubled(firstAlarmPause, int(r.AlarmRuns)-1, maxAlarmPause)
+		r.Quarantined = r.AlarmRuns >= maxAlarmRuns || now.Sub(time.UnixMilli(r.At)) < pause
 	}
 	r.AlarmRuns = min(r.AlarmRuns+min(r.AlarmCrashes, maxAlarmRuns), maxAlarmRuns)
 }
