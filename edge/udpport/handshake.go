@@ -42,7 +42,7 @@ func isLate(record []byte) bool {
 }
 
 // handleHandshake passes a packet to the handshake with its sender, and starts that handshake if the packet can begin one.
-func (l *listener) handleHandshake(ctx context.Context, from *path, b []byte) {
+func (l *listener) handleHandshake(ctx context.Context, from *returnAddr, b []byte) {
 	records := splitRecords(b)
 	if len(records) == 0 || slices.ContainsFunc(records, isLate) {
 		return
@@ -68,7 +68,7 @@ func (l *listener) handleHandshake(ctx context.Context, from *path, b []byte) {
 }
 
 // handshake runs a DTLS handshake, subject to Config.Handshake and Config.MaxHalfOpen. It returns nil if the handshake fails.
-func (l *listener) handshake(ctx context.Context, from *path, packets <-chan []byte) *Stream {
+func (l *listener) handshake(ctx context.Context, from *returnAddr, packets <-chan []byte) *Stream {
 	defer panics.RecoverAndClose(io.NopCloser(nil), l.deps.OnPanic)
 	defer func() {
 		l.mu.Lock()
@@ -93,7 +93,7 @@ func (l *listener) handshake(ctx context.Context, from *path, packets <-chan []b
 
 // establish negotiates a connection and registers it. It sends the node's last flight only after the registration, so that the client's
 // first data finds the connection.
-func (l *listener) establish(ctx context.Context, from *path, packets <-chan []byte) (s *Stream, err error) {
+func (l *listener) establish(ctx context.Context, from *returnAddr, packets <-chan []byte) (s *Stream, err error) {
 	began, id := time.Now(), dtls.RandomCIDGenerator(idSize)()
 	server, err := dtls.DetachedServer(from, l.dtlsOptions(id)...)
 	if err != nil {
@@ -126,7 +126,7 @@ func (l *listener) establish(ctx context.Context, from *path, packets <-chan []b
 }
 
 // negotiate drives server until its handshake is done, and returns the last flight without sending it.
-func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, from *path, packets <-chan []byte) ([][]byte, error) {
+func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, from *returnAddr, packets <-chan []byte) ([][]byte, error) {
 	// If its context ends just as the handshake does, the library stops reading without an error, and HandleDatagram blocks for ever.
 	err := server.Start(context.WithoutCancel(ctx))
 	for {
@@ -157,7 +157,7 @@ func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, fro
 	}
 }
 
-func (l *listener) sendFlight(to *path, flight [][]byte) {
+func (l *listener) sendFlight(to *returnAddr, flight [][]byte) {
 	for _, packet := range flight {
 		l.out.add(to, packet)
 	}

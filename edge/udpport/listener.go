@@ -73,7 +73,7 @@ func (l *listener) run(ctx context.Context) error {
 		for i := range packets[:n] {
 			p := &packets[i]
 			if client, ok := p.Addr.(*net.UDPAddr); ok {
-				from := &path{client, sources.sourceFor(p.OOB[:p.NN])}
+				from := &returnAddr{client, sources.sourceFor(p.OOB[:p.NN])}
 				l.handlePacket(ctx, from, p.Buffers[0][:p.N])
 			}
 		}
@@ -88,7 +88,7 @@ func (l *listener) run(ctx context.Context) error {
 }
 
 // handlePacket passes a packet to its connection. It does not retain b.
-func (l *listener) handlePacket(ctx context.Context, from *path, b []byte) {
+func (l *listener) handlePacket(ctx context.Context, from *returnAddr, b []byte) {
 	defer panics.RecoverAndClose(io.NopCloser(nil), l.deps.OnPanic) // a panic drops the packet, and the listener stays open
 	if l.cfg.Plain {
 		l.handlePlain(ctx, from, b)

@@ -14,7 +14,7 @@ import (
 )
 
 // handlePlain passes an unencrypted packet to its connection, or replies with a new connection ID if its ID is 0.
-func (l *listener) handlePlain(ctx context.Context, from *path, b []byte) {
+func (l *listener) handlePlain(ctx context.Context, from *returnAddr, b []byte) {
 	if len(b) < idSize {
 		return
 	}
@@ -38,7 +38,7 @@ func (l *listener) connectionID(addr net.Addr, nonce uint32) uint64 {
 
 // findOrCreateStream returns the connection that a datagram belongs to, or nil. It creates the connection if the datagram
 // starts a stream.
-func (l *listener) findOrCreateStream(ctx context.Context, id uint64, from *path, datagram []byte) *Stream {
+func (l *listener) findOrCreateStream(ctx context.Context, id uint64, from *returnAddr, datagram []byte) *Stream {
 	l.mu.Lock()
 	s := l.byID[id]
 	l.mu.Unlock()
@@ -68,7 +68,7 @@ type plainConn struct {
 	l      *listener
 	stream *Stream
 	id     uint64
-	addr   *path
+	addr   *returnAddr
 }
 
 func (c *plainConn) queue(datagram []byte) {

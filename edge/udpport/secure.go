@@ -21,7 +21,7 @@ const (
 )
 
 // handleDTLS passes a packet to the connection with its ID, or else to the connection or handshake with its address.
-func (l *listener) handleDTLS(ctx context.Context, from *path, b []byte) {
+func (l *listener) handleDTLS(ctx context.Context, from *returnAddr, b []byte) {
 	var s *Stream
 	l.mu.Lock()
 	if len(b) >= idOffset+idSize && protocol.ContentType(b[0]) == protocol.ContentTypeConnectionID {
@@ -56,14 +56,14 @@ type secureConn struct {
 
 	mu      sync.Mutex // locked after the stream's lock, and before the listener's
 	dtls    *dtls.DetachedConn
-	addr    *path
+	addr    *returnAddr
 	repeats int // how often the library has repeated the handshake's last flight
 	ended   bool
 }
 
 // handlePacket delivers the datagrams in a packet's records. It drops unencrypted records, because anyone can forge them, and the library
 // would buffer and answer forged handshake records. A client that has missed the last flight also repeats its encrypted Finished.
-func (c *secureConn) handlePacket(from *path, packet []byte) {
+func (c *secureConn) handlePacket(from *returnAddr, packet []byte) {
 	defer panics.RecoverAndClose(c.stream, c.stream.onPanic)
 	for _, record := range splitRecords(packet) {
 		if !isEncrypted(record) {
@@ -84,7 +84,7 @@ func (c *secureConn) handlePacket(from *path, packet []byte) {
 //
 // The library buffers up to 2 MB of encrypted handshake records, and a connection ID hides their type from the port. But the library
 // answers each such record by repeating its last flight, so a limit on those repeats bounds the buffer.
-func (c *secureConn) handleRecord(from *path, record []byte) (datagram []byte, ended bool) {
+func (c *secureConn) handleRecord(from *returnAddr, record []byte) (datagram []byte, ended bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.dtls.HandleDatagram(record, from)
@@ -107,7 +107,7 @@ func (c *secureConn) drainLocked() (datagram []byte) {
 				c.repeats++
 			}
 			for _, packet := range e.Datagrams {
-				c.l.out.add(e.Addr.(*path), packet)
+				c.l.out.add(e.Addr.(*returnAddr), packet)
 			}
 		}
 	}
@@ -127,7 +127,7 @@ func (c *secureConn) queue(datagram []byte) {
 	}
 
 	// The library shows that the client has moved only by the address to which it sends data.
-	if to := e.Addr.(*path); to != c.addr {
+	if to := e.Addr.(*returnAddr); to != c.addr {
 		c.l.move(c.stream, c.addr.AddrPort(), to.AddrPort())
 		c.addr = to
 	}

@@ -241,7 +241,7 @@ func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 
 func TestLateRecordsNeverReachAHandshake(t *testing.T) {
 	socket := testnet.ListenUDP(t)
-	l, from, packets := newListener(startNode(t, nil).Port, socket), &path{UDPAddr: socket.LocalAddr().(*net.UDPAddr)}, make(chan []byte, 10)
+	l, from, packets := newListener(startNode(t, nil).Port, socket), &returnAddr{UDPAddr: socket.LocalAddr().(*net.UDPAddr)}, make(chan []byte, 10)
 	l.handshakes[from.AddrPort()] = packets
 	early, late := handshakeRecord(maxHandshakeRecords-1, []byte{1}), handshakeRecord(maxHandshakeRecords, []byte{1})
 	lateWithID := slices.Concat([]byte{byte(protocol.ContentTypeConnectionID), 0xfe, 0xfd, 0, 1, 0, 0, 0, 0, 1, 0}, make([]byte, idSize), []byte{0, 1, 1})
@@ -284,7 +284,7 @@ func FuzzRecords(f *testing.F) {
 		for _, record := range splitRecords(packet) {
 			isLate(record)
 		}
-		conn.handlePacket(&path{UDPAddr: c.socket.LocalAddr().(*net.UDPAddr)}, packet)
+		conn.handlePacket(&returnAddr{UDPAddr: c.socket.LocalAddr().(*net.UDPAddr)}, packet)
 		if got := c.served.Stats().BytesIn; got > 0 {
 			t.Errorf("%x delivered %d bytes", packet, got)
 		}

@@ -86,7 +86,7 @@ func newOutbox(conn batchConn) *outbox {
 }
 
 // add queues a copy of b as a packet of its own.
-func (o *outbox) add(to *path, b []byte) {
+func (o *outbox) add(to *returnAddr, b []byte) {
 	o.mu.Lock()
 	for len(o.waiting) == batchSize {
 		o.mu.Unlock()
@@ -102,13 +102,13 @@ func (o *outbox) add(to *path, b []byte) {
 
 // addRecord is like add, but appends a DTLS record to the last packet for the same client if it fits. A client is identified by the
 // pointer to its address.
-func (o *outbox) addRecord(to *path, record []byte) {
+func (o *outbox) addRecord(to *returnAddr, record []byte) {
 	if !o.extend(to, record) {
 		o.add(to, record)
 	}
 }
 
-func (o *outbox) extend(to *path, record []byte) bool {
+func (o *outbox) extend(to *returnAddr, record []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for i := len(o.waiting) - 1; i >= 0; i-- {

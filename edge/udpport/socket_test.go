@@ -39,7 +39,7 @@ func TestOutboxKeepsTheOrderOfConcurrentClients(t *testing.T) {
 	var senders sync.WaitGroup
 	for port := range clients {
 		senders.Go(func() {
-			to := &path{UDPAddr: &net.UDPAddr{Port: port}}
+			to := &returnAddr{UDPAddr: &net.UDPAddr{Port: port}}
 			for record := range slices.Chunk(want, size) {
 				out.addRecord(to, record)
 			}
@@ -60,7 +60,7 @@ func TestOutboxKeepsTheOrderOfConcurrentClients(t *testing.T) {
 
 func TestRefusedPacketDelaysNoOther(t *testing.T) {
 	socket, client := testnet.ListenUDP(t), testnet.ListenUDP(t)
-	to := &path{UDPAddr: client.LocalAddr().(*net.UDPAddr)}
+	to := &returnAddr{UDPAddr: client.LocalAddr().(*net.UDPAddr)}
 	for _, conn := range []batchConn{newBatchConn(socket), oneByOne{socket}} {
 		out := newOutbox(conn)
 		out.add(to, []byte("one"))

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// path is a client's address together with the node's address to which the client sends. Replies must come from that same address of the
-// node, because clients and NATs drop packets from any other. As a net.Addr, a path is the client's address.
-type path struct {
+// returnAddr is a client's address together with the node's address to which the client sends. Replies must come from that same address
+// of the node, because clients and NATs drop packets from any other. As a net.Addr, a returnAddr is the client's address.
+type returnAddr struct {
 	*net.UDPAddr
 	source []byte // the control message that sets a packet's source; nil leaves the choice to the kernel
 }
