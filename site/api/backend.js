@@ -10,7 +10,6 @@ export { startApp, testBucket } from "../../sdk/js/backend/testing.js";
 // The package exports these only as types.
 export { TestApp } from "../../sdk/js/backend/testing/app.js";
 export { Player } from "../../sdk/js/backend/testing/player.js";
-export { Writer } from "../../sdk/js/backend/store/store.js";
 /** @typedef {import("../../sdk/js/backend/testing/app.js").Access} Access */
 /** @typedef {import("../../sdk/js/backend/testing/app.js").KitOptions} KitOptions */
 /** @typedef {import("../../sdk/js/backend/testing/player.js").PlayerEvents} PlayerEvents */
