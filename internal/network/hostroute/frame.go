@@ -26,6 +26,7 @@ const (
 var originHost = regexp.MustCompile(`^([a-z0-9-]{1,63}\.)*[a-z0-9-]{1,63}$`)
 
 // SplitOrigins splits the values of a flag at commas and white space, and drops empty items.
+// The flag parser splits only at commas, but `trunkline apps route` prints origins with spaces between them, and users may paste that.
 func SplitOrigins(values []string) []string {
 	return strings.FieldsFunc(strings.Join(values, ","), func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 }
