@@ -1,28 +1,114 @@
-/**
- * Each handler's number in Trace frames, as in wire/trace.go.
- * The error for an unknown handler lists the names in this order.
- */
-declare const NUMBERS: {
-    create: number;
-    load: number;
-    join: number;
-    leave: number;
-    disconnect: number;
-    reconnect: number;
-    rejoined: number;
-    message: number;
-    request: number;
-    alarm: number;
-    save: number;
-    error: undefined;
-    release: number;
-    post: number;
-    postFailed: number;
-    do: number;
-    every: number;
+export type Traits = {
+    /**
+     * the handler's number in Trace frames, as in wire/trace.go
+     */
+    number?: number;
+    /**
+     * the application passes the handler to the room's method of that name, and not to `serve`
+     */
+    isCallback?: boolean;
+    /**
+     * an older class may have an unrelated method of that name, so only an own property counts as the handler
+     */
+    isOptIn?: boolean;
+    /**
+     * the room's next backend repeats a call of the handler
+     */
+    isRepeated?: boolean;
+    /**
+     * a timer calls the handler after each load, without any client's action
+     */
+    isTimer?: boolean;
+    /**
+     * the handler `error` sees the handler's exceptions, but cannot let the room go on
+     */
+    isUnrecoverable?: boolean;
 };
-export type Handler = keyof typeof NUMBERS;
+/**
+ * What the SDK knows of a handler.
+ * @typedef {object} Traits
+ * @property {number} [number] the handler's number in Trace frames, as in wire/trace.go
+ * @property {boolean} [isCallback] the application passes the handler to the room's method of that name, and not to `serve`
+ * @property {boolean} [isOptIn] an older class may have an unrelated method of that name, so only an own property counts as the handler
+ * @property {boolean} [isRepeated] the room's next backend repeats a call of the handler
+ * @property {boolean} [isTimer] a timer calls the handler after each load, without any client's action
+ * @property {boolean} [isUnrecoverable] the handler `error` sees the handler's exceptions, but cannot let the room go on
+ */
+/**
+ * The error for an unknown handler lists the names in this order.
+ * @satisfies {Record<string, Traits>}
+ */
+declare const TABLE: {
+    create: {
+        number: number;
+        isRepeated: true;
+        isUnrecoverable: true;
+    };
+    load: {
+        number: number;
+        isRepeated: true;
+        isUnrecoverable: true;
+    };
+    join: {
+        number: number;
+        isRepeated: true;
+    };
+    leave: {
+        number: number;
+    };
+    disconnect: {
+        number: number;
+    };
+    reconnect: {
+        number: number;
+    };
+    rejoined: {
+        number: number;
+        isTimer: true;
+    };
+    message: {
+        number: number;
+    };
+    request: {
+        number: number;
+        isRepeated: true;
+    };
+    alarm: {
+        number: number;
+        isRepeated: true;
+    };
+    save: {
+        number: number;
+        isUnrecoverable: true;
+    };
+    error: {};
+    release: {
+        number: number;
+    };
+    post: {
+        number: number;
+        isOptIn: true;
+    };
+    postFailed: {
+        number: number;
+        isOptIn: true;
+    };
+    do: {
+        number: number;
+        isCallback: true;
+    };
+    every: {
+        number: number;
+        isCallback: true;
+        isTimer: true;
+    };
+};
+export type Handler = keyof typeof TABLE;
 export type TracedHandler = Exclude<Handler, "error">;
+/** @typedef {keyof typeof TABLE} Handler */
+/** @typedef {Exclude<Handler, "error">} TracedHandler */
+/** Returns a handler's row of the table, which is empty for an unknown name. @param {string} handler @returns {Traits} */
+export declare const traitsOf: (handler: string) => Traits;
 /** The handlers that `serve` accepts. */
 export declare const HANDLER_NAMES: string[];
 /** Returns what the log calls a handler. @param {string} handler */

@@ -1,5 +1,5 @@
 import { Lease } from "./tunnel/lease.js";
-import { LimitedWarning } from "./util/limited-warning.js";
+import { LimitedWarning } from "./pacing/limited-warning.js";
 import { StoreMonitor } from "./commit/monitor.js";
 import { Retries } from "./room/retries.js";
 import { RoomState } from "./room/room.js";

@@ -1,4 +1,5 @@
 import type { Handlers } from "../backend.js";
+import type { Handler } from "../handlers.js";
 import type { RoomState } from "./room.js";
 import type { Router } from "../router.js";
 export type Creation = {
@@ -23,8 +24,8 @@ export declare class Kinds {
     /** Whether any room takes requests, or the posts that travel in them. */
     get takesRequests(): boolean;
     /**
-     * Reports whether a set has a handler. A class that was written before posts existed may have unrelated methods named `post` or
-     * `postFailed`. Outside the declared kinds, those two therefore count only as own properties.
+     * Reports whether a set has a handler. A class that is older than a handler may have an unrelated method of that name, such as `post`.
+     * Outside the declared kinds, an opt-in handler therefore counts only as an own property.
      * @param {Handlers} set @param {string} name
      */
     has(set: Handlers, name: string): boolean;
@@ -40,8 +41,8 @@ export declare class RoomKind {
     handlers: Handlers;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
-    /** @param {"post" | "postFailed"} handler */
-    has(handler: "post" | "postFailed"): boolean;
+    /** @param {Handler} handler */
+    has(handler: Handler): boolean;
     /** Whether the backend declares kinds, but this room has none and runs with the top-level handlers. */
     get isBesideKinds(): boolean;
     noteCaller(): void;

@@ -1,4 +1,4 @@
-import { Queue } from "../util/queue.js";
+import { Queue } from "../collections/queue.js";
 /** Numbers a session's reliable messages, and keeps them until the client has received them. */
 export declare class SentMessages {
     #private;
