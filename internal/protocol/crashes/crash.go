@@ -240,7 +240,7 @@ func (r *room) hasBlocked(end End) bool { return end.Blocked && end.At.Sub(r.beg
 
 // runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
 func (r *room) runsRarely(now time.Time) bool {
-	return *r.busyTime(r.call.Handler)*rare <= now.Sub(r.since)
+	return *r.busyTime(r.call.Handler)*rare <= now.Sub(r.busySince)
 }
 
 // noteUninvolved updates the record of a room that has not caused the crash. If another room's call was proven fatal, this room's suspect

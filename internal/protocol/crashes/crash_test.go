@@ -98,3 +98,34 @@ func TestOnlyACallAtWhoseStartTheBackendFellSilentHasBlockedIt(t *testing.T) {
 		}
 	}
 }
+
+// A sender that reconnects restarts its room's trace, even if the backend has already fallen silent.
+func TestRestartOfATraceDuringACallChangesNoVerdict(t *testing.T) {
+	message := Call{Handler: wire.HandlerMessage, Source: [16]byte{1}, Index: 1}
+	began := start.Add(probation)
+	for name, c := range map[string]struct {
+		busyFor time.Duration // the time that the handler has run before the call
+		isFatal bool
+	}{
+		"a rare handler": {isFatal: true},
+		"a busy handler": {busyFor: probation / 2},
+	} {
+		for _, restarts := range []bool{false, true} {
+			// The earlier crash came at the same uptime, as after a bad deploy.
+			known := Case{Record: Record{Room: 1, Suspect: message, Crashes: 1, Uptime: uint16(probation / uptimeUnit)}}
+			var trace Trace
+			trace.Add(known.Record, 1, start)
+			trace.Start(1, Call{Handler: wire.HandlerMessage}, start)
+			trace.End(1, start.Add(c.busyFor))
+			trace.Start(1, message, began)
+			if restarts {
+				trace.Add(known.Record, 1, began.Add(500*ms))
+			}
+
+			got := trace.Crash(End{At: began, Blocked: true, UpSince: start}, func(wire.RoomID) Case { return known })
+			if got[0].HasFatalCall() != c.isFatal {
+				t.Errorf("%s, with a restart %v: got the record %+v", name, restarts, got[0])
+			}
+		}
+	}
+}

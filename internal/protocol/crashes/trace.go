@@ -21,10 +21,12 @@ type room struct {
 	since      time.Time  // when its trace last started; zero while epoch is 0
 	hadSuspect bool       // its record had a suspect at that time
 
-	call  Call              // zero if the room is idle
-	order uint64            // Trace.starts when the last call started, or 0 before the first
-	began time.Time         // when that call started
-	busy  [16]time.Duration // by handler, the total time of the calls that have ended since the trace started
+	call  Call      // zero if the room is idle
+	order uint64    // Trace.starts when the last call started, or 0 before the first
+	began time.Time // when that call started
+
+	busy      [16]time.Duration // by handler, the total time of the calls that have ended since busySince
+	busySince time.Time
 }
 
 func (r *room) isRunning() bool { return r.call != Call{} }
@@ -44,7 +46,12 @@ func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r.epoch = epoch
 	r.since = now
 	r.hadSuspect = record.HasSuspect()
-	clear(r.busy[:])
+
+	// A running call may already have blocked the backend. It is judged by the handlers' times before it, so those must stay.
+	if !r.isRunning() {
+		clear(r.busy[:])
+		r.busySince = now
+	}
 }
 
 // AddWaiting adds a room that is not loaded yet, because it waits for the next run of a suspect call. A crash of this backend then
