@@ -25,9 +25,10 @@ type room struct {
 	order uint64    // Trace.starts when the last call started, or 0 before the first
 	began time.Time // when that call started
 
-	// busy has each handler's total time in the calls that have ended since the trace started.
+	// busy has each handler's total time in the calls that have ended since busySince.
 	// Its key is the handler's name, so that all unknown numbers that a backend sends share one entry.
-	busy map[string]time.Duration
+	busy      map[string]time.Duration
+	busySince time.Time
 }
 
 func (r *room) isRunning() bool { return r.call != Call{} }
@@ -47,7 +48,12 @@ func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r.epoch = epoch
 	r.since = now
 	r.hadSuspect = record.HasSuspect()
-	clear(r.busy)
+
+	// A running call may already have blocked the backend. It is judged by the handlers' times before it, so those must stay.
+	if !r.isRunning() {
+		clear(r.busy)
+		r.busySince = now
+	}
 }
 
 // AddWaiting adds a room that is not loaded yet, because it waits for the next run of a suspect call. A crash of this backend then
