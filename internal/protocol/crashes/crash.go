@@ -127,7 +127,7 @@ func (r *roomAtCrash) hasOutlastedSuspect(end End) bool {
 	if r.isRunning() {
 		wentOnTo = r.began
 	}
-	return min(wentOnTo.Sub(r.TryAt(end.UpSince)), wentOnTo.Sub(r.since)) > *r.busyTime(wire.HandlerLoad)+tryWindow
+	return min(wentOnTo.Sub(r.TryAt(end.UpSince)), wentOnTo.Sub(r.since)) > r.busyTime(wire.HandlerLoad)+tryWindow
 }
 
 // discountEarlierCrashes resets the room's count of crashes in a row to 1, so that earlier crashes do not count against its other calls.
@@ -244,7 +244,7 @@ func (r *room) hasBlocked(end End) bool { return end.Blocked && end.At.Sub(r.beg
 
 // runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
 func (r *room) runsRarely(now time.Time) bool {
-	return *r.busyTime(r.call.Handler)*rare <= now.Sub(r.since)
+	return r.busyTime(r.call.Handler)*rare <= now.Sub(r.busySince)
 }
 
 // noteUninvolved updates the record of a room that has not caused the crash. It resets the room's blames if the room has neither a suspect
