@@ -3,7 +3,8 @@ export declare const appOf: (secret: string) => string;
 /** Removes white space, byte order marks and zero-width spaces from both ends. @param {string} text */
 export declare const trim: (text: string) => string;
 /**
- * Returns a secret without stray white space or encoding marks, and then its less cleaned readings, which an existing app may have.
+ * Returns the possible readings of a secret's text. The first has no stray white space or encoding marks. The others are less cleaned,
+ * because an existing app may have such a secret.
  * @param {string} text @param {boolean} [exact] whether the text is the only reading
  */
 export declare function readSecret(text: string, exact?: boolean): string[];

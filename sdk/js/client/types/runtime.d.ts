@@ -7,7 +7,7 @@ export declare const uniqueID: () => Uint8Array;
 export declare function decodeText(bytes: Uint8Array): string;
 /** Returns a signal that aborts after `time` milliseconds. @param {number} time */
 export declare function timeoutSignal(time: number): AbortSignal;
-/** Returns the error for a full queue. @param {string} message */
+/** Returns a QuotaExceededError, the error for a full queue. @param {string} message */
 export declare function quotaError(message: string): DOMException | (Error & {
     name: string;
 });

@@ -6,7 +6,7 @@ export declare class RecentKeys {
     get size(): number;
     /** @param {string} key */
     has(key: string): boolean;
-    /** Adds a key, or renews it. @param {string} key */
+    /** Adds a key to the set, or restarts its lifetime, and drops the expired keys. @param {string} key */
     add(key: string): void;
     clear(): void;
 }

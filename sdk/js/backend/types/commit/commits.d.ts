@@ -31,7 +31,8 @@ export declare class Committer {
     /** Starts a commit that has waited behind too many tasks, or pauses an overdue room until a commit succeeds. */
     catchUp(): Promise<void>;
     /**
-     * Whether a client has so many uncommitted bytes that the room must call `shortenLead` before its next message. Never so with ticks.
+     * Whether a client has so many uncommitted bytes that the room must call `shortenLead` to commit before the client's next message. It is
+     * always false for a room with ticks.
      * @param {SessionState} session @param {number} size
      */
     exceedsLead(session: SessionState, size: number): boolean;
@@ -49,6 +50,9 @@ export declare class Committer {
     saveLast(): Promise<void>;
     /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
     delete(): Promise<void>;
-    /** Lets a deleted room send its posts, and tries once to remove them from its tombstone. Otherwise the reminder loads it again. */
+    /**
+     * Lets a deleted room send its posts, and tries once to remove them from its tombstone. If they stay there, the reminder loads the room
+     * again.
+     */
     sendLastPosts(): Promise<void>;
 }

@@ -4,7 +4,7 @@ export type CallKind = "create" | "read" | "list" | "delete";
 /** @typedef {"create" | "read" | "list" | "delete"} CallKind */
 /** Special values of a backend's load. DEGRADED asks for no new rooms, and FAILED also gives up the current rooms. */
 export declare const DEGRADED: number, FAILED: number;
-/** A call has had no result for too long. */
+/** The error for a call to the store that has had no result for too long. */
 export declare class HangError extends Error {
     constructor();
 }

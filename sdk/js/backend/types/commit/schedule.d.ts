@@ -16,11 +16,11 @@ export declare class CommitSchedule {
     });
     /** Returns the time of the next commit for a room that has uncommitted changes. @param {number} now */
     due(now: number): number;
-    /** Records how late a tick has started. @param {number} late */
+    /** Adds a tick's delay to the moving average of lateness, which spaces the commits further apart. @param {number} late */
     ticked(late: number): void;
     /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
     received(client: string, size: number): void;
-    /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+    /** Lets the next commit ignore `saveEvery` if a client that waits for its acknowledgement has unsaved messages. @param {string} client */
     expectAck(client: string): void;
     /**
      * Records the end of a session. Its unsaved messages make a commit urgent, because nobody would resend them after a crash.
@@ -28,13 +28,14 @@ export declare class CommitSchedule {
      */
     left(client: string): void;
     /**
-     * Reports whether the reply to one more message could make its client send more than it can keep. A single message always fits.
+     * Reports whether one more message would take a client's uncommitted bytes beyond its transport's limit, so that a reply could make the
+     * client send more than it can keep. A single message always fits.
      * @param {string} client @param {number} size @param {string} transport
      */
     exceedsLead(client: string, size: number, transport: string): boolean;
     /** @param {number} now */
     started(now: number): void;
-    /** Forgets the reasons for a commit. */
+    /** Forgets the changes, the unsaved messages and the waiting clients that have made a commit due. */
     clear(): void;
     /** @param {number} now */
     failed(now: number): void;

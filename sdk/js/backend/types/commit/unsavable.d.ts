@@ -14,13 +14,19 @@ export declare class UnsavableSearch {
     #private;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
-    /** Whether the room must pass its joins and requests to `watch`. */
+    /** Whether the search for the input that makes `save` fail is running, so that the room must pass its joins and requests to `watch`. */
     get on(): boolean;
     /** Whether the last call of `save` has thrown, or has returned something that no store takes. */
     get hasFailed(): boolean;
-    /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
+    /**
+     * Whether a reliable message may be the one that makes `save` fail, so that the room must pass it to `watch`.
+     * @param {string} client @param {number} seq
+     */
     watches(client: string, seq: number): boolean;
-    /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
+    /**
+     * Begins the search for the input that makes `save` fail, if this backend has failed to save the room before. Another backend's failure
+     * starts no search, because a bad deploy may have caused it.
+     */
     start(): void;
     /** Runs an input's task between two calls of `save`, to see whether it breaks `save`. Only a task of the room may call it. @param {Task} task @param {Input} input */
     watch(task: Task, input: Input): Promise<void>;
@@ -28,6 +34,9 @@ export declare class UnsavableSearch {
     checkContent(content: Buffer): Buffer;
     /** Records that `save` has failed, and returns the messages that may be the cause: those before the first failure in a row. */
     saveFailed(): Candidates;
-    /** Skips the cause, if known, and keeps the candidates for the next load. Call it after abandoning a room that cannot be saved. */
+    /**
+     * Marks the input that has made `save` fail, if it is known, to be skipped, and keeps the candidates (the suspect messages) for the
+     * room's next load. Call it after abandoning a room that cannot be saved.
+     */
     gaveUp(): void;
 }

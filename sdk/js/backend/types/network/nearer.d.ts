@@ -6,16 +6,23 @@ export declare const INTERVAL_MS = 2000;
 export declare const isNearer: (a: number, b: number) => boolean;
 /** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
 export declare const firstDelay: () => number;
-/** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
+/**
+ * Decides how long a nearer node must have been ready before the backend returns to it. That time doubles with each return that fails or
+ * does not last, so that the backend does not follow a node that flaps. The object outlives the backend's tunnels.
+ */
 export declare class Backoff {
     #private;
     /** Returns a randomized time for which a node must have been ready before the next return. */
     wait(): number;
-    /** Records a successful return. @param {number} now */
+    /** Records the time at which the backend has returned to a nearer node. @param {number} now */
     returned(now: number): void;
-    /** Records a return that the node has refused. */
+    /** Doubles the wait before the next return to a nearer node, up to a limit, because a return has failed. */
     failed(): void;
-    /** Records that the tunnel has ended for another reason than a return. @param {number} now */
+    /**
+     * Records that the tunnel has ended for another reason than a return to a nearer node. If the tunnel began with such a return, the wait
+     * before the next one doubles if the tunnel has lasted less than LASTING_MS, and is reset otherwise.
+     * @param {number} now
+     */
     lost(now: number): void;
 }
 /** What one tunnel's probes have found out about other nodes. `own` is always the round trip to the current node. */

@@ -13,7 +13,7 @@ export type Dialed = {
     learned: boolean;
 };
 /**
- * A connection that has carried no secret yet.
+ * A new connection to a node, over which the backend has sent no secret yet.
  * @typedef {object} Dialed
  * @property {import("node:stream").Duplex} socket
  * @property {Target} origin the configured address whose name TLS has verified
@@ -48,7 +48,7 @@ export declare class NodeDialer {
     forget({ origin, remote }: Dialed): void;
     /** Makes later dials prefer other nodes. @param {Dialed} [dialed] */
     avoid(dialed?: Dialed): void;
-    /** Records that a node has accepted the backend. */
+    /** Records that a node has accepted the backend. It cancels the search for a learned node, and no node is avoided any more. */
     accepted(): void;
     /** Ends the current dial and the search. */
     stop(): void;

@@ -39,7 +39,10 @@ export declare class Outbound {
     });
     /** @param {Endpoint} endpoint @param {AbortSignal} signal */
     direct({ host, port }: Endpoint, signal: AbortSignal): Promise<net.Socket>;
-    /** Connects through the proxy, if one applies. @param {Endpoint} endpoint @param {boolean} forTLS @param {AbortSignal} signal */
+    /**
+     * Connects to an endpoint through the proxy if one applies, and otherwise directly.
+     * @param {Endpoint} endpoint @param {boolean} forTLS @param {AbortSignal} signal
+     */
     dial(endpoint: Endpoint, forTLS: boolean, signal: AbortSignal): Promise<net.Socket | tls.TLSSocket>;
     /**
      * Connects for TLS, and tries the proxy only if the direct dial fails. After a slow failure it tries both at once. After a direct

@@ -7,6 +7,9 @@ export declare class BackendRegion {
     get distance(): number;
     /** Returns the region for a registration, or undefined to take the node's. @param {string} [remote] @param {number} [roundTrip] if it is known */
     nameAt(remote?: string, roundTrip?: number): Buffer | undefined;
-    /** Records a tunnel whose registration has asked for the node's region. @param {import("../tunnel/tunnel.js").Tunnel} tunnel @param {string} remote */
+    /**
+     * Adopts the region of a tunnel's node as the backend's, and remembers that node's address and round trip.
+     * @param {import("../tunnel/tunnel.js").Tunnel} tunnel @param {string} remote
+     */
     take({ nodeRegion, heartbeatTime }: import("../tunnel/tunnel.js").Tunnel, remote: string): void;
 }

@@ -3,8 +3,12 @@ export declare class LimitedWarning {
     #private;
     /** @param {number} intervalMs @param {number} [maxKeys] how many different keys may have a line in one interval */
     constructor(intervalMs: number, maxKeys?: number);
-    /** Calls `print` at once, unless the line must be dropped. @param {(skipped: number) => void} print */
+    /**
+     * Calls `print` with the number of lines dropped since the last call. If the key has had a line within the interval, or too many keys
+     * have, it only counts the line as dropped.
+     * @param {(skipped: number) => void} print
+     */
     write(print: (skipped: number) => void, key?: string): void;
-    /** Lets the next line of each key pass. */
+    /** Forgets which keys have had a log line recently, so that the next line of each key passes. */
     reset(): void;
 }

@@ -15,7 +15,7 @@ export declare class Inquiries {
     /** @param {Exchange} exchange */
     add(exchange: Exchange): void;
     /**
-     * Answers the inquiries whose result is known.
+     * Answers each operator's inquiry about the room's unsent posts whose result is known. The other inquiries keep waiting.
      * @param {boolean} isLeaving whether the room is leaving, and will learn nothing more. An unfinished give-up still gets no answer,
      *   because the node repeats it
      */

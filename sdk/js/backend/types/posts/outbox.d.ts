@@ -13,6 +13,9 @@ export declare class Outbox {
     add(target: string, data: Buffer, epoch: bigint): void;
     /** @param {Post} post */
     remove(post: Post): void;
-    /** Returns the section for a checkpoint, which stays the same object until the posts change. @param {string} name the room's, or "" */
+    /**
+     * Returns the unsent posts and the last counter for a checkpoint. The result stays the same object until the posts change.
+     * @param {string} name the room's, or ""
+     */
     snapshot(name: string): StoredOutbox | undefined;
 }

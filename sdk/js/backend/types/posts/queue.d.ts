@@ -16,7 +16,7 @@ export declare class PostQueue {
     pause: number;
     /** @param {string} id the ID of the target room */
     constructor(id: string);
-    /** Returns the posts of the next try. @param {string} name the sender's */
+    /** Returns the oldest posts that fit into one batch, and at least one, for the next try. @param {string} name the sender's */
     nextBatch(name: string): Post[];
     /** @param {Post[]} batch */
     noteUnanswered(batch: Post[]): void;
@@ -28,11 +28,12 @@ export declare class PostQueue {
     /** @param {string} problem */
     failed(problem: string): void;
     /**
-     * Returns the first posts that are given up after a failed try. They stay in the queue until the room has been told.
+     * Returns the posts at the front of the queue that are given up after a failed try: the tried ones that are too old, and those that an
+     * operator has given up. They stay in the queue until the room has been told.
      * @param {number} tried the number of posts in that try @param {number} givenUpTo the counter up to which an operator has given them up
      */
     giveUp(tried: number, givenUpTo: number): Post[];
-    /** Whether the next try is far enough away for an idle room to rest. */
+    /** Whether the next try is far enough away for an idle room to rest, which means to be released until its reminder loads it again. */
     get allowsRest(): boolean;
     /**
      * When a resting room must be loaded to retry this target. The pause is lost while the room rests, so the delay is derived from the

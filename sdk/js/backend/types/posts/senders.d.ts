@@ -18,6 +18,6 @@ export declare class SenderList {
     expect(room: bigint, post: BatchedPost): void;
     /** Forgets the oldest senders that are not recent, until the given number is left. */
     forgetOld(keep?: number): void;
-    /** Returns the section for a checkpoint, which stays the same object until the list changes. */
+    /** Returns the list of senders and its horizon for a checkpoint. The result stays the same object until the list changes. */
     snapshot(): StoredSenders | undefined;
 }

@@ -23,6 +23,9 @@ export declare class KeyBudget {
     add(entry: Entry, cost: number): void;
     /** @param {Entry} entry */
     remove(entry: Entry): void;
-    /** Returns the entry that must be evicted, or undefined if all can stay. */
+    /**
+     * Returns the keyed request to evict: the oldest one, or the oldest of the caller with the largest share if that share is too large. It
+     * returns undefined if all can stay.
+     */
     loser(): Entry | undefined;
 }

@@ -19,7 +19,11 @@ export declare class KeyedRequests {
     /** Encodes the keys that outlive the room's deletion. It omits their responses, which are the room's data and are deleted with it. */
     encodeRecent(): Buffer;
     forgetOld(): void;
-    /** Returns the response to a request whose key is listed. @param {Buffer} identity the result of `identify` */
+    /**
+     * Returns the remembered response for a request's Idempotency-Key, or undefined if the key is not listed. If the key belongs to another
+     * request, the response has status 422.
+     * @param {Buffer} identity the result of `identify`
+     */
     replay(identity: Buffer): Reply | undefined;
     /** @param {Buffer} identity the result of `identify` @param {Reply} reply */
     add(identity: Buffer, { status, headers, body, whole }: Reply): void;

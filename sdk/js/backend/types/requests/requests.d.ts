@@ -24,7 +24,10 @@ export type Caller = {
     joinedByID: boolean;
     info: Info;
 };
-/** The time that begun requests get in a move or a stop, while the sessions wait. The node's wait of `finishWithin` comes first. */
+/**
+ * The most time that begun requests get at the end of a move or a stop, while the room's sessions wait. It follows the node's wait of
+ * `finishWithin`.
+ */
 export declare const LAST_WAIT_MS = 3000;
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
 export declare class RoomRequests {
@@ -35,7 +38,7 @@ export declare class RoomRequests {
     constructor(room: RoomState, router: Router);
     /** The number of open requests. */
     get size(): number;
-    /** Whether any open request is more than a wake. */
+    /** Whether any open request has a real caller, unlike a wake, with which a node only asks to load the room. */
     get hasCaller(): boolean;
     /** The requests with posts that no handler has seen. */
     get waitingPosts(): Exchange[];
@@ -45,11 +48,15 @@ export declare class RoomRequests {
     isKeyed(task: Task): boolean;
     /** Waits for the requests that have begun, except for event streams. @param {number} ms */
     settle(ms: number): Promise<void>;
-    /** Like `settle`, but gives up after LAST_WAIT_MS if the room has sessions or waiting requests. @param {number} ms */
+    /**
+     * Waits up to `ms` for the requests that have begun, like `settle`. If the room has sessions or waiting requests, it gives up after
+     * LAST_WAIT_MS.
+     * @param {number} ms
+     */
     settleForRelease(ms: number): Promise<void>;
-    /** Tells the node that the room has loaded. */
+    /** Answers the waiting wakes, which are a node's requests to load the room, with status 204. */
     answerWakes(): void;
-    /** Lets the node repeat the requests that no handler has seen. */
+    /** Closes the requests that no handler has seen with the code UNHANDLED, so that the node repeats them. */
     refuseWaiting(): void;
     /** Closes all open requests. */
     closeAll(): void;

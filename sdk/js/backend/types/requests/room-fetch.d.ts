@@ -10,7 +10,10 @@ export type FetchOptions = RequestInit & {
  * @returns {Promise<Response>}
  */
 export declare function fetchFromRoom(room: RoomState, target: string, path: string, options: FetchOptions): Promise<Response>;
-/** Returns a FetchRequest. @param {string} target @param {Request} request @param {Buffer} body */
+/**
+ * Encodes a request to the room `target` as the bytes of a FetchRequest. It throws for an invalid header, or a head that is too large.
+ * @param {string} target @param {Request} request @param {Buffer} body
+ */
 export declare function encodeRequest(target: string, request: Request, body: Buffer): Buffer;
 export type OpenFetch = {
     parts: Buffer[];

@@ -16,7 +16,10 @@ export declare class Expiry {
     get mayBlockKind(): boolean;
     /** Records that a request with a token has come, so that the room is not released as soon as it is empty. */
     expectRequest(): void;
-    /** Call it when a client with a token has come. It leaves the room's release to the application and to its option `releaseAfter`. */
+    /**
+     * Records that a client with a token has come for a session. From then on, only the application or its option `releaseAfter` releases the
+     * room.
+     */
     expectSession(): void;
     acceptRequest(): void;
     acceptSession(): void;
@@ -25,7 +28,7 @@ export declare class Expiry {
     /** Starts the timer of `releaseAfter`. Call it when the room has loaded, because nobody may ever join. */
     start(): void;
     stop(): void;
-    /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */
+    /** Restarts the room's idle minute. With the option `releaseAfter` it does nothing, because a game loop would keep the room forever. */
     postpone(): void;
     /** Schedules a check for idleness, after a request or a session has ended. For a wake, `used` is false, so the idle time goes on. */
     check(used?: boolean): void;

@@ -27,8 +27,9 @@ export declare class RoomNaming {
     /** Gives a nameless room this name. The caller has checked that the name selects the room's handlers. @param {string} name */
     take(name: string): void;
     /**
-     * Returns the refusal of a caller whose name conflicts. The room may have begun to leave meanwhile, and the caller then waits for its
-     * next load. Only a task of the room may call it.
+     * Handles a caller whose name selects other handlers than the room has, and returns the error that refuses the caller. A room with
+     * nothing in the store is released to load again under that name, and any other is committed first. If the room has begun to leave
+     * meanwhile, the caller waits for its next load. Only a task of the room may call it.
      * @param {string} name
      */
     resolveConflict(name: string): Promise<UnclaimedError>;

@@ -29,13 +29,16 @@ export declare class Reminder {
     stored(time?: number): void;
     /** Handles the node's answer to a pin. @param {Required<Frame>} frame */
     receive({ size: kind, payload }: Required<Frame>): void;
-    /** Repeats on a new tunnel what the node may have lost with the old one. */
+    /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, and the alarm's time. */
     resume(): void;
     /** Tells the node that the release which follows ends a deleted room. */
     reportDeletion(): void;
-    /** Sets the reminder to the committed alarm and posts. The release must follow directly, and the result of every commit must be known. */
+    /**
+     * Tells the node when the reminder must load the room again, for its committed alarm and posts. The room's release must follow directly,
+     * and the result of every commit must be known.
+     */
     rest(): void;
     stop(): void;
-    /** Asks the node to pin the reminder, unless the room has already asked. */
+    /** Asks the node to pin the room's reminder, which makes it due at once. It does nothing if the room has already asked. */
     require(): void;
 }

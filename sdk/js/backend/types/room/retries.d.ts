@@ -17,7 +17,7 @@ export type Retry = {
     due: number;
 };
 /**
- * The failures of some work in this process. Its times are Unix milliseconds.
+ * Records when an alarm or a post has first failed in this process, and when it may run again. Its times are Unix milliseconds.
  * @typedef {object} Retry
  * @property {number} pause the milliseconds after the last failure
  * @property {number} since the first failure

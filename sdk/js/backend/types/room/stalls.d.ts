@@ -2,7 +2,7 @@ import type { Log } from "../backend.js";
 import type { Lease } from "../tunnel/lease.js";
 import type { RoomState } from "./room.js";
 import type { Tunnel } from "../tunnel/tunnel.js";
-/** The numbers of the reasons that clients get. */
+/** The number with which clients are told each reason why their room stands still. */
 declare const REASONS: {
     moving: number;
     loading: number;

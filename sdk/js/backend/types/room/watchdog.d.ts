@@ -1,8 +1,9 @@
 declare class Watchdog {
     #private;
     /**
-     * Watches the handler that the pending microtasks start, until it waits for something. A later block may be another room's.
-     * A breakpoint looks like a block, so a process with a debugger is not watched.
+     * Lets the worker thread kill the process if the next handler, which the pending microtasks start, blocks it. The watch ends when that
+     * handler first waits for something, because a later block may be another room's. A breakpoint looks like a block, so a process with a
+     * debugger is not watched.
      */
     watchNextCall(): void;
 }

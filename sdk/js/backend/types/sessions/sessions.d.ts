@@ -41,9 +41,9 @@ export declare class RoomSessions {
     recordHandled(frame: Required<Frame>): void;
     /** Tells the node each client's last handled message, for the room's next backend. */
     reportHandled(): void;
-    /** Call it when the room's tunnel has closed. */
+    /** Drops the channels of all sessions, and marks the sessions as waiting to resume. Call it when the room's tunnel has closed. */
     suspend(): void;
-    /** Call it when the room has a new tunnel. */
+    /** Counts the sessions that do not resume within RESUME_MS as disconnected. Call it when the room has a new tunnel. */
     resume(): void;
     /** Ends the sessions that have not resumed on the current tunnel. */
     expire(): void;

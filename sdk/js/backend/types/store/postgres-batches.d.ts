@@ -11,6 +11,9 @@ export declare class Batches {
     #private;
     /** @param {CallRunner} runner @param {<T>(use: () => Promise<T>) => Promise<T>} inTurn calls `use` when the pool has a connection for it */
     constructor(runner: CallRunner, inTurn: <T>(use: () => Promise<T>) => Promise<T>);
-    /** Returns the values of a call. @param {Call} call */
+    /**
+     * Runs a call in a batch with other calls, and returns its values. A call whose file is too large gets a statement of its own.
+     * @param {Call} call
+     */
     run(call: Call): Promise<Buffer[]>;
 }

@@ -20,7 +20,7 @@ export declare class Journal {
     /** Records a handler's exception, which fails the test unless `allowFailures` is set. @param {HandlerFailure} failure */
     handlerFailed(failure: HandlerFailure): void;
     throwIfFailed(): void;
-    /** Call it after any change that a wait may depend on. */
+    /** Checks the conditions of all pending waits again. Call it after any change that a wait may depend on. */
     changed(): void;
     /**
      * Resolves when a condition is true. It rejects after the timeout, or as soon as a handler has failed or fake timers have

@@ -47,7 +47,7 @@ export declare class Roster {
     isSettled(only?: string): boolean;
     /** @param {string} user */
     has(user: string): boolean;
-    /** Whether each connected player has the latest marker. */
+    /** Whether each connected player has received the latest marker, the kit's own message that follows all earlier messages. */
     get hasMarker(): boolean;
     flush(): void;
     get isFlushed(): boolean;

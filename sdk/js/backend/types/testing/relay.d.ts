@@ -6,7 +6,7 @@ export declare class Relay {
     reads: number;
     /** @param {number} port the node's tunnel port @param {() => void} onRead */
     constructor(port: number, onRead: () => void);
-    /** Returns the address for the backend. */
+    /** Starts listening on a free local port, and returns the address that the backend dials in place of the node's. */
     listen(): Promise<string>;
     /** Ends all connections, and refuses new ones. It keeps the port, so that the backend cannot reach another test's relay. */
     cut(): void;

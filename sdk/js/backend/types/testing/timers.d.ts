@@ -18,7 +18,7 @@ export declare class FakeTimersError extends Error {
 }
 /** Throws if one of these timers does not fire. @param {string[]} names */
 export declare function checkTimers(names: string[]): Promise<void>;
-/** Throws unless a backend can start. It also needs setInterval then, for the heartbeats that renew its lease. */
+/** Throws if fake timers would keep a backend from starting. That includes setInterval, for the heartbeats that renew its lease. */
 export declare function checkTimersForStart(): Promise<void>;
 /**
  * Returns a function that turns off any mock timers of node:test that were turned on after this call. The mocked functions cannot clear a

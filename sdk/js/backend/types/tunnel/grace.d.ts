@@ -14,7 +14,8 @@ export declare class GraceFitter {
     /** @param {number} least @param {number} asked */
     constructor(least: number, asked: number);
     /**
-     * Records an answered heartbeat, and returns what there is to do or to log.
+     * Adds an answered heartbeat to the current measurement of the round trip. Once that is complete, it returns the change of the grace
+     * period that the round trip calls for, if any.
      * @param {{ sent: number, answered: number, granted: number }} renewal
      * @returns {GraceChange | undefined}
      */

@@ -36,6 +36,9 @@ export declare class Link {
     receive(text: string): void;
     /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
     noteConnection(isConnected: boolean, waiting: WaitReason | undefined): void;
-    /** Call it when the session has ended for good. @param {number} code @param {string} reason */
+    /**
+     * Rejects the open calls and an unfinished join, and sets the status "closed". Call it when the session has ended for good.
+     * @param {number} code @param {string} reason
+     */
     end(code: number, reason: string): void;
 }

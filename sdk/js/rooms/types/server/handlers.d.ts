@@ -10,7 +10,7 @@ export type Loaded = {
     alarm: Alarm;
 };
 /**
- * Returns the handlers of a game, for `serve` of @trunkline/backend. That needs the option `store`.
+ * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
  * @param {Pick<Options, "rejoinWait" | "releaseAfter">} [options] those that `serve` gets
  * @returns {{ kinds: Record<string, Handlers> }}

@@ -30,18 +30,29 @@ export declare class Host {
     instance: import("./kind.js").Instance;
     record: RoomRecord;
     publisher: Publisher;
-    /** Throws if the room cannot be loaded. @param {Kind} kind @param {Room} room @param {string} id */
+    /**
+     * Creates a room's object, its RoomRecord from the saved content, and its Publisher. It throws if the room cannot be loaded.
+     * @param {Kind} kind @param {Room} room @param {string} id
+     */
     constructor(kind: Kind, room: Room, id: string);
     /**
-     * Runs a function. It throws if the function has thrown, and the room is then unchanged, as after a refusal.
+     * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
+     * and both leave the room unchanged.
      * @param {Step} step
      * @returns {Promise<Outcome>}
      */
     run({ name, action, caller, online, returns, access }: Step): Promise<Outcome>;
-    /** Like `run` for a call or a post, which may create the room, and cannot reach one that does not exist. @param {Step} step */
+    /**
+     * Runs a function like `run`, but refuses it if the room is deleted or missing. `create` instead makes a missing room present, and is
+     * refused if the room exists.
+     * @param {Step} step
+     */
     runIfPresent(step: Step): Promise<Outcome>;
     /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */
     publish(extra?: Omit<Change, "moment">): void;
-    /** Passes on an exception that no handler can throw, so that the log, a rollout and the test kit learn of it. @param {unknown} error */
+    /**
+     * Throws an exception from outside any handler again in `room.do`, so that the log, a rollout and the test kit learn of it.
+     * @param {unknown} error
+     */
     report(error: unknown): void;
 }

@@ -9,7 +9,7 @@ export declare class Kind {
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     tickEvery: number;
     hasPostFailed: boolean;
-    /** Whether its rooms exist only after `create`. */
+    /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     needsCreate: boolean;
     /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
     constructor(name: string, Class: RoomClass, all: Map<RoomClass, string>);
@@ -18,7 +18,7 @@ export declare class Kind {
     /** @param {string} id @param {Surroundings} surroundings */
     instantiate(id: string, surroundings: Surroundings): Instance;
 }
-/** The object of one loaded room, with the functions that each sort of caller can reach. */
+/** Wraps the object of one loaded room. It lists the calls and events for pages, and finds the methods that other rooms may call. */
 export declare class Instance {
     object: Room & Definition;
     firstState: object;

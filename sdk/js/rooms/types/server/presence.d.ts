@@ -5,7 +5,11 @@ export declare class Presence {
     #private;
     /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
     constructor(host: Host, rejoinWait: number);
-    /** Throws a CloseError if the room refuses the user. @param {Session} session */
+    /**
+     * Runs the room's `join` and takes a session's user online, unless the user is online already. In a missing room, the session waits for
+     * `create` instead. Throws a CloseError if the room refuses the user.
+     * @param {Session} session
+     */
     join(session: Session): Promise<void>;
     /** Restarts a page's wait for a missing room, which that page may be about to create. Call it on a message or a reconnect. @param {Session} session */
     noteActivity(session: Session): void;

@@ -38,7 +38,11 @@ export declare class RoomRecord {
     /** @type {readonly string[]} */
     online: readonly string[];
     replies: Replies;
-    /** Throws if the room cannot run on this release. It then stays in the store as it is. @param {Kind} kind @param {Instance} instance @param {Buffer} [content] */
+    /**
+     * Decodes and migrates a room's stored content, or starts a blank record without any. It throws if the room cannot run on this release,
+     * and the room then stays in the store as it is.
+     * @param {Kind} kind @param {Instance} instance @param {Buffer} [content]
+     */
     constructor(kind: Kind, { object, firstState }: Instance, content?: Buffer);
     encode(): string;
 }

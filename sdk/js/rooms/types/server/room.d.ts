@@ -19,13 +19,17 @@ export declare class Room {
     get from(): string;
     /** The IDs of the users who have joined and not left, in the order of their arrival. @returns {readonly string[]} */
     get online(): readonly string[];
-    /** The connections of those users, with their tokens' data. A view cannot use them. @returns {Pick<Session, "user" | "name" | "info">[]} */
+    /**
+     * The connections of the users in `online`, with their tokens' data. A view cannot use them.
+     * @returns {Pick<Session, "user" | "name" | "info">[]}
+     */
     get sessions(): Pick<Session, "user" | "name" | "info">[];
     /** When `alarm` runs, in Unix milliseconds, or null for never. It runs even if nobody is in the room by then. @type {number | null} */
     get alarmAt(): number | null;
     set alarmAt(time: number | null);
     /**
-     * Offers the methods of another room. Each use of one is a post, which runs there exactly once and in order, after this room's commit.
+     * Returns an object with the methods of another room. Calling one sends a post, which runs the method there exactly once and in order,
+     * after this room's commit.
      * @template R
      * @overload
      * @param {RoomClass<R>} kind
@@ -42,7 +46,8 @@ export declare class Room {
     /** @param {RoomClass<any> | string} kind @param {string} [id] */
     post<R>(kind: RoomClass<R>, id?: string): Posts<R>;
     /**
-     * Offers the methods of another room. Each use of one is a post, which runs there exactly once and in order, after this room's commit.
+     * Returns an object with the methods of another room. Calling one sends a post, which runs the method there exactly once and in order,
+     * after this room's commit.
      * @template R
      * @overload
      * @param {RoomClass<R>} kind
@@ -59,7 +64,8 @@ export declare class Room {
     /** @param {RoomClass<any> | string} kind @param {string} [id] */
     post(name: string, text: string): void;
     /**
-     * Offers the methods of another room, which may only read. This room stands still until the answer comes. A refusal is thrown.
+     * Returns an object with the methods of another room. Calling one runs it there, where it may only read, and resolves with its result.
+     * This room stands still until the answer comes. A refusal is thrown.
      * @template R @param {RoomClass<R>} kind @param {string} [id]
      * @returns {Asks<R>}
      */
@@ -80,7 +86,7 @@ export declare class Call<Input, Result> {
 export declare function call<Schema extends StandardSchemaV1, Result>(schema: Schema, run: (input: StandardSchemaV1.InferOutput<Schema>) => Result): Call<StandardSchemaV1.InferInput<Schema>, Result>;
 export declare function call<Result>(run: () => Result): Call<undefined, Result>;
 /**
- * Something that happens, and is no part of the state. Only pages that are connected get it.
+ * An event that a room sends to its pages, and that is no part of the state. Only pages that are connected get it.
  * @template Data
  */
 export declare class RoomEvent<Data> {
@@ -98,7 +104,7 @@ export declare class RoomEvent<Data> {
  */
 export declare function event<Data = void>(): RoomEvent<Data>;
 /**
- * Return or throw the result to undo a function's changes, and to tell its caller why. A function that discards the result fails.
+ * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that discards it fails.
  * @template {string} Code
  * @param {Code} code up to 100 characters of ASCII, such as "no-item"
  * @param {string} [detail] the message of a call's error

@@ -28,13 +28,17 @@ export type Surroundings = {
 };
 /** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
-/** Returns the run in which the code uses a room's object or one of its events. @param {object} member */
+/**
+ * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it returns a Run
+ * without effect. It throws for the object of a room that is not loaded.
+ * @param {object} member
+ */
 export declare function runOf(member: object): Run;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
 /** Checks and freezes the new parts of a state. @param {unknown} state @param {object} [before] @returns {object} */
 export declare function seal(state: unknown, before?: object): object;
-/** Returns the data of a post or a question. @param {string} method @param {unknown[]} args */
+/** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
 export declare function encodeUse(method: string, args: unknown[]): string;
 /** One run of one function. It collects the function's changes, and applies none of them. */
 export declare class Run {

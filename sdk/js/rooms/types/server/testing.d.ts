@@ -12,7 +12,7 @@ import type { Rooms } from "./handlers.js";
  * @returns {Promise<TestGame<R>>}
  */
 export declare function startGame<R extends Rooms>(t: TestContext, rooms: R, options?: Omit<TestOptions, "messages">): Promise<TestGame<R>>;
-/** The rooms that the test's next backend runs. */
+/** Holds the classes that the test's next backend runs, and collects their exceptions. */
 declare class Release {
     #private;
     rooms: Rooms;

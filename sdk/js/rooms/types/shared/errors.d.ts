@@ -1,5 +1,5 @@
 /**
- * A room has said no, and nothing has changed.
+ * The error with which a room refuses a call or a user. The room has changed nothing.
  * @template {string} [Code=string]
  */
 export declare class Refusal<Code extends string = string> extends Error {
@@ -10,7 +10,7 @@ export declare class Refusal<Code extends string = string> extends Error {
     /** @param {Code} code @param {string} [detail] becomes the message */
     constructor(code: Code, detail?: string);
 }
-/** A call has neither a result nor a refusal. */
+/** The error of a call that has ended with neither a result nor a refusal. `outcome` says whether it may have taken effect. */
 export declare class CallError extends Error {
     /** After "failed", the call has changed nothing. After "unknown", it may have taken effect, which the room's state shows. */
     outcome: "failed" | "unknown";

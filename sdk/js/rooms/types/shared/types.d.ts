@@ -3,13 +3,13 @@ import type { Call, Room, RoomEvent } from "../server/room.js";
 import type { Refusal } from "./errors.js";
 /** What a room's class may define, besides its calls, events and methods. */
 export interface Definition {
-    /** All that is saved. Its first value is the state of a new room. */
+    /** The room's state, which is all that is saved. Its first value is the state of a new room. */
     state?: object;
-    /** Raise it when the state or the view changes its shape. It is 1 by default. */
+    /** The version of the room's state and view. Raise it when either changes its shape. It is 1 by default. */
     version?: number;
     /** Converts a state that an earlier version has saved. For version 0, `saved` is the Buffer that plain handlers have saved. */
     migrate?(saved: any, version: number): object;
-    /** Is like `migrate` for a state that a later version has saved. Without it, such a room does not load. */
+    /** Converts a state that a later version has saved, as `migrate` does for an earlier one. Without it, such a room does not load. */
     migrateBack?(saved: any, version: number): object;
     /** Returns what `this.user` may see. It can only read. Without it, pages see nothing. */
     view?(): unknown;
