@@ -129,3 +129,21 @@ func TestRestartOfATraceDuringACallChangesNoVerdict(t *testing.T) {
 		}
 	}
 }
+
+// A backend reports an alarm even without a trace, so a call may already be running when its room's trace first starts.
+func TestBusyHandlerGetsNoBlameIfTheTraceStartsDuringACall(t *testing.T) {
+	tick := Call{Handler: wire.HandlerEvery}
+	var trace Trace
+	trace.AddWaiting(1)
+	trace.Start(1, Call{Handler: wire.HandlerAlarm}, start)
+	trace.Add(Record{Room: 1}, 1, start)
+	trace.End(1, start)
+
+	trace.Start(1, tick, start)
+	trace.End(1, start.Add(time.Second))
+	trace.Start(1, tick, start.Add(time.Second))
+	got := trace.Crash(End{At: start.Add(time.Second + ms)}, func(id wire.RoomID) Case { return Case{Record: Record{Room: id}} })
+	if got[0].Blames != 0 {
+		t.Errorf("got the record %+v", got[0])
+	}
+}

@@ -50,7 +50,7 @@ func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r.hadSuspect = record.HasSuspect()
 
 	// A running call may already have blocked the backend. It is judged by the handlers' times before it, so those must stay.
-	if !r.isRunning() {
+	if !r.isRunning() || r.busySince.IsZero() {
 		clear(r.busy)
 		r.busySince = now
 	}
