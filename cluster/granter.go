@@ -11,8 +11,8 @@ import (
 // pauseThreshold is the gap between two checks of the leases above which the process counts as paused.
 const pauseThreshold = 3 * time.Second
 
-// LeaseGranter tracks lease renewals on the leader during one term. A lease's timeout starts when the leader receives a renewal.
-// It uses no clock and no goroutine, so that test/simulation can run it.
+// LeaseGranter tracks the renewals of node leases on the leader during one term, and finds the leases that are overdue. A lease's timeout
+// starts when the leader receives a renewal. LeaseGranter uses no clock and no goroutine, so that test/simulation can run it.
 type LeaseGranter struct {
 	mu      sync.Mutex
 	leases  map[wire.LeaseID]leaseState // nil between terms
@@ -42,7 +42,8 @@ func AnswerRenewal(table *placement.Table, lease wire.LeaseID, confirmed bool) (
 	return table.Index(), nil
 }
 
-// StartTerm treats every open lease as just renewed, because a new leader has no record of earlier renewals.
+// StartTerm discards the state of any earlier term, and makes g accept renewals in the given one. It treats every open lease as just
+// renewed, because a new leader has no record of earlier renewals.
 func (g *LeaseGranter) StartTerm(term uint64, open []placement.Lease, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -73,7 +74,7 @@ func (g *LeaseGranter) inTerm() bool {
 	return g.leases != nil
 }
 
-// EndTerm makes g reject all further renewals.
+// EndTerm discards the state of all leases, which makes g reject renewals until the next StartTerm.
 func (g *LeaseGranter) EndTerm() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -118,7 +119,8 @@ func (g *LeaseGranter) Renew(table *placement.Table, id wire.LeaseID, applied ui
 	return g.recordRenewal(renewRequest{Lease: id, Applied: applied}, now)
 }
 
-// recordRenewal restarts the lease's timeout. It returns ErrNoLeader if this node is not the leader or the lease is overdue.
+// recordRenewal restarts the lease's timeout, stores the log index that its node has applied, and returns the current term. It returns
+// ErrNoLeader if this node is not the leader or the lease is overdue.
 func (g *LeaseGranter) recordRenewal(req renewRequest, now time.Time) (term uint64, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -129,7 +131,8 @@ func (g *LeaseGranter) recordRenewal(req renewRequest, now time.Time) (term uint
 	return g.term, nil
 }
 
-// MarkOverdue marks and returns the open leases that were not renewed within limit. It drops the state of ended leases.
+// MarkOverdue returns the open leases that were not renewed within limit, and marks them so that their later renewals are rejected. It
+// starts the timeout of leases that are new to g, and drops the state of ended leases.
 func (g *LeaseGranter) MarkOverdue(open []placement.Lease, now time.Time, limit time.Duration) (overdue []placement.Lease) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// leaseHolder tracks the deadline of this node's lease, measured from when the last granted renewal was sent.
+// leaseHolder holds this node's lease, its deadline, and the outcome of the latest renewals. The deadline is measured from when the last
+// granted renewal was sent.
 type leaseHolder struct {
 	lease.Deadline
 	lease atomic.Pointer[placement.Lease] // nil until the lease is open
@@ -33,8 +34,8 @@ func (h *leaseHolder) leaseID() wire.LeaseID {
 	return 0
 }
 
-// extend moves the deadline forward after a granted renewal. It never shortens the lease, because responses may arrive out
-// of order.
+// extend applies a granted renewal: it moves the deadline to duration after sent, stores the leader's table index, clears the last failure
+// and wakes the waiters. It does nothing after resign, or if a later renewal was already granted, since responses may arrive out of order.
 func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -77,7 +78,7 @@ func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (inde
 	return h.index, err
 }
 
-// resign ends the lease early, and returns the time that it had left.
+// resign ends this node's lease early, and returns the time that it had left. Granted renewals are then ignored until resume.
 func (h *leaseHolder) resign() (left time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -32,7 +32,7 @@ const (
 // ErrInviteTTL is returned for an invite lifetime below MinInviteTTL or above MaxInviteTTL.
 var ErrInviteTTL = fmt.Errorf("invite lifetime must be 1 minute to %d days", MaxInviteTTL/(24*time.Hour))
 
-// storedInvite is the table record of an invite.
+// storedInvite is the table record of an invite: its secret, its expiry time and, once it is used, the name and key hash of that node.
 type storedInvite struct {
 	Secret  string    `json:"secret"`
 	Expires time.Time `json:"expires"`
@@ -54,7 +54,8 @@ type Invites struct {
 	log      *slog.Logger
 }
 
-// Create makes an invite for one new node, and returns it with its expiry time.
+// Create makes an invite for one new node, stores its secret in the table, and returns it with its expiry time. The invite also names the
+// cluster and some nodes' addresses. Create fails if ttl is out of range, this node has not joined, or the table has MaxInvites invites.
 func (v *Invites) Create(ctx context.Context, ttl time.Duration) (*trust.Invite, time.Time, error) {
 	expires := v.now().Add(ttl).Round(0)
 	switch {
@@ -104,8 +105,8 @@ func (v *Invites) secret(id trust.KeyID) (trust.Secret, bool) {
 	return s, err == nil
 }
 
-// redeem marks the peer's invite as used by that peer's key, and returns the cluster's key file. The same peer may
-// repeat the call.
+// redeem marks the peer's invite in the table as used by that peer's key, and returns the cluster's key file. It fails if the invite is
+// missing, has expired or was used with another key. The same peer may repeat the call.
 func (v *Invites) redeem(ctx context.Context, from nodeport.Peer) ([]byte, error) {
 	name := inviteRecordName(from.Secret)
 	i, version, ok := v.read(name)

@@ -66,7 +66,8 @@ type joinResult struct {
 
 func (r joinResult) failed() bool { return r.resp == nil }
 
-// run sends rounds of join calls with backoff, until ctx is done or the node must stop.
+// run sends rounds of join calls with backoff and acts on their responses, until ctx is done or the node must stop. It goes on after the
+// node is admitted, to probe whether the node is still a member.
 func (j *joiner) run(ctx context.Context) error {
 	for pause := minJoinBackoff; ; pause = backoff.Next(pause, minJoinBackoff, maxJoinBackoff) {
 		started := j.replicaStarted
@@ -110,8 +111,8 @@ func (j *joiner) sendRound(ctx context.Context) []joinResult {
 		return nil
 	}
 
-	// Keep probing the join addresses that never responded. An operator may have recovered the cluster there while this node
-	// rejoined the old generation.
+	// Probe the join addresses that never responded, and schedule another round if any still fails. An operator may have recovered the
+	// cluster there while this node rejoined the old generation.
 	results := j.callAll(ctx, probeTimeout, true, nil, j.responded)
 	j.nextProbe = time.Time{}
 	if slices.ContainsFunc(results, joinResult.failed) {
@@ -135,8 +136,8 @@ func (j *joiner) samplePeers() []string {
 	return append(addrs[:min(len(addrs), maxJoinPeers)], leader)
 }
 
-// callAll sends concurrent join calls to addrs and Config.Join, omitting the addresses in skip. It follows redirects to the
-// leader. It cancels the remaining calls when a response is final or a new leader is elected.
+// callAll sends concurrent join calls to addrs and Config.Join, omitting the addresses in skip, and returns the results sorted by address.
+// It follows redirects to the leader. It cancels the remaining calls after timeout, a final response or the election of a new leader.
 func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool, addrs []string, skip map[string]bool) []joinResult {
 	n := j.node
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -199,8 +200,8 @@ func (n *Node) waitForOtherLeader(ctx context.Context, previous string) {
 	}
 }
 
-// resolveJoinAddr returns all addresses of a host or host:port. If the lookup fails, it returns the unresolved name, because
-// Config.Network may still be able to dial it.
+// resolveJoinAddr looks up a host or host:port, and returns each of its addresses as IP:port, with the default node port if none is given.
+// If the lookup fails, it returns the unresolved name with the port, because Config.Network may still be able to dial it.
 func resolveJoinAddr(ctx context.Context, hostPort string) (addrs []string) {
 	if hostPort == "" {
 		return nil
@@ -229,7 +230,8 @@ func (n *Node) newJoinRequest(probe bool) (joinRequest, error) {
 	}, err
 }
 
-// callJoin sends one join call, and compares the responder's cluster and log with this node's. An empty nodeID accepts any node.
+// callJoin sends one join call to addr and returns the response. The result has an error if the call fails or is refused, or if the
+// responder's cluster or log conflicts with this node's. An empty nodeID accepts any node.
 func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) joinResult {
 	var resp joinResponse
 	req, err := n.newJoinRequest(probe)
@@ -262,7 +264,8 @@ func (n *Node) joinLocally(ctx context.Context) joinResult {
 	return joinResult{n.roster.addr, &resp, err}
 }
 
-// storeResponses stores the key file and the gossip addresses from a round's responses.
+// storeResponses records which addresses have responded in a round, and installs any key file that they sent. Until the node is admitted,
+// it also keeps the gossip addresses of the responders from this cluster as seeds.
 func (j *joiner) storeResponses(results []joinResult) error {
 	n := j.node
 	var seeds []string
@@ -307,7 +310,8 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 	return j.startReplicaOnce(ctx) // the cluster may need this replica's vote to elect a leader
 }
 
-// acceptGrant saves the leader's join response in the state file and starts renewing the granted lease.
+// acceptGrant marks the node as admitted, saves the leader's join response in the state file, and starts the replica if necessary. It then
+// starts the tasks that renew the granted lease, complete the membership, and log each expiry of the lease.
 func (j *joiner) acceptGrant(ctx context.Context, resp *joinResponse) error {
 	n := j.node
 	j.admitted = true
@@ -379,7 +383,7 @@ func (j *joiner) logFailure(results []joinResult) {
 	n.limitedLog.Warn(cmp.Or(n.WaitingFor(), "this node has not joined the cluster yet")+"; retrying", "err", strings.Join(reasons, "; "))
 }
 
-// describeError formats r.err for an operator, including the address that was called.
+// describeError formats r.err for an operator. It adds the called address, and a hint if the port does not seem to be a node port.
 func (r joinResult) describeError() string {
 	text := describeCallError(r.err)
 	if !strings.Contains(text, r.addr) {

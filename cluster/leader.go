@@ -56,7 +56,7 @@ type Leader struct {
 	stats         metrics.Leader
 }
 
-// run calls runTerm for each term that this node leads, until ctx ends.
+// run calls runTerm for each term that this node leads, until ctx ends. Between those terms, it tells steering to observe who leads.
 func (l *Leader) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := l.replica().LeadershipChanged()
@@ -78,8 +78,8 @@ func waitForChange(ctx context.Context, changed <-chan struct{}, limit time.Dura
 	}
 }
 
-// runTerm runs the leader's tasks until the term ends. Each task has its own goroutine, so a stuck voter change cannot delay
-// lease expiry.
+// runTerm runs the leader's tasks until the term ends. They expire leases, hand over the leadership when needed, finish profile changes,
+// choose the voters and sweep the table. Each task has its own goroutine, so a stuck voter change cannot delay lease expiry.
 func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	l.granter.StartTerm(term, l.table.Leases(), l.cfg.Now())
 	defer l.granter.EndTerm()
@@ -127,8 +127,8 @@ func (l *Leader) runPeriodically(ctx context.Context, interval time.Duration, le
 	}
 }
 
-// commitInTerm commits commands only while this node leads the given term. Use it for decisions based on state that only
-// this leader has, such as renewal times.
+// commitInTerm commits commands and returns their results, or ErrNoLeader unless this node still leads the given term. Use it for
+// decisions based on state that only this leader has, such as renewal times.
 func (l *Leader) commitInTerm(ctx context.Context, term uint64, cmds ...placement.Command) ([]placement.Result, error) {
 	p := newProposal(cmds...)
 	p.term = term
@@ -152,7 +152,8 @@ func (l *Leader) expireLoop(ctx context.Context, term uint64) {
 	})
 }
 
-// expireLeases ends all overdue leases in one entry.
+// expireLeases ends all overdue node leases in one Raft entry, and logs each. Unless its node was stopped on request, a lease also counts
+// as expired in the metrics.
 func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) error {
 	limit := l.expireAfter() // read after now, so that no longer lease was granted before now
 	overdue := l.granter.MarkOverdue(l.table.Leases(), now, limit)
@@ -180,8 +181,8 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	return err
 }
 
-// handleRenew grants a lease renewal and returns the leader's table index. It first waits until the voters have
-// confirmed that this node is still the leader, which needs no disk.
+// handleRenew restarts the timeout of the caller's lease, and returns the leader's table index once the voters have confirmed that this
+// node still leads, which needs no disk. It refuses a lease that has ended or belongs to another node, and a request for too long a lease.
 func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewRequest) (index uint64, err error) {
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
 		return 0, rpcErrorf(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)

@@ -24,7 +24,8 @@ type RegionCost struct {
 	Known   bool
 }
 
-// Costs returns the cost of each of the cluster's regions, sorted by name, and the best region or "" if none is known.
+// Costs predicts for each of the cluster's regions, sorted by name, how long a new room would wait if that region led. best is the region
+// with the shortest wait, or "" if none is known. The leader's region stays the best unless another saves about 5 ms or more.
 func (r LeaderRegion) Costs() (costs []RegionCost, best string) {
 	n := r.node
 	members := n.Members()

@@ -82,7 +82,8 @@ func (w cutWatch) hears(lease placement.Lease, server string) bool {
 	return !isTracked || sinceRenewal < limit || now.Sub(r.LastAck(server)) < limit
 }
 
-// findSuccessor returns the first voter that reaches all heard nodes and a region that is cut off, or "" if none does.
+// findSuccessor asks the other voters at once which nodes they reach, except voters that are draining or not in heard. It returns the first
+// that reaches all nodes in heard and a cut-off region, along with that region, or "" if none does.
 func (w cutWatch) findSuccessor(ctx context.Context, heard []string, cutOff map[string][]string) (successor, region string) {
 	l := w.leader
 	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)

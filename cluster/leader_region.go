@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// leaderRegionRecord names the record with the preferred region. It needs no feature level, because older nodes store it unread.
+// leaderRegionRecord is the name of the table record that holds the region in which the leader should run. The record needs no feature
+// level, because older nodes store it unread.
 const leaderRegionRecord = "leader-region"
 
 // ErrNoRegion is returned for a region in which the cluster has no node.
@@ -20,7 +21,7 @@ type LeaderRegion struct{ node *Node }
 // LeaderRegionOf returns the LeaderRegion of a node.
 func LeaderRegionOf(n *Node) LeaderRegion { return LeaderRegion{n} }
 
-// Preferred returns the preferred region, or "" if there is none.
+// Preferred returns the region in which the operator wants the leader to run, or "" if there is none.
 func (r LeaderRegion) Preferred() string { return preferredLeaderRegion(r.node.Proposer) }
 
 func preferredLeaderRegion(p *Proposer) string {
@@ -28,7 +29,8 @@ func preferredLeaderRegion(p *Proposer) string {
 	return string(region)
 }
 
-// Prefer stores region as the preferred region of the leader. It does not wait for the leadership to move.
+// Prefer stores region in the table as the preferred region of the leader, or returns ErrNoRegion if no node is in it. It does not wait
+// for the leadership to move.
 func (r LeaderRegion) Prefer(ctx context.Context, region string) error {
 	if regions := regionsOf(r.node.Members()); !slices.Contains(regions, region) {
 		return fmt.Errorf("%w %.64q; use one of %s", ErrNoRegion, region, strings.Join(regions, ", "))
@@ -36,12 +38,12 @@ func (r LeaderRegion) Prefer(ctx context.Context, region string) error {
 	return r.node.PutRecord(ctx, leaderRegionRecord, []byte(region))
 }
 
-// Clear removes the preference, if there is one. The leader stays where it is.
+// Clear deletes the leader's preferred region from the table, if there is one. The leader stays where it is.
 func (r LeaderRegion) Clear(ctx context.Context) error {
 	return r.node.DeleteRecords(ctx, leaderRegionRecord)
 }
 
-// regionsOf returns the sorted regions of the members, including those that are down.
+// regionsOf returns the sorted, distinct regions of the members. It includes members that are down, but not revoked or roleless ones.
 func regionsOf(members []Member) (regions []string) {
 	for _, m := range members {
 		if m.Role != "" && !m.Revoked {

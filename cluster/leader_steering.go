@@ -142,7 +142,7 @@ func (s *steering) observeHealth(members []Member) {
 	s.healthySince.Observe(healthy, now)
 }
 
-// chooseSuccessor returns a node of the region that has been healthy for long enough, and a voter if possible.
+// chooseSuccessor picks the next leader: a node of the region that has been healthy for long enough, and a voter if possible.
 func (s *steering) chooseSuccessor(members []Member, region string) (successor Member, found bool) {
 	for _, m := range members {
 		ready := s.healthySince.IsSteady(m.Lease, &s.wait, s.leader.cfg.Now())

@@ -65,8 +65,8 @@ func TimesOf(profile uint8) Times {
 	}
 }
 
-// Validate returns an error if the timing is unsafe. A lease must expire on its node before it expires on the leader, and it
-// must survive a failover.
+// Validate returns an error if the timing is unsafe. A lease must expire on its node before it expires on the leader, survive a failover,
+// and last for at least four renewal intervals. Renew and Tick must be positive.
 func (t Times) Validate() error {
 	const (
 		driftPercent = 1                      // assumed maximum drift of each clock
@@ -123,8 +123,8 @@ type leaseKeeper struct {
 	stats metrics.NodeLease
 }
 
-// renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease, or when the
-// node gives the lease up because its table is stuck.
+// renewLoop renews this node's lease periodically and after each election, until ctx ends. It returns ErrLeaseOver when the cluster has
+// ended the lease, or after it has given the lease up because the local table is stuck.
 func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxRenewals)
@@ -183,8 +183,9 @@ type tableStall struct {
 	intervals atomic.Int64
 }
 
-// observe counts the renewal intervals in which the leader's table advanced, while the local table was behind and did not advance. An
-// interval in which the leader's table stands still too does not count, because no other node would serve the rooms better.
+// observe counts the renewal intervals in which the leader's table advanced, while the local table was behind and did not advance. The
+// count resets when the local table advances or is current. An interval in which the leader's table stands still too does not count,
+// because no other node would serve the rooms better.
 func (s *tableStall) observe(applied uint64, h *leaseHolder) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -221,8 +222,8 @@ func (k *leaseKeeper) askLeader(ctx context.Context, req renewRequest) (index ui
 	return callLeaderOrPeers(ctx, k.roster, methodRenew, req)
 }
 
-// renewOnFreshConnection sends an extra renewal on a new connection. After a few lost packets, TCP's backoff can silence the regular
-// connection for longer than a lease, although the leader is reachable.
+// renewOnFreshConnection sends the leader an extra renewal of this node's lease on a new connection. After a few lost packets, TCP's
+// backoff can silence the regular connection for longer than a lease, although the leader is reachable.
 func (k *leaseKeeper) renewOnFreshConnection(ctx context.Context, leader string) {
 	method := methodRenew
 	method.Fresh = true

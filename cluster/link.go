@@ -47,7 +47,7 @@ func (l *Links) DialBeside(ctx context.Context, to wire.LeaseID, main net.Conn) 
 	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialPathOf(ctx, peer, main) })
 }
 
-// open dials the node with the given lease, and sends the link's header.
+// open connects through dial to the node with the given lease, sends a header with the lease IDs of both ends, and returns the connection.
 func (l *Links) open(to wire.LeaseID, dial func(placement.Lease) (net.Conn, error)) (net.Conn, error) {
 	s, err := l.nodes.Lease(to)
 	if err != nil {
@@ -67,7 +67,8 @@ func (l *Links) open(to wire.LeaseID, dial func(placement.Lease) (net.Conn, erro
 	return c, nil
 }
 
-// serve checks the header of an inbound link connection and passes the connection to Config.Link.
+// serve reads the header of an inbound link connection, and passes the connection and the dialer's lease to Config.Link. If the header
+// does not name the open leases of the dialer and this node, serve only logs the rejection.
 func (l *Links) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	from, err := l.readHeader(ctx, conn, peer)
 	if err != nil {

@@ -69,7 +69,8 @@ func (c *Loads) Of(id wire.BackendID) (permille uint32, sessions uint64, ok bool
 	return r.permille, r.sessions, true
 }
 
-// outgoing returns the loads that gossip sends in this second, and their recipient or "" for all peers.
+// outgoing returns the backend loads that gossip sends in this second, and their recipient or "" for all peers. In a small cluster, a node
+// sends its own loads to all. In a large one, followers send theirs to the leader, which sends its own and those due for forwarding to all.
 func (c *Loads) outgoing() (loads []gossip.Load, to string) {
 	own := c.own(c.now())
 	switch leader, known := c.roster.leader(); {
@@ -113,7 +114,8 @@ func (c *Loads) dueForForwarding() (out []gossip.Load) {
 	return out
 }
 
-// receive stores the loads that a peer has sent. It ignores this node's backends, whose reports return from the leader with a delay.
+// receive caches the backend loads that a peer has sent, up to maxReports backends. It ignores this node's backends, whose reports return
+// from the leader with a delay.
 func (c *Loads) receive(received []gossip.Load) {
 	now := c.now()
 	own := c.leaseID()
@@ -134,7 +136,7 @@ func (c *Loads) receive(received []gossip.Load) {
 // Candidates holds live backends of one app, with the loads that they have reported.
 type Candidates []placement.Candidate
 
-// Candidates returns all live backends of an app, oldest first.
+// Candidates returns all live backends of an app, oldest first, each with the load that it last reported.
 func (c *Loads) Candidates(app wire.AppID) Candidates {
 	list := c.table.Candidates(app, nil)
 	for i := range list {

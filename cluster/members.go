@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Member describes a node, combining data from the table, the Raft configuration and gossip.
+// Member describes a node: its name, addresses, Raft role, health and lease. It combines data from the table, the Raft configuration and
+// gossip.
 type Member struct {
 	Node                 string
 	Number, Boot         uint32
@@ -34,7 +35,8 @@ type Member struct {
 	Lag       int64         // log entries that the node has yet to apply
 }
 
-// Members returns the cluster's nodes, sorted by node number. The list includes revoked nodes and nodes that left recently.
+// Members returns the cluster's nodes, sorted by node number, with one entry for each open lease. Of the nodes without a lease, it includes
+// those that still have a replica, left recently or are revoked.
 func (n *Node) Members() []Member {
 	leases := n.table.Leases()
 	roles := n.roster.roles()
@@ -56,7 +58,7 @@ func (n *Node) Members() []Member {
 		if peer, _ := n.gossip.Load().Member(info.Node); peer.State == gossip.Left {
 			m.Status = "left"
 		}
-		// Skip removed nodes. They stay in the table only to reserve their node numbers.
+		// List the node only if it has a replica, has just left or is revoked. Removed nodes stay in the table to reserve their numbers.
 		current := m.Boot > 0 && (m.Role != "" || m.Status == "left")
 		if current || m.Revoked {
 			members = append(members, m)

@@ -5,7 +5,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
-// Collect emits the metrics of the control plane.
+// Collect emits the metrics of the control plane: those of the table, the members, the node port, proposals, the leader, this node's lease,
+// calls, relays and Raft.
 func (n *Node) Collect(emit metrics.Emit) {
 	st := n.table.Stats()
 	until, _ := n.LeaseUntil()

@@ -97,8 +97,8 @@ func (n *Node) Table() *placement.Table { return n.table }
 // Nodes returns the peers.Set with which this node calls the cluster's nodes, and serves their calls.
 func (n *Node) Nodes() *peers.Set { return n.peers }
 
-// WaitJoined waits until the node holds a lease that appears in the local table. LeaseID, Lease and MACKey are valid
-// afterwards.
+// WaitJoined waits until the node holds a lease that appears in the local table. LeaseID, Lease and MACKey are valid afterwards. It fails
+// if ctx ends or the node stops first.
 func (n *Node) WaitJoined(ctx context.Context) error {
 	select {
 	case <-n.joined:
@@ -157,7 +157,8 @@ func (n *Node) Leader() (node string, ok bool) { return n.roster.leader() }
 // IsLeader reports whether this node leads. It takes no lock, so an observer of the table may call it.
 func (n *Node) IsLeader() bool { return n.leader.isLeader() }
 
-// Close releases the node's ports and files. Run calls it on exit, so callers need it only for a Node that was never run.
+// Close closes the node's replica, gossip and node port, wakes all waiting callers, and unlocks the data directory. Run calls it on exit,
+// so callers need it only for a Node that was never run.
 func (n *Node) Close() error {
 	var err error
 	if r := n.replica.Load(); r != nil {

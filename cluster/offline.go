@@ -19,7 +19,8 @@ import (
 // SnapshotInfo describes a saved snapshot.
 type SnapshotInfo = consensus.BackupInfo
 
-// SnapshotSave writes the local table to w. On a follower, the newest entries may be missing.
+// SnapshotSave writes a snapshot of the local table to w and describes it, or returns ErrNotMember if the node has not joined. On a
+// follower, the newest entries may be missing.
 func (n *Node) SnapshotSave(w io.Writer) (SnapshotInfo, error) {
 	if n.LeaseID() == 0 {
 		return SnapshotInfo{}, ErrNotMember
@@ -39,7 +40,7 @@ type RecoverConfig struct {
 	Apply bool
 }
 
-// RecoverReport describes a data directory and the result of its recovery.
+// RecoverReport describes a stopped node's data directory: its IDs, its last log entry, and its generation before and after a recovery.
 type RecoverReport struct {
 	Node    string `json:"nodeId"`
 	Server  string `json:"serverId"`
@@ -52,8 +53,9 @@ type RecoverReport struct {
 	NewGeneration uint32 `json:"newGeneration,omitempty"`
 }
 
-// Recover turns a stopped node into the only voter of a new generation, after the permanent loss of a quorum. Entries that this node
-// lacks are lost. Other nodes detect the new generation and fetch its table.
+// Recover reports the last log entry and the generation of a stopped node. With cfg.Apply, it also turns the node into the only voter of a
+// new generation, which repairs the permanent loss of a quorum. Entries that this node lacks are lost. Other nodes detect the new
+// generation and fetch its table.
 func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	if dir := (dataDir{root: cfg.DataDir}); !dir.has(nodeDir, stateFile) {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %s is not the data directory of a node; check --data-dir", cfg.DataDir)
@@ -97,8 +99,8 @@ type RestoreConfig struct {
 	OldKeyFile string
 }
 
-// RestoreSnapshot is like Recover, but replaces the node's table with a saved snapshot. It works even if the old table is
-// damaged or missing. If the snapshot is invalid, the old table is kept.
+// RestoreSnapshot replaces a stopped node's table with a saved snapshot and, like Recover, makes the node the only voter of a new
+// generation. It works even if the old table is damaged or missing. If the snapshot is invalid, the old table is kept.
 func RestoreSnapshot(cfg RestoreConfig, src io.Reader) (RestoreReport, error) {
 	report, err := restoreSnapshot(cfg, src)
 	if err != nil {
@@ -107,7 +109,8 @@ func RestoreSnapshot(cfg RestoreConfig, src io.Reader) (RestoreReport, error) {
 	return report, nil
 }
 
-// RestoreReport describes the result of RestoreSnapshot.
+// RestoreReport describes the result of RestoreSnapshot: the node, its new generation, what became of the encrypted records, and which
+// nodes are revoked or no longer revoked.
 type RestoreReport struct {
 	Node       string `json:"nodeId"`
 	Generation uint32 `json:"newGeneration"`
@@ -133,8 +136,8 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 		return report, fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
 	}
 
-	// Create a file in the data directory that marks the restore as unfinished, and remove it at the end. After a failure the file stays,
-	// if this or an earlier restore has changed the directory.
+	// Create a file in the data directory that receives a copy of the snapshot and marks the restore as unfinished, and remove it at the end.
+	// After a failure the file stays, if this or an earlier restore has changed the directory.
 	halfDone := o.dir.checkNotRestoring() != nil
 	f, err := os.OpenFile(o.dir.path(restoringFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -173,7 +176,8 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	return report, err
 }
 
-// createNode makes a new data directory the only voter of an empty table.
+// createNode sets up a new data directory as node id, the only voter of an empty table. If the node adopts the old key file, createNode
+// writes that file into the directory.
 func (o *offlineNode) createNode(id string, keys restoreKeys) error {
 	err := checkNodeID(id)
 	if err == nil && keys.adoptOld {
@@ -187,7 +191,8 @@ func (o *offlineNode) createNode(id string, keys restoreKeys) error {
 	return o.resetTable()
 }
 
-// takeOverTable makes the node the only voter of its table, or of an empty table if its own is unreadable.
+// takeOverTable makes the stopped node the only voter of its table, or of an empty table if its own is missing or unreadable. It first
+// migrates a data directory of format 1, and moves back any Raft files that were set aside.
 func (o *offlineNode) takeOverTable() error {
 	if o.old != nil {
 		if err := o.old.run(); err != nil {
@@ -239,7 +244,8 @@ func (o *offlineNode) lacksTable() bool {
 	return err == nil && index == 0
 }
 
-// restoreAside moves back the Raft files that consensus.SetAside has saved. It does nothing if the node has since fetched a new table.
+// restoreAside moves back the Raft files that consensus.SetAside has saved and resets the node's server ID, if the node has no table. It
+// returns errNoTable if the node still has none afterwards.
 func (o *offlineNode) restoreAside() error {
 	if !o.lacksTable() {
 		return nil
@@ -305,7 +311,7 @@ func (o *offlineNode) recoverLog() error {
 	return err
 }
 
-// resetTable moves the files of an unreadable table aside and creates an empty table. It clears the server ID in the state
+// resetTable moves any Raft files aside and creates an empty table with this node as the only voter. It clears the server ID in the state
 // file, so that the node cannot run with the empty table if loadSnapshot fails.
 func (o *offlineNode) resetTable() error {
 	o.state.dropReplica()
@@ -327,7 +333,8 @@ func (o *offlineNode) resetTable() error {
 	return errors.Join(r.Bootstrap(o.state.Server), r.Close())
 }
 
-// loadSnapshot runs the replica as a single-node cluster and loads the snapshot into it, with the edits applied.
+// loadSnapshot runs the replica as a single-node cluster, loads the snapshot into it as a new generation with the edits applied, and saves
+// the state file. It reports that generation, the revoked nodes, and the nodes that were revoked only before the restore.
 func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (report RestoreReport, err error) {
 	table := placement.New()
 	r, err := consensus.New(o.config(), table)

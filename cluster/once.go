@@ -40,7 +40,7 @@ type requestWindow struct {
 	released chans.Signal
 }
 
-// acquire returns the next counter, waiting until that counter fits in the window.
+// acquire waits until the next request counter fits in the window, marks that counter as in flight, and returns it.
 func (w *requestWindow) acquire(ctx context.Context) (uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -17,11 +17,11 @@ import (
 // defaultClusterName is the name of a cluster that was started without a key file.
 const defaultClusterName = "trunkline"
 
-// Open binds the node's ports and loads or creates its data directory. The node contacts no other node before Run.
+// Open validates cfg, binds the node's ports, and loads or creates its data directory. The returned node contacts no other node before Run.
 func Open(cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	n := newNode(cfg)
-	// Bind the node port before opening any file, so that a port conflict leaves the disk untouched.
+	// Run the steps in order, and close the node if one fails. The node port comes before any file, so a port conflict changes no file.
 	steps := []func() error{
 		cfg.Validate, n.listen, n.dir.open, n.dir.checkNotRestoring, n.openKeys, n.migrateFormat1, n.openState,
 		n.openMembership, n.openPort, n.openReplica, n.stale.arm,
@@ -51,8 +51,8 @@ func (n *Node) listen() (err error) {
 	return wrapf(err, "invalid advertise address")
 }
 
-// openKeys loads the cluster's secrets from the configuration, the data directory or the invite, in that order. If it finds
-// no secrets, it creates a key file.
+// openKeys loads the cluster's secrets from the configuration, the data directory or the invite, in that order. If it finds none, it
+// generates a secret, and saves it in a key file if there is a data directory. It fails instead if that directory was recovered.
 func (n *Node) openKeys() (err error) {
 	path := n.dir.path(nodeDir, clusterKeyFile)
 	switch {
@@ -75,7 +75,8 @@ func (n *Node) openKeys() (err error) {
 	return err
 }
 
-// openState loads the state file. It creates a new cluster if the node has neither a cluster nor join addresses.
+// openState loads the state file and checks it against the configuration. It sets aside the Raft files of a node that has left or has no
+// server ID, and a node that has left starts with a fresh state. If the node has neither a cluster nor join addresses, it creates a cluster.
 func (n *Node) openState() error {
 	s, err := n.dir.readState()
 	if err = cmp.Or(err, n.checkState(s)); err != nil {
@@ -106,7 +107,8 @@ func (n *Node) openState() error {
 	return n.createCluster()
 }
 
-// checkState returns an error if the state file conflicts with the configuration.
+// checkState returns an error if the state file belongs to another node or cluster than the configuration names, is a copy of another
+// node's, or is that of a node that has left and has no join address.
 func (n *Node) checkState(s *nodeState) error {
 	switch dir, invite := n.cfg.DataDir, n.cfg.Invite; {
 	case invite != nil && (invite.Cluster != n.keys.Name() || s.OnlyVoter && s.Cluster.ID != invite.ClusterID):
@@ -150,8 +152,8 @@ func (n *Node) onProbe(peer string, roundTrip time.Duration, report []byte) {
 
 var errReplicaMissing = errors.New("table files are missing")
 
-// openReplica loads the node's replica, if it has one. If the files are damaged and other nodes can supply the table,
-// openReplica moves the files aside and returns nil.
+// openReplica loads the node's replica, if it has one. If the files are damaged or missing and other nodes can supply the table, it clears
+// the server ID, moves the files aside and returns nil. If no other node can, the error tells the operator how to recover.
 func (n *Node) openReplica() error {
 	s := n.state.get()
 	dir := n.dir.path(raftDir)

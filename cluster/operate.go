@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 )
 
-// AnnounceStop notifies the other nodes that this node is about to stop, so that they stop directing new clients here.
+// AnnounceStop marks this node as draining, and gossips that it is about to stop, so that the other nodes stop directing new clients here.
+// It also saves the announcement in the state file.
 func (n *Node) AnnounceStop(ctx context.Context) error {
 	n.draining.Store(true)
 	err := n.gossip.Load().AnnounceLeave(ctx)
@@ -20,7 +21,7 @@ func (n *Node) AnnounceStop(ctx context.Context) error {
 	return errors.Join(err, n.state.update(func(s *nodeState) { s.Stopped = max(s.Stopped, n.LeaseID()) }))
 }
 
-// AnnounceDraining publishes whether this node is draining. It must not be called with false after AnnounceStop.
+// AnnounceDraining sets whether this node is draining, and publishes that by gossip. It must not be called with false after AnnounceStop.
 func (n *Node) AnnounceDraining(draining bool) {
 	n.draining.Store(draining)
 	_ = n.gossip.Load().UpdateMeta(n.gossipMeta()) // watchMembership retries
@@ -47,8 +48,9 @@ func (n *Node) HandOver(ctx context.Context) error {
 	return errors.Join(n.leader.transferLeadership(ctx), ignoreNotRunning(n.gossip.Load().Leave(ctx)))
 }
 
-// Leave removes this node from the cluster permanently. It returns ErrOnlyVoter if no other node can take over as voter.
-// If Left reports true afterwards, the caller must stop the node, even if Leave returned an error.
+// Leave removes this node from the cluster permanently: it gives up the lease, detaches the backends, has the leader remove the node, and
+// records that in the state file and in gossip. It returns ErrOnlyVoter if no other node can take over as voter. If Left reports true
+// afterwards, the caller must stop the node, even if Leave returned an error.
 func (n *Node) Leave(ctx context.Context) error {
 	if err := n.removeSelf(ctx); err != nil {
 		return fmt.Errorf("leave cluster: %w", err)
@@ -109,8 +111,8 @@ func (n *Node) Revoke(ctx context.Context, node string) error {
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeRevoke, Node: node}), "revoke node %q", node)
 }
 
-// requestRemoval sends req to the leader, retrying while there is none. A node that is removing itself also retries if the
-// outcome is unknown.
+// requestRemoval asks the leader, which may be this node, to remove or revoke a node, and retries while there is no leader. A node that is
+// removing itself also retries if the outcome is unknown.
 func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error) {
 	self := req.Mode == removeLeave
 	interrupted := n.retry(ctx, func() (done bool) {
@@ -132,7 +134,7 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 	return errors.Join(interrupted, err)
 }
 
-// Clock compares this node's wall clock with those of its peers.
+// Clock returns gossip's comparison of this node's wall clock with those of its peers, or the zero value before gossip is open.
 func (n *Node) Clock() gossip.Clock {
 	if g := n.gossip.Load(); g != nil {
 		return g.Clock()

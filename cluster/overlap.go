@@ -13,7 +13,8 @@ import (
 // of the voters had heard from it again. So if a majority has not heard from any earlier leader for some time, no renewal has arrived
 // in that time.
 
-// answerSilence tells the leader of a term for how long this node has not heard from an earlier leader.
+// answerSilence tells the leader of a term for how long this node has not heard from an earlier leader. It returns an error with
+// codeUnavailable until this node has reached that term.
 func (l *Leader) answerSilence(_ context.Context, _ nodeport.Peer, term uint64) (time.Duration, error) {
 	if r := l.replica(); r != nil {
 		if silence, final := r.SilenceBefore(term); final {
@@ -45,7 +46,8 @@ func (l *Leader) overlapElection(ctx context.Context, term uint64, servers []con
 	}
 }
 
-// latestOfMajority waits for contacts from a majority of the voters, and returns the latest one. It reports false if ctx ends first.
+// latestOfMajority receives the times of last contact from a majority of the voters, and returns the latest of those times. It reports
+// false if ctx ends first.
 func latestOfMajority(ctx context.Context, contacts <-chan time.Time, voters int) (latest time.Time, ok bool) {
 	for range voters/2 + 1 {
 		select {
@@ -60,8 +62,9 @@ func latestOfMajority(ctx context.Context, contacts <-chan time.Time, voters int
 	return latest, true
 }
 
-// askForContact sends the time of a voter's last contact with an earlier leader to contacts, unless ctx ends first. The time is on this
-// node's clock, and is too late by the answer's transit time, which is safe.
+// askForContact asks a voter when it last heard from an earlier leader, and sends that time to contacts. It retries until the voter has
+// reached the term, and sends nothing after any other error. The time is on this node's clock, and is too late by the answer's transit
+// time, which is safe.
 func (l *Leader) askForContact(ctx context.Context, node string, term uint64, contacts chan<- time.Time) {
 	ask := func() (time.Duration, error) {
 		if node == l.cfg.NodeID {

@@ -50,7 +50,8 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	}
 }
 
-// createCommand returns the command that adds a room's row.
+// createCommand returns the command that adds a room's row on the given backend, with the room's home if the feature level allows it. The
+// row of an explicit create is firm, or pending below placement.FinalCreateLevel. Any other row is tentative.
 func (l *Leader) createCommand(p *proposal, backend wire.BackendID, home placement.Home) placement.Command {
 	create := placement.Create{App: p.App, Room: p.Room, Backend: backend, Mode: placement.TentativeRow}
 	isCreate := p.Kind == proposeCreate
@@ -84,7 +85,8 @@ func (p *Proposer) addHome(prop *proposal, home string, asker placement.Asker) {
 	prop.Home, prop.Asker = home, asker
 }
 
-// SetHomes changes the homes of rooms, and skips those whose command is stale. It needs placement.HomesLevel.
+// SetHomes commits new home regions for rooms, in proposals of at most bulkSize commands, and skips the rooms whose command is stale. It
+// needs placement.HomesLevel.
 func (p *Proposer) SetHomes(ctx context.Context, changes []placement.SetHome) error {
 	for part := range slices.Chunk(changes, bulkSize) {
 		cmds := make([]placement.Command, len(part))

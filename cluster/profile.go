@@ -45,7 +45,8 @@ func (p Profile) NeedsRestart() bool {
 	return r != nil && p.keeper.holder.leaseID() != 0 && r.Timing() != raftTiming(p.Chosen())
 }
 
-// Set changes the profile, and waits until the leader expires leases according to the new profile.
+// Set commits a new profile for the cluster, and waits until the leader expires leases according to it. It fails if the previous change of
+// the leases is not finished.
 func (p Profile) Set(ctx context.Context, profile uint8) error {
 	err := outcomeError(p.proposer.commit(ctx, &placement.SetProfile{Profile: profile}))
 	if errors.Is(err, placement.ErrStale) {
@@ -83,7 +84,8 @@ type keepProfile struct{ placement.SetProfile }
 
 func (*keepProfile) NeedsLevel() uint16 { return 0 }
 
-// raiseLevelCommands returns the entry that raises the feature level.
+// raiseLevelCommands returns the commands of the log entry that raises the feature level. If the table has another profile than the one in
+// force, and level reaches placement.ProfileLevel, they also write the profile in force into the table.
 func (l *Leader) raiseLevelCommands(level uint16) []placement.Command {
 	var cmds []placement.Command
 	if inForce := l.profile().Profile; level >= placement.ProfileLevel && inForce != l.table.Cluster().Profile {
@@ -108,7 +110,8 @@ func (l *Leader) asksTooMuch(req renewRequest) bool {
 	return open && req.lease() > timesAt(l.profile().ChosenProfile(), l.table.Level()).Lease
 }
 
-// finishProfileLoop commits the second step of a change to shorter leases, once this term has outwaited the longer leases.
+// finishProfileLoop watches for a change to shorter leases until ctx ends. It then waits in this term until all longer leases have expired,
+// and commits FinishProfile, the second step of the change.
 func (l *Leader) finishProfileLoop(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
 		wait := checkInterval

@@ -20,7 +20,7 @@ const (
 	minFitSamples = 8
 )
 
-// FarPeer is a node that is too far away for the cluster's profile.
+// FarPeer names a node that is too far away for the profile one-region, with the shortest of its recent round trips.
 type FarPeer struct {
 	Node      string        `json:"node"`
 	RoundTrip time.Duration `json:"round_trip"`
@@ -57,7 +57,7 @@ func (f *profileFit) probed(peer string, roundTrip time.Duration) {
 	}
 }
 
-// farthest returns the farthest peer that is too far, or nil.
+// farthest returns the farthest of the peers that are too far for one-region, or nil if there is none or the cluster has another profile.
 func (f *profileFit) farthest() (far *FarPeer) {
 	if !f.isOneRegion() {
 		return nil

@@ -32,7 +32,8 @@ const (
 	Join    Kind = "join"    // join requests, which non-members may also send
 )
 
-// Claims is the identity that a node presents in the handshake. Config.Authorize validates the claims.
+// Claims is the identity that a node presents in the handshake: its ID, its cluster's incarnation, and the log index by which its key was
+// pinned. Config.Authorize validates the claims.
 type Claims struct {
 	NodeID      string   `json:"node,omitzero"`
 	Incarnation [16]byte `json:"incarnation,omitzero"` // cluster incarnation, or zero before the first join
@@ -41,7 +42,7 @@ type Claims struct {
 	PinnedAt uint64 `json:"pinned_at,omitzero"`
 }
 
-// Peer describes the other end of a connection.
+// Peer describes the other end of a connection: its claims, key, secret and address, and the connection's kind and direction.
 type Peer struct {
 	Claims
 	KeyHash [32]byte    // hash of the peer's TLS public key

@@ -28,7 +28,7 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// abort closes the connection without a TLS alert. Unlike Close, it may be called during the handshake.
+// abort removes the connection from its port and closes it without a TLS alert. Unlike Close, it may be called during the handshake.
 func (c *Conn) abort() {
 	c.port.untrack(c)
 	_ = c.raw.Close()
@@ -51,7 +51,7 @@ type handshakeGuard struct {
 // NetConn returns the underlying connection.
 func (g *handshakeGuard) NetConn() net.Conn { return g.Conn }
 
-// finish removes the size limit after the handshake. It also switches a link to non-blocking writes.
+// finish turns off the guard's checks after the handshake. It also switches a Link connection to non-blocking writes.
 func (g *handshakeGuard) finish(kind Kind) {
 	g.finished = true
 	if kind == Link {

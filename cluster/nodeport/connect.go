@@ -15,7 +15,8 @@ const (
 	connectTimeout = 2 * time.Second
 )
 
-// connect starts a dial every connectInterval, and returns the result of the first one that the peer or the network answers.
+// connect starts another parallel dial every connectInterval, and returns the result of the first one that succeeds or fails other than by
+// its timeout. It then cancels the other dials.
 func connect(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	type result struct {
 		conn net.Conn

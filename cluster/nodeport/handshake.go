@@ -46,7 +46,9 @@ func reasonFor(err error, proved bool) string {
 
 const maxHello = 4 << 10
 
-// hello is the first message in each direction: a big-endian u16 length, followed by JSON. The dialer sends first.
+// hello is the first message in each direction after the TLS handshake. It has the sender's claims, its proofs of secrets and, from the
+// dialer, the connection's kind. The dialer sends first, and the reply may be a rejection instead. The format is a big-endian u16 length,
+// followed by JSON.
 type hello struct {
 	Claims
 	Kind     Kind          `json:"kind,omitzero"`
@@ -78,7 +80,7 @@ func readHello(r io.Reader) (h hello, err error) {
 	return h, err
 }
 
-// tlsSession holds the values from a TLS handshake that are needed to authenticate the peer.
+// tlsSession holds what a TLS handshake yields for authentication: the hash of the peer's key, and a challenge for each end's proof.
 type tlsSession struct {
 	peerKey [32]byte
 	// The challenges are exported from the TLS session, so a proof is useless on any other connection. Each direction has
@@ -98,7 +100,8 @@ func handshakeTLS(conn *tls.Conn) (tlsSession, error) {
 	return tlsSession{trust.KeyHash(state.PeerCertificates[0]), b[:32], b[32:]}, nil
 }
 
-// handshakeOutbound authenticates a dialed connection. An empty nodeID accepts any node.
+// handshakeOutbound runs the dialer's side of TLS and the hello exchange, stores the peer's identity in c, and authorizes the peer. It
+// fails if either end rejects the other, or if the peer's ID is not nodeID. An empty nodeID accepts any node.
 func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 	guard := &handshakeGuard{Conn: c.raw}
 	conn := tls.Client(guard, p.tls)
@@ -136,8 +139,8 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 	return nil
 }
 
-// handshakeInbound authenticates an accepted connection. A rejection never reveals this node's ID or cluster to an
-// unauthenticated dialer.
+// handshakeInbound runs the acceptor's side of TLS, reads the dialer's hello, and stores the peer's identity in c. It then authorizes the
+// peer, and replies with a hello or a rejection. A rejection never reveals this node's ID or cluster to an unauthenticated dialer.
 func (p *Port) handshakeInbound(c *Conn) error {
 	guard := &handshakeGuard{Conn: c.raw, inbound: true}
 	conn := tls.Server(guard, p.tls)

@@ -23,7 +23,7 @@ type pendingConn struct {
 	stranger bool
 }
 
-// sourceOf returns the address against which a connection counts. Non-IP addresses share the zero prefix.
+// sourceOf returns the prefix of a connection's remote IP address, against which limits count it. Non-IP addresses share the zero prefix.
 func sourceOf(raw net.Conn) netip.Prefix { return ratelimit.Host(ratelimit.Addr(raw.RemoteAddr())) }
 
 // add inserts c into the set. If the set then exceeds a limit, add removes and returns the oldest connection of the busiest

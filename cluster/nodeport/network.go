@@ -13,14 +13,14 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// TCP keepalive detects a dead peer within about 25 s. Raft, calls and links have shorter timeouts of their own.
+// These settings of TCP keepalive detect a dead peer within about 25 s. Raft, calls and links have shorter timeouts of their own.
 const (
 	keepAliveIdle     = 10 * time.Second
 	keepAliveInterval = 5 * time.Second
 	keepAliveCount    = 3
 )
 
-// OS returns the network of the operating system.
+// OS returns the network of the operating system, whose TCP connections have keepalive turned on.
 func OS() Network {
 	alive := net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount}
 	return osNetwork{net.ListenConfig{KeepAliveConfig: alive}, net.Dialer{KeepAliveConfig: alive}}

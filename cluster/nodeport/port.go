@@ -50,8 +50,8 @@ func New(cfg Config) *Port {
 // Addr returns the listen address.
 func (p *Port) Addr() net.Addr { return p.cfg.Listener.Addr() }
 
-// Dial connects to the node at addr. If nodeID is not empty, the peer must have that ID. On success, both ends have
-// authorized each other.
+// Dial opens a connection of the given kind to the node at addr, and counts the success or failure in the metrics. If nodeID is not empty,
+// the peer must have that ID. On success, both ends have authorized each other.
 func (p *Port) Dial(ctx context.Context, addr, nodeID string, kind Kind) (net.Conn, error) {
 	c, err := p.dial(ctx, addr, nodeID, kind)
 	if err != nil {
@@ -72,7 +72,7 @@ func (p *Port) dial(ctx context.Context, addr, nodeID string, kind Kind) (*Conn,
 	return p.open(ctx, raw, nodeID, kind)
 }
 
-// open performs the dialer's handshake on raw. It closes raw on error.
+// open registers raw with the port, performs the dialer's handshake on it, and returns the authenticated Conn. It closes raw on error.
 func (p *Port) open(ctx context.Context, raw net.Conn, nodeID string, kind Kind) (*Conn, error) {
 	retransmitOften(raw)
 	c := &Conn{raw: raw, port: p}
@@ -91,7 +91,8 @@ func (p *Port) open(ctx context.Context, raw net.Conn, nodeID string, kind Kind)
 	return c, nil
 }
 
-// authorize calls Config.Authorize for a new connection. Unless c is a Join connection, it also registers c for Reauthorize.
+// authorize returns an error if Config.Authorize rejects the peer of a new connection. Unless c is a Join connection, it also registers c
+// as a member's connection for Reauthorize, which fails if that member has too many inbound connections.
 func (p *Port) authorize(c *Conn) error {
 	err := p.cfg.Authorize(c.peer)
 	if err == nil && c.peer.Kind != Join {
@@ -123,7 +124,7 @@ func (p *Port) Reauthorize() {
 	}
 }
 
-// track registers c, so that Run closes the connection at shutdown.
+// track registers c, so that Run closes the connection at shutdown. It returns ErrClosed if the port has already stopped.
 func (p *Port) track(c *Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,8 +135,8 @@ func (p *Port) track(c *Conn) error {
 	return nil
 }
 
-// trackMember marks c as a member's connection. It returns an error if c would exceed the member's limit of maxPerNode
-// inbound connections.
+// trackMember marks c as a member's connection and, if c is inbound, counts its source as a member's address. It returns an error if c is
+// closed, or would exceed the member's limit of maxPerNode inbound connections.
 func (p *Port) trackMember(c *Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-// Route describes a path to a node through a relay.
+// Route describes a path to a node through a relay: the relay's address and ID, the request for the relay, and the node's ID and key.
 type Route struct {
 	RelayAddr, RelayID string
 	Request            []byte // tells the relay which node to connect to
@@ -15,8 +15,8 @@ type Route struct {
 	KeyHash            [32]byte // the node's pinned key
 }
 
-// DialRelayed opens a Link connection inside a Relay connection. The inner TLS session ends at the node, so the relay can
-// neither read nor change the link.
+// DialRelayed opens a Link connection to a node inside a Relay connection to a third node, and fails unless the node has its pinned key.
+// The inner TLS session ends at the node, so the relay can neither read nor change the link.
 func (p *Port) DialRelayed(ctx context.Context, r Route) (net.Conn, error) {
 	c, err := p.dialRelayed(ctx, r)
 	if err != nil {

@@ -4,5 +4,5 @@ package nodeport
 
 import "net"
 
-// retransmitOften does nothing, because only Linux has the option.
+// retransmitOften does nothing here, because only Linux has a socket option that repeats lost TCP packets without backoff.
 func retransmitOften(net.Conn) {}

@@ -80,7 +80,8 @@ func (p *Port) evict(c *Conn) {
 	}
 }
 
-// serve authenticates an accepted connection and passes it to the handler or listener of its kind.
+// serve authenticates an accepted connection within handshakeTimeout, and passes it to the handler or listener of its kind. If that fails,
+// it closes the connection, and logs a rejection unless the peer has hung up or the port is stopping.
 func (p *Port) serve(ctx context.Context, c *Conn) {
 	err := errors.Join(p.track(c), c.raw.SetDeadline(time.Now().Add(handshakeTimeout)))
 	if err == nil {
@@ -146,7 +147,7 @@ func (p *Port) Listener(kind Kind) net.Listener {
 	return l
 }
 
-// enqueue passes c to the listener for its kind. It returns the reason for rejecting c, or "" on success.
+// enqueue queues c at the listener for its kind and returns "". If there is no listener or its queue is full, it returns that reason.
 func (p *Port) enqueue(c *Conn) Reason {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -41,7 +41,7 @@ func (s *Set) Leases() map[string]placement.Lease {
 	return out
 }
 
-// Lease returns a lease by its ID. The error wraps placement.ErrStale.
+// Lease looks up a node's lease in the table by its ID. If the lease is missing, the error wraps placement.ErrStale.
 func (s *Set) Lease(id wire.LeaseID) (placement.Lease, error) {
 	l, ok := s.table.Lease(id)
 	if !ok {
@@ -50,7 +50,8 @@ func (s *Set) Lease(id wire.LeaseID) (placement.Lease, error) {
 	return l, nil
 }
 
-// Call calls m on the node that holds the given lease.
+// Call calls the RPC method m on the node that holds the given lease, and returns the response. It runs the handler directly if that is
+// this node, and fails if the lease is not in the table.
 func Call[Req, Resp any](ctx context.Context, s *Set, to wire.LeaseID, m rpc.Method[Req, Resp], req Req) (none Resp, _ error) {
 	l, err := s.Lease(to)
 	switch {
@@ -92,7 +93,8 @@ func CallAll[Req, Resp any](ctx context.Context, s *Set, m rpc.Method[Req, Resp]
 	return slices.Insert(responses, 0, own), unresponsive
 }
 
-// CallOthers is like CallAll without this node. The calls run concurrently.
+// CallOthers calls m concurrently on every other node that holds a lease. It returns the responses, and the sorted names of the nodes that
+// failed or did not respond before ctx ended.
 func CallOthers[Req, Resp any](ctx context.Context, s *Set, m rpc.Method[Req, Resp], req Req) (responses []Resp, unresponsive []string) {
 	var mu sync.Mutex
 	var calls sync.WaitGroup
