@@ -12,15 +12,15 @@ import (
 	"github.com/pion/dtls/v4"
 )
 
-// The datagram format is specified in docs/reference/protocols.md.
+// These are the kinds of datagram, and the size of a stream datagram's header. docs/reference/protocols.md specifies the format.
 const (
 	kindUnreliable   = 0
 	kindStream       = 1
 	streamHeaderSize = 1 + 8 + 8
 )
 
-// dtlsConn is a connection to a node's UDP port. It does not implement retransmission, so the benchmark uses the stream only
-// to join a room.
+// dtlsConn is a DTLS connection to a node's UDP port, which carries a byte stream and unreliable messages. It does not implement
+// retransmission, so the benchmark uses the stream only to join a room.
 type dtlsConn struct {
 	net.Conn
 	sent, received uint64 // stream offsets
@@ -51,7 +51,8 @@ func (d *dtlsConn) datagrams() net.Conn {
 	return d
 }
 
-// Read returns the next unreliable message if d.unreliable is set, and the next bytes of the stream otherwise.
+// Read returns the next unreliable message if d.unreliable is set, and the next bytes of the stream otherwise. It acknowledges the
+// stream's data in either case. With d.unreliable, it discards that data, and fails if no datagram arrives within lossTimeout.
 func (d *dtlsConn) Read(p []byte) (int, error) {
 	for len(d.unread) == 0 {
 		if d.unreliable {
@@ -99,7 +100,7 @@ func (d *dtlsConn) Write(p []byte) (int, error) {
 	})
 }
 
-// writeStream sends p, which must fit in one datagram, and acknowledges all received bytes.
+// writeStream sends p as the stream's next bytes, in one datagram that also acknowledges all received bytes. p must fit in it.
 func (d *dtlsConn) writeStream(p []byte) error {
 	b := binary.BigEndian.AppendUint64([]byte{kindStream}, d.received)
 	b = binary.BigEndian.AppendUint64(b, d.sent)

@@ -80,7 +80,7 @@ func (c *echoCommand) measureLoad(ctx context.Context, t *target) (sample, error
 	return l.measure(t.server)
 }
 
-// startClosedLoop keeps window messages in flight on each connection.
+// startClosedLoop starts a goroutine for each connection, which keeps window messages in flight and verifies their echoes.
 func (l *workload) startClosedLoop(window uint64) {
 	for i := range l.conns {
 		l.spawn(func() error { return l.closedLoop(i, window) })
@@ -113,7 +113,8 @@ func (l *workload) closedLoop(index int, window uint64) error {
 	}
 }
 
-// startOpenLoop sends rate messages per second on each connection, regardless of the server's speed.
+// startOpenLoop starts goroutines that send rate messages per second on each connection, regardless of the server's speed, and that
+// receive and verify the echoes.
 func (l *workload) startOpenLoop(rate float64) {
 	l.startReceivers()
 	l.startSender(rate)
@@ -139,8 +140,8 @@ func (l *workload) startReceivers() {
 	}
 }
 
-// sendOnSchedule sends one message per interval, rotating through the connections. Latency is measured from each message's
-// scheduled time, which avoids coordinated omission.
+// sendOnSchedule sends one message per interval, rotating through the connections, until the workload stops. Latency is measured from
+// each message's scheduled time, which avoids coordinated omission.
 func (l *workload) sendOnSchedule(interval time.Duration, waitForTick func() error) error {
 	message := bytes.Clone(l.template)
 	due := l.elapsed()

@@ -38,7 +38,7 @@ func (e *environment) close() {
 	os.RemoveAll(e.dir)
 }
 
-// server is a running cluster, baseline server or proxy.
+// server describes a running cluster, baseline server or proxy: its addresses, the TLS configuration for its clients, and its process IDs.
 type server struct {
 	name       string // prefix for the names of profile files
 	clientAddr string // address for HTTP, WebSocket, QUIC and WebTransport
@@ -72,8 +72,8 @@ func (e *environment) startCluster(ctx context.Context, binary string, size int,
 	return s, err
 }
 
-// startApp starts a backend and waits until creating a room succeeds. If backend.Secret is empty, the backend registers a
-// new app with a random secret.
+// startApp starts a backend, waits until creating a room succeeds, and returns a target for the app's clients. If backend.Secret is
+// empty, the backend registers a new app with a random secret.
 func (e *environment) startApp(ctx context.Context, s *server, tr transport, backend backendCommand) (*target, error) {
 	secret := cmp.Or(backend.Secret, rand.Text())
 	_, err := e.startChild(ctx, []string{
@@ -90,7 +90,7 @@ func (e *environment) startApp(ctx context.Context, s *server, tr transport, bac
 	return t, retry(ctx, setupTimeout, func() error { return t.ensureUsersAndRooms(ctx, 1, 1) })
 }
 
-// startAgent runs `trunkline agent` for a new app, and returns the app's secret.
+// startAgent starts `trunkline agent` for a new app, and returns the agent's process and the app's random secret.
 func (e *environment) startAgent(ctx context.Context, s *server, args ...string) (*subprocess.Process, sdk.Secret, error) {
 	secret := rand.Text()
 	secretFile := filepath.Join(e.dir, "app.secret")
@@ -131,13 +131,13 @@ func (e *environment) startChild(ctx context.Context, args []string, env ...stri
 	return e.group.Start(ctx, subprocess.Command{Name: args[0], Args: args, Env: env, WaitReady: true})
 }
 
-// exitWithParent exits this process when ctx is canceled or the parent process dies.
+// exitWithParent blocks until ctx is canceled or the parent process dies, and then exits this process.
 func exitWithParent(ctx context.Context) {
 	subprocess.WaitForParent(ctx)
 	os.Exit(0)
 }
 
-// clientTLS returns a configuration that trusts caFile, or the system's roots if caFile is empty.
+// clientTLS returns a client's TLS configuration for serverName. It trusts caFile, or the system's roots if caFile is empty.
 func clientTLS(caFile, serverName string) (*tls.Config, error) {
 	cfg := &tls.Config{ServerName: serverName}
 	if caFile == "" {

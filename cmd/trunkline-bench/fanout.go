@@ -33,8 +33,8 @@ func (c *fanoutCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// measure runs the broadcast workload. The reported rate counts deliveries, so a broadcast to 1,000 clients counts 1,000
-// times.
+// measure connects all clients to one room, waits until each receives broadcasts, and then measures the first client's broadcasts. The
+// reported rate counts deliveries, so a broadcast to 1,000 clients counts 1,000 times.
 func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) {
 	conns, err := t.connectAll(ctx, int(c.Conns), int(c.Conns))
 	if err != nil {

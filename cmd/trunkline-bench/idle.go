@@ -53,7 +53,8 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 	return c.measureIdle(ctx, t, before, c.memoryAfterGC)
 }
 
-// measureResident measures what a login and a join add to the resident memory. It forces no garbage collection, so garbage counts too.
+// measureResident measures how much resident memory of the server each idle client adds with its login and its join. It forces no garbage
+// collection, so garbage counts too.
 func (c *idleCommand) measureResident(ctx context.Context, t *target) (sample, error) {
 	chans.Sleep(ctx, startupTime)
 	before, err := t.readUsage(ctx)
@@ -66,7 +67,8 @@ func (c *idleCommand) measureResident(ctx context.Context, t *target) (sample, e
 	return c.measureIdle(ctx, t, before.memoryBytes, c.memoryAfterWait)
 }
 
-// measureIdle connects the clients, and divides the growth of memory among them.
+// measureIdle connects idle clients, and returns the server's memory afterwards and its growth per client. It also saves heap profiles if
+// they were requested.
 func (c *idleCommand) measureIdle(ctx context.Context, t *target, before float64, memory func(context.Context, *server) (float64, error)) (sample, error) {
 	conns, err := t.connectAll(ctx, int(c.Conns), idlePerRoom)
 	if err != nil {

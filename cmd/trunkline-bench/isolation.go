@@ -17,8 +17,8 @@ const (
 	broadcastInterval = 100 * time.Millisecond
 )
 
-// Scenarios of the isolation benchmark. separateBroadcasts is the control, which measures the latency caused by CPU
-// contention alone.
+// These are the scenarios of the isolation benchmark: no broadcasts, broadcasts by a separate server, and broadcasts through the measured
+// nodes. separateBroadcasts is the control, which measures the latency caused by CPU contention alone.
 const (
 	noBroadcasts       = "no broadcasts"
 	separateBroadcasts = "broadcasts by another server"
@@ -82,8 +82,8 @@ func (c *isolationCommand) measure(ctx context.Context, e *environment, s *serve
 	return sample{P50Micros: result.P50Micros, P99Micros: result.P99Micros}, retry(l.ctx, deliveryTimeout, verifyBroadcasts)
 }
 
-// startBroadcasts connects receivers to a room of t and broadcasts to them until the workload stops. The returned function
-// checks that the sender has received all of its own broadcasts.
+// startBroadcasts starts a child process whose clients join a room of t, and connects a sender that broadcasts to them at every
+// broadcastInterval until the workload stops. The returned function fails unless the sender has received all of its own broadcasts.
 func (c *isolationCommand) startBroadcasts(l *workload, e *environment, t *target) (verify func() error, err error) {
 	args := []string{"receivers", t.clientAddr, fmt.Sprint(c.Conns), t.api.App}
 	receivers, err := e.startChild(l.ctx, append(args, t.rooms...))

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
-// clusterPlan describes the nodes of a benchmark.
+// clusterPlan describes how to start a benchmark's nodes: their binary, number, subcommand, storage and flags.
 type clusterPlan struct {
 	binary string
 	size   int
@@ -20,8 +20,8 @@ type clusterPlan struct {
 	flags  func(i int) []string // further flags of node i, counted from 0; with serve, they include its addresses
 }
 
-// launch starts a cluster, and waits until it is ready. Nodes start one at a time, because they all dial from 127.0.0.1, and a node
-// limits the handshakes from one address.
+// launch starts a cluster with a new key, and returns its nodes once it is ready. Nodes start one at a time, because they all dial from
+// 127.0.0.1, and a node limits the handshakes from one address.
 func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*subprocess.Dev, _ error) {
 	e.group.Trunkline = plan.binary
 	dir, err := os.MkdirTemp(e.dir, "nodes-")

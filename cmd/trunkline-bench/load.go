@@ -30,7 +30,8 @@ var (
 	errOrder   = errors.New("received a message out of order")
 )
 
-// workload generates the traffic of one measurement. It owns the client connections and their goroutines.
+// workload generates the traffic of one measurement, counts the deliveries and records their latencies. It owns the client connections
+// and their goroutines.
 type workload struct {
 	loadFlags
 	conns    []*conn
@@ -47,7 +48,7 @@ type workload struct {
 	recording atomic.Bool // set once the warmup has ended
 	draining  atomic.Bool // set when the senders must stop
 
-	// recordBefore excludes the latencies of messages from this time on. It must not change once recording is set.
+	// recordBefore is the send time from which on messages' latencies are no longer recorded. It must not change once recording is set.
 	recordBefore time.Duration
 }
 
@@ -67,7 +68,7 @@ func newWorkload(ctx context.Context, flags loadFlags, conns []*conn) *workload 
 
 func newTemplate(size int) []byte { return bytes.Repeat([]byte("trunkline"), size)[:size] }
 
-// spawn runs f in a goroutine. An error from f fails the measurement.
+// spawn runs f in a goroutine. An error from f cancels the workload's context, which fails the measurement.
 func (l *workload) spawn(f func() error) {
 	l.goroutines.Go(func() {
 		if err := f(); err != nil {
@@ -99,8 +100,8 @@ type receiver struct {
 	batch    []time.Duration
 }
 
-// receive reads from the connection once, and verifies and counts the messages. timedOut is true if no datagram arrived
-// within lossTimeout.
+// receive reads from the connection once, verifies and counts the messages, and after the warmup records their latencies. timedOut is
+// true if no datagram arrived within lossTimeout.
 func (r *receiver) receive() (timedOut bool, err error) {
 	l := r.workload
 	c := l.conns[r.index]
@@ -137,7 +138,8 @@ func (r *receiver) verify(message []byte) error {
 	return nil
 }
 
-// measure waits for the warmup, measures the running traffic and then stops the senders.
+// measure waits for the warmup, measures the running traffic and then stops the senders. It returns the rate of deliveries, their
+// latencies, the number of lost datagrams, and the server's CPU and memory use.
 func (l *workload) measure(s *server) (sample, error) {
 	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)

@@ -122,7 +122,7 @@ func main() {
 	command.FatalIfErrorf(command.Run())
 }
 
-// retry calls try until a call succeeds. If the timeout expires first, retry returns the last error.
+// retry calls try every 20 ms until a call succeeds. It returns the last error if the timeout expires first, or the cause if ctx ends.
 func retry(ctx context.Context, timeout time.Duration, try func() error) error {
 	deadline := time.Now().Add(timeout)
 	for {

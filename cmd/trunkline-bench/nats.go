@@ -7,12 +7,13 @@ import (
 	"strconv"
 )
 
-// natsServer runs NATS with WebSockets. NATS also requires a port for TCP clients, so it gets a free one on loopback.
+// natsServer describes how to configure and start NATS with WebSockets. NATS also requires a port for TCP clients, so it gets a free one
+// on loopback.
 var natsServer = program{"nats-server", `listen: "127.0.0.1:-1"
 websocket { listen: "{{.Listen}}", no_tls: true }
 `, []string{"-c", configFile}}
 
-// natsTransport publishes each message to one subject, to which all clients subscribe.
+// natsTransport connects clients to NATS over WebSocket. They publish each message to one subject, to which they all subscribe.
 var natsTransport = transport{name: "nats", dial: (*target).dialWebSocket, nats: true}
 
 func natsRow(measure measureFunc) *row {
@@ -33,7 +34,7 @@ func (c *conn) queueNATS(message []byte) {
 	c.out = fmt.Appendf(c.out, "PUB r %d\r\n%s\r\n", len(message), message)
 }
 
-// parseNATS calls handle for each complete message in c.unread and responds to pings.
+// parseNATS consumes the complete NATS commands in c.unread. It passes each message to handle, answers pings and skips INFO lines.
 func (c *conn) parseNATS(handle func(message []byte) error) error {
 	for {
 		line, rest, complete := bytes.Cut(c.unread, []byte(crlf))

@@ -11,11 +11,11 @@ import (
 	"syscall"
 )
 
-// isolatedVariable is set in the process that enterNetworkNamespace starts.
+// isolatedVariable names the environment variable that tells this program that it already runs in its own network namespace.
 const isolatedVariable = "BENCH_ISOLATED"
 
-// enterNetworkNamespace replaces this process with a copy in a new network namespace, and returns in that copy. The counters of the
-// namespace's loopback interface then show only the benchmark's traffic. With mapRoot, the copy runs as root in a user namespace,
+// enterNetworkNamespace replaces this process with a copy in a new network namespace. In that copy, it enables the loopback interface and
+// returns. The interface's counters then show only the benchmark's traffic. With mapRoot, the copy runs as root in a user namespace,
 // which has no other user.
 func enterNetworkNamespace(ctx context.Context, mapRoot bool) error {
 	if runtime.GOOS != "linux" {
@@ -46,7 +46,7 @@ func enterNetworkNamespace(ctx context.Context, mapRoot bool) error {
 	return syscall.Exec(unshare, args, append(os.Environ(), isolatedVariable+"=1"))
 }
 
-// loopbackBytes returns the size of all IP packets so far in this network namespace.
+// loopbackBytes returns the total size of the IP packets that have crossed the loopback interface of this network namespace.
 func loopbackBytes() (float64, error) {
 	text, err := os.ReadFile("/proc/net/dev")
 	return numberAfter(text, " lo:"), err

@@ -30,14 +30,14 @@ func withTicker(every time.Duration, f func(waitForTick func() error) error) err
 	})
 }
 
-// lowerPriority gives this process the lowest CPU priority. It sets the priority of the whole process group, because on
-// Linux PRIO_PROCESS affects only one thread.
+// lowerPriority gives this process's whole group the lowest CPU priority. It addresses the group, because on Linux PRIO_PROCESS affects
+// only one thread.
 func lowerPriority() error {
 	return os.NewSyscallError("setpriority", unix.Setpriority(unix.PRIO_PGRP, 0, 19))
 }
 
-// cpuTime returns the CPU time of all threads of a process, or 0 if it has exited. The ID 0 means this process. The times in /proc
-// count in steps of 10 ms, which is too coarse for a second of light load.
+// cpuTime returns the CPU time of all threads of a process, or 0 if it has exited. The ID 0 means this process. It reads the process's CPU
+// clock, because the times in /proc count in steps of 10 ms, which is too coarse for a second of light load.
 func cpuTime(pid int) time.Duration {
 	const schedulerClock = 2 // the clock ID is built as in clock_getcpuclockid(3)
 	var t unix.Timespec
@@ -47,7 +47,7 @@ func cpuTime(pid int) time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// mapFile maps a whole file into memory that other processes share, until this process ends.
+// mapFile maps a whole file into writable memory that other processes share, and returns that memory. It stays until this process ends.
 func mapFile(path string) ([]byte, error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

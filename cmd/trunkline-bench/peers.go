@@ -13,7 +13,8 @@ import (
 	"text/tabwriter"
 )
 
-// peersCommand runs each contest, and compares Trunkline with the best of its peers.
+// peersCommand is the benchmark `peers`. It runs each selected contest, which measures Trunkline and other servers under one load, and
+// reports Trunkline's ratio to the best of those servers.
 type peersCommand struct {
 	runFlags
 	timingFlags
@@ -27,7 +28,7 @@ type peersCommand struct {
 // maxMemoryRounds limits the rounds of the rows that measure memory, which take the longest and vary the least.
 const maxMemoryRounds = 3
 
-// metric is the figure that decides a contest.
+// metric is the figure that decides a contest: a column of the report, with a heading and whether higher values are better.
 type metric struct {
 	column
 	heading        string
@@ -48,7 +49,8 @@ func (m *metric) compare(a, b float64) int {
 	return cmp.Compare(a, b)
 }
 
-// verdict compares Trunkline's figure in one contest, with one kind of client, to that of the best other server.
+// verdict is the result of one contest with one kind of client: the figures of Trunkline and of the best other server, their ratio, the
+// target, and whether the target is met.
 type verdict struct {
 	Row       string  `json:"row"`
 	Clients   string  `json:"clients"`
@@ -95,7 +97,8 @@ func (c *peersCommand) Run(ctx context.Context, out io.Writer) error {
 	return os.WriteFile(c.Chart, drawChart(report.Verdicts), 0o644)
 }
 
-// check fails early if a selected contest lacks a program or script, before minutes of measuring are spent.
+// check fails if the system is not Linux, if nothing is selected, or if a selected contest lacks a program or script. It runs before
+// minutes of measuring are spent.
 func (c *peersCommand) check(selected []contest) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("this benchmark needs Linux, not %s", runtime.GOOS)
@@ -117,7 +120,8 @@ func (c *peersCommand) check(selected []contest) error {
 	return nil
 }
 
-// measure runs all rounds of a contest together, so that the samples of a ratio are only seconds apart.
+// measure runs a contest, and adds its measurements and verdicts to report. All rounds of a contest run together, so that the samples of
+// a ratio are only seconds apart.
 func (c *peersCommand) measure(ctx context.Context, k *contest, report *peersReport) error {
 	load := k.load
 	load.conns = cmp.Or(positiveInt(c.Conns), load.conns)

@@ -20,20 +20,20 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
-// program is a third-party server.
+// program describes how to run a third-party server: its executable's name, its configuration file and its arguments.
 type program struct {
 	name   string
 	config string // a template; see programConfig
 	args   []string
 }
 
-// programConfig has the values for the template of a configuration file.
+// programConfig has the values for a configuration file's template: the listen and upstream addresses, and whether each uses TLS.
 type programConfig struct {
 	Listen, Upstream string
 	TLS, UpstreamTLS bool
 }
 
-// These files are in a program's working directory.
+// These are the names of the configuration file and the certificate file in a third-party server's working directory.
 const (
 	configFile      = "server.conf"
 	certificateFile = "server.pem" // with the key
@@ -148,7 +148,7 @@ func proxyRows(tr transport, measure measureFunc, more ...program) []*row {
 	return rows
 }
 
-// skipIfMissing reports whether the program is missing, and then tells the user.
+// skipIfMissing reports whether the program is not installed. In that case, it prints on stderr that the program is skipped.
 func (p program) skipIfMissing() bool {
 	_, err := findProgram(p.name)
 	if err != nil {
@@ -164,7 +164,8 @@ func findProgram(name string) (string, error) {
 	return exec.LookPath("/usr/sbin/" + name) // Debian only puts sbin in root's PATH
 }
 
-// start runs the program, and waits until it accepts connections. For Caddy, upstream may begin with https://.
+// start configures and runs the program on a free port, waits until it accepts connections, and returns it as a target for clients.
+// upstream is the address to which a proxy forwards. For Caddy, it may begin with https://.
 func (p program) start(ctx context.Context, e *environment, tr transport, upstream string) (*target, error) {
 	path, err := findProgram(p.name)
 	if err != nil {
@@ -206,7 +207,8 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 	return newTarget(s, tr, ""), nil
 }
 
-// writeFiles writes the configuration and a new certificate, and returns the TLS configuration for clients.
+// writeFiles writes the program's configuration file and a new self-signed certificate into dir, and returns a TLS configuration for
+// clients that trusts the certificate.
 func (p program) writeFiles(dir string, values programConfig) (*tls.Config, error) {
 	var config bytes.Buffer
 	if err := template.Must(template.New(p.name).Parse(p.config)).Execute(&config, values); err != nil {

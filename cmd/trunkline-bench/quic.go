@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// session is a QUIC connection or a WebTransport session.
+// session has the methods that a QUIC connection and a WebTransport session share: their context, addresses and datagrams.
 type session interface {
 	Context() context.Context
 	LocalAddr() net.Addr
@@ -24,7 +24,7 @@ type session interface {
 	ReceiveDatagram(ctx context.Context) ([]byte, error)
 }
 
-// stream is a QUIC or WebTransport stream.
+// stream has the methods that QUIC and WebTransport streams share: reads, writes and deadlines.
 type stream interface {
 	io.ReadWriter
 	SetDeadline(t time.Time) error
@@ -32,7 +32,7 @@ type stream interface {
 	SetWriteDeadline(t time.Time) error
 }
 
-// quicStream adapts a session with one stream to net.Conn.
+// quicStream adapts a QUIC connection or WebTransport session with one stream to net.Conn.
 type quicStream struct {
 	stream
 	session
@@ -111,7 +111,7 @@ func (t *target) dialWebTransport(ctx context.Context) (net.Conn, error) {
 // lossTimeout is the time after which a datagram without an echo counts as lost.
 const lossTimeout = 500 * time.Millisecond
 
-// quicDatagrams reads and writes the datagrams of a session instead of its stream.
+// quicDatagrams is a net.Conn that reads and writes the datagrams of a QUIC connection or WebTransport session instead of its stream.
 type quicDatagrams struct{ *quicStream }
 
 func (d quicDatagrams) Read(p []byte) (int, error) {

@@ -31,7 +31,7 @@ var realtimeLabels = map[string]string{
 	noStore: "no store", directoryStore: "directory", postgresStore: "PostgreSQL", slowStore: "slow bucket",
 }
 
-// realtimeCommand plays the same action game with each backend SDK and each store.
+// realtimeCommand is the benchmark `realtime`. It plays one action game with each backend SDK and store, and measures the game's ticks.
 //
 // Every measurement has a new node and new backends. So only the row "recovery" has consecutive kills, which make the cluster search
 // for a room that crashes its backend.
@@ -99,7 +99,8 @@ type trial struct {
 	report func(result matchResult, line, store string)
 }
 
-// rows returns all rows to measure. The stores of one trial are adjacent, so that they are measured under similar conditions.
+// rows returns a row to measure for each combination of the selected SDKs, trials and stores. The stores of one trial are adjacent, so
+// that they are measured under similar conditions.
 func (r *realtimeRun) rows() (rows []*row) {
 	for _, language := range r.SDK {
 		for _, name := range r.Only {

@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// The dimensions of the benchmark's game. sdk/js/bench/realtime.js is the same game, with the same constants and formats.
+// These size the benchmark's game: the players and units of a room, the length of the world's side, and the bytes of a tick.
+// sdk/js/bench/realtime.js is the same game, with the same constants and formats.
 const (
 	seats     = 8
 	units     = 250 // about 10 KB of JSON
@@ -23,7 +24,8 @@ const (
 	tickSize  = 64
 )
 
-// gameConfig tells a backend of either SDK what to run. Zero leaves an option of the SDK unset.
+// gameConfig tells a game backend of either SDK its node's address, its secret, its store, its tick rate, and the times for saves, grace
+// and a stall of the store. Zero leaves an option of the SDK unset.
 type gameConfig struct {
 	Tunnel, Secret                string
 	Store, Directory, PostgresURL string
@@ -31,7 +33,8 @@ type gameConfig struct {
 	SaveEveryMs, GraceMs, StallMs int64
 }
 
-// gameTick is what a room broadcasts. It is encoded by hand, because each player decodes every tick.
+// gameTick is what a room broadcasts at each tick: its backend's process ID, the number of messages that were out of order, and each
+// player's message count. It is encoded by hand, because each player decodes every tick.
 type gameTick struct {
 	Backend  uint32 // process ID
 	Disorder uint32
@@ -73,8 +76,8 @@ func newWorld() *gameWorld {
 	return w
 }
 
-// count adds a player's message to the count of its seat, and notes if the message is out of order. A message consists of the seat
-// (1 byte) and the message's number (4 bytes).
+// count adds a player's message to the count of its seat, and also to Disorder if the message is out of order. A message consists of the
+// seat (1 byte) and the message's number (4 bytes).
 func (w *gameWorld) count(message []byte) {
 	seat := message[0]
 	w.Counts[seat]++
@@ -111,7 +114,8 @@ func gameHandlers(hz int) sdk.Handlers {
 	}
 }
 
-// gameBackendCommand runs the game. When it has attached, it prints the URL at which it serves the controls of its bucket.
+// gameBackendCommand runs the Go backend of the benchmark's game. When it has attached to its node, it prints the URL at which the
+// benchmark can read the counts of the store's calls and stall the store.
 type gameBackendCommand struct {
 	Config string `env:"BENCH_GAME"` // a gameConfig in JSON
 }

@@ -18,7 +18,8 @@ import (
 
 const sendInterval = 500 * time.Millisecond
 
-// gamer is a player of the benchmark realtime. It records when ticks and acknowledgements arrive.
+// gamer is a player of the benchmark realtime. Its SDK client sends numbered messages to a room, and it records when ticks and
+// acknowledgements arrive.
 type gamer struct {
 	seat   int
 	client *sdk.Client
@@ -49,8 +50,9 @@ func (g *gamer) receive(data []byte) {
 	g.arrivals = append(g.arrivals, time.Now())
 }
 
-// send sends numbered messages from start until stop is canceled, and returns when all are acknowledged. Each player has a random
-// phase. A sender that is late catches up, so that a busy machine does not lighten the load.
+// send sends a numbered message at every sendInterval from start until stop is canceled, records each wait for an acknowledgement, and
+// returns when all are acknowledged. Each player has a random phase. A sender that is late catches up, so that a busy machine does not
+// lighten the load.
 //
 // Waiting for an acknowledgement makes the backend commit, so with saveEvery, the player begins to wait only at the end.
 func (g *gamer) send(ctx, stop context.Context, start time.Time, hasSaveEvery bool) error {

@@ -109,7 +109,8 @@ func (m *match) startBackend(ctx context.Context) (*subprocess.Process, error) {
 	return m.env.group.Start(ctx, command)
 }
 
-// play lets the players send during the warmup and the trial, and then checks that their rooms have counted every message.
+// play lets the players send during the warmup and the trial, checks that their rooms have counted every message, and returns what was
+// measured during the trial.
 func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchResult, error) {
 	if err := m.awaitTicks(ctx); err != nil {
 		return matchResult{}, err
@@ -175,7 +176,8 @@ func (m *match) ageRoom(ctx context.Context) error {
 	return nil
 }
 
-// observe runs the trial, and returns its duration, the calls of the store and the backend's CPU time.
+// observe runs the trial, and returns its duration. Unless the trial has replaced the backend, it also returns the calls of the store and
+// the backend's CPU time.
 func (m *match) observe(ctx context.Context, t trial) (r matchResult, err error) {
 	if _, err := m.takeCalls(ctx); err != nil {
 		return r, err
@@ -196,7 +198,7 @@ func (m *match) observe(ctx context.Context, t trial) (r matchResult, err error)
 	return r, err
 }
 
-// takeCalls returns the calls that the rooms have made to the store since the last takeCalls.
+// takeCalls asks the backend how many calls of each kind its rooms have made to the store since the last takeCalls, and resets the counts.
 func (m *match) takeCalls(ctx context.Context) (calls map[string]int, err error) {
 	body, err := subprocess.Get(ctx, m.backend.ReadyLine()+"/calls")
 	if err != nil {
@@ -213,7 +215,7 @@ func playFor(d time.Duration) func(*match, context.Context) error {
 	}
 }
 
-// stallStore stalls the store, and plays through the stall and the commits that catch up after it.
+// stallStore tells the backend to stall its store, and waits while the game goes on through the stall and the commits that catch up.
 func (m *match) stallStore(ctx context.Context) error {
 	if _, err := subprocess.Get(ctx, m.backend.ReadyLine()+"/stall"); err != nil {
 		return err
@@ -225,8 +227,8 @@ func (m *match) killBackend(ctx context.Context) error {
 	return m.killInARow(ctx, 1, sendInterval) // so that every player has sent since the kill
 }
 
-// replaceBackend kills the backend, and waits for the ticks of a spare. It starts the spare only just before the kill, so that all rooms
-// are on the backend that dies.
+// replaceBackend starts a spare backend, kills the current one, and waits until all players get ticks from the spare. The measured time
+// restarts at the kill. The spare starts only just before the kill, so that all rooms are on the backend that dies.
 func (m *match) replaceBackend(ctx context.Context) (err error) {
 	m.spare, err = m.startBackend(ctx)
 	if err != nil {
@@ -258,7 +260,7 @@ func (m *match) checkCounts(ctx context.Context) error {
 	return m.await(ctx, (*gamer).checkCount)
 }
 
-// await waits until check, which runs under the player's lock, passes for all players.
+// await retries check for each player, under the player's lock, until it passes. It fails if one player takes longer than setupTimeout.
 func (m *match) await(ctx context.Context, check func(*gamer) error) error {
 	for _, g := range m.gamers {
 		err := retry(ctx, setupTimeout, func() error {
@@ -273,7 +275,8 @@ func (m *match) await(ctx context.Context, check func(*gamer) error) error {
 	return nil
 }
 
-// addTimes adds the tick and acknowledgement times that the players have recorded to r.
+// addTimes adds the tick and acknowledgement times that the players have recorded to r, and computes r's tick rate. It fails if no message
+// was due in the measured time.
 func (m *match) addTimes(r *matchResult) error {
 	for _, g := range m.gamers {
 		gaps, acks := g.timesBetween(m.from, m.from.Add(r.duration))

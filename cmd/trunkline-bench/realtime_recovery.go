@@ -58,7 +58,7 @@ func (r *realtimeRun) reportRecovery(result matchResult, line string, hz int, ta
 	r.tables.add(title, line, "lowest rate after the target, Hz", float64(lowest))
 }
 
-// tickTimes holds the arrival times of one player's ticks, relative to the start of a measurement.
+// tickTimes holds the arrival times of one player's ticks and the end of the measurement, relative to the measurement's start.
 type tickTimes struct {
 	arrivals []time.Duration
 	end      time.Duration

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// figureTable collects the values of each cell. Lines and columns keep the order of their first values.
+// figureTable is a titled table of the realtime report, which collects all measured values of each cell. Lines and columns keep the order
+// of their first values.
 type figureTable struct {
 	Title  string                          `json:"title"`
 	Values map[string]map[string][]float64 `json:"values"` // by line and column
@@ -38,7 +39,8 @@ func (ts *figureTables) add(title, line, column string, value float64) {
 	t.Values[line][column] = append(t.Values[line][column], value)
 }
 
-// writeMarkdown writes the tables in the form that the docs use.
+// writeMarkdown writes a line about the machine, and then the tables in Markdown, with the median and range in each cell. It adds a warning
+// if other programs have loaded the CPUs.
 func (ts figureTables) writeMarkdown(out io.Writer, rows []*row) error {
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	fmt.Fprintf(w, "\n%s/%s, %d CPUs, rounds: %d\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), len(rows[0].Samples))

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// remoteFlags select a node that is already running.
+// remoteFlags point a benchmark at a node that is already running: its client, admin and tunnel addresses, an app, and the CA to trust.
 type remoteFlags struct {
 	Target string `placeholder:"URL" help:"URL at which a running node accepts clients. If omitted, the benchmark starts local nodes."`
 	Admin  string `placeholder:"URL" help:"Admin API URL of the --target node. If omitted, the results exclude the node's CPU and memory usage."`

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// sample is the result of one measurement. Values that the benchmark does not measure are zero.
+// sample is the result of one measurement: its rates, latencies, CPU time, memory and losses. Values that were not measured are zero.
 type sample struct {
 	PerSecond   float64 `json:"per_second,omitempty"`
 	CPUMicros   float64 `json:"cpu_us_each,omitempty"`
@@ -28,7 +28,7 @@ type sample struct {
 	OtherLoad float64 `json:"other_load"`
 }
 
-// maxOtherLoad is the OtherLoad above which the report includes a warning.
+// maxOtherLoad is the share of CPU time that unrelated programs may use before the report includes a warning.
 const maxOtherLoad = 0.05
 
 type column struct {
@@ -77,8 +77,8 @@ func (c column) values(r *row) spread {
 	return spreadOf(values)
 }
 
-// ratios divides the results of r by those of base. It compares samples from the same round, because they were measured under
-// similar conditions.
+// ratios divides this column's results of r by those of base, and returns the median and range of the quotients. It compares samples from
+// the same round, because they were measured under similar conditions.
 func (c column) ratios(r, base *row) spread {
 	var ratios []float64
 	for i, s := range r.Samples {
@@ -117,7 +117,7 @@ func spreadOf(values []float64) spread {
 	return spread{(values[(n-1)/2] + values[n/2]) / 2, values[0], values[n-1], n}
 }
 
-// format returns "median (min-max)".
+// format returns "median (min-max)", or only the median after one round, or "-" after none.
 func (s spread) format(number func(float64) string) string {
 	switch s.Rounds {
 	case 0:

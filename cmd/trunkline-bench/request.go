@@ -28,7 +28,7 @@ func (c *requestsCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, append(rows, baselineRow(requestTransport, false, echo.measure)))
 }
 
-// echoRequest is the handler behind the node, the proxies and the baseline server.
+// echoRequest answers an HTTP request with the request's own body. It is the handler behind the node, the proxies and the baseline server.
 func echoRequest(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -39,8 +39,8 @@ func echoRequest(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body) // the client detects a lost response
 }
 
-// requestStart returns the start of a request, up to the value of its Content-Length. If token is empty, it uses a filler of a token's
-// size, so that all servers read the same number of bytes.
+// requestStart returns the start of a POST to a room with a bearer token, up to the value of its Content-Length. If token is empty, it uses
+// a filler of a token's size, so that all servers read the same number of bytes.
 func requestStart(room, token string) []byte {
 	const tokenSize = 380
 	return fmt.Appendf(nil, "POST /room/%s/echo HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nContent-Length: ",
@@ -52,7 +52,8 @@ func (c *conn) queueRequest(body []byte) {
 	c.out = append(append(c.out, "\r\n\r\n"...), body...)
 }
 
-// parseResponses calls handle with the body of each complete response in c.unread.
+// parseResponses consumes each complete HTTP response in c.unread, and calls handle with its body. It fails on a response without the
+// status 200 or without a Content-Length.
 func (c *conn) parseResponses(handle func(body []byte) error) error {
 	for {
 		head, rest, complete := bytes.Cut(c.unread, []byte("\r\n\r\n"))

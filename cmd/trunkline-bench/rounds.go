@@ -34,7 +34,7 @@ func targetRow(name string, measure measureFunc, start func(context.Context, *en
 	}}
 }
 
-// clusterFunc measures a running cluster.
+// clusterFunc is a function that measures a running cluster, and returns the sample.
 type clusterFunc func(context.Context, *environment, *server) (sample, error)
 
 // onApp returns a clusterFunc that starts an app and measures it.
@@ -48,7 +48,8 @@ func onApp(tr transport, backend backendCommand, measure measureFunc) clusterFun
 	}
 }
 
-// binaryRow returns the row that measures --binary, with the row for --against attached.
+// binaryRow returns a report row that calls measure with the binary of --binary. If --against is set, a second row for that binary is
+// attached to it.
 func (f *runFlags) binaryRow(label string, measure func(ctx context.Context, e *environment, binary string) (sample, error)) *row {
 	newRow := func(name, binary string) *row {
 		return &row{Name: name + ", " + label, measure: func(ctx context.Context, e *environment) (sample, error) {
@@ -84,7 +85,7 @@ func (r *row) withAgainst() []*row {
 	return []*row{r, r.against}
 }
 
-// nodeRows returns a row for each combination of cluster size and binary.
+// nodeRows returns rows that measure a single node and, if --nodes is above 1, a cluster of that size, with --binary and any --against.
 func (f *commonFlags) nodeRows(label string, measure clusterFunc) []*row {
 	rows := f.clusterRow(label, 1, f.Disk, measure).withAgainst()
 	if f.Nodes > 1 {
@@ -103,7 +104,7 @@ func binaryPath(flag string) string {
 	return cmp.Or(flag, filepath.Join(filepath.Dir(self), "trunkline"))
 }
 
-// run measures all rows and writes the report.
+// run measures all rows for the requested number of rounds, and writes the report as JSON or Markdown.
 func (f *runFlags) run(ctx context.Context, out io.Writer, rows []*row) error {
 	if err := measureRounds(ctx, int(f.Rounds), rows); err != nil {
 		return err
@@ -120,7 +121,8 @@ func writeJSON(out io.Writer, v any) error {
 	return encoder.Encode(v)
 }
 
-// measureRounds starts each round with a different row, so that drift in the machine's speed does not always favor the same row.
+// measureRounds measures every row once per round, appends the sample to the row, and prints the progress on stderr. Each round starts with
+// a different row, so that drift in the machine's speed does not always favor the same row.
 func measureRounds(ctx context.Context, rounds int, rows []*row) error {
 	debug.SetGCPercent(800) // collect garbage less often, to leave more CPU time to the nodes
 	for round := range rounds {

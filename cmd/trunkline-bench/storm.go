@@ -98,8 +98,9 @@ func (c *stormCommand) measure(ctx context.Context, e *environment, binary strin
 	return l.measureStorm(s, clients)
 }
 
-// measureStorm tells the disconnected clients to reconnect all at once, and measures the connected players' round trips that are due in
-// the next l.Duration, however late they end. The players go on until all clients are back.
+// measureStorm waits for the warmup, tells the disconnected clients to reconnect all at once, and measures the connected players' round
+// trips that are due in the next l.Duration, however late they end. The players go on until all clients are back. It returns the
+// percentiles of the round trips, and the time until the last client was back.
 func (l *workload) measureStorm(s *server, clients *subprocess.Process) (sample, error) {
 	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)
@@ -130,7 +131,8 @@ func (l *workload) measureStorm(s *server, clients *subprocess.Process) (sample,
 	return result, err
 }
 
-// writeRSACertificate writes a certificate with an RSA key. Of the common kinds of key, RSA makes handshakes most costly for a server.
+// writeRSACertificate writes a new self-signed certificate and its RSA key to one PEM file. Of the common kinds of key, RSA makes
+// handshakes most costly for a server.
 func writeRSACertificate(path string) error {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 // allBackLabel precedes the duration of the storm in the output of stormClientsCommand.
 const allBackLabel = "microseconds until all were back:"
 
-// stormClientsCommand joins rooms, breaks its connections and prints "ready". After a line on standard input, all clients
-// resume their sessions at once. They keep no TLS tickets, so each handshake is a full one.
+// stormClientsCommand joins rooms with many clients, breaks their connections and prints "ready". After a line on standard input, all
+// clients resume their sessions at once, and it prints how long they took. They keep no TLS tickets, so each handshake is a full one.
 type stormClientsCommand struct {
 	Addr   string `arg:""`
 	App    string `arg:""`
@@ -61,7 +61,8 @@ func (c *stormClientsCommand) Run(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-// joinAndBreak returns clients that have a session in a room, but no connection.
+// joinAndBreak creates users and rooms, joins all clients over TLS, and then closes their connections. It returns the clients, which now
+// have a session in a room but no connection.
 func (c *stormClientsCommand) joinAndBreak(ctx context.Context) ([]*lightClient, error) {
 	trust, err := clientTLS(c.CAFile, "localhost")
 	if err != nil {

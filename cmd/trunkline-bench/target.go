@@ -14,7 +14,7 @@ import (
 // concurrency is the number of clients that connect at once. It matches the length of quic-go's accept queue.
 const concurrency = 32
 
-// target is an app on a server, together with the transport that its clients use.
+// target is what a benchmark's clients connect to: a server, a transport and, on a node, an app with its users' tokens and its rooms.
 type target struct {
 	*server
 	transport transport
@@ -59,7 +59,8 @@ func growList(ctx context.Context, list *[]string, n int, next func(context.Cont
 	return err
 }
 
-// connectAll opens n connections, with perRoom different users in each room.
+// connectAll opens n connections. If the target has an app, it first creates the missing users and rooms, and joins perRoom different users
+// to each room.
 func (t *target) connectAll(ctx context.Context, n, perRoom int) ([]*conn, error) {
 	if t.api.App == "" {
 		return openAll(ctx, n, func(ctx context.Context, _ int) (*conn, error) { return t.connect(ctx, "", "") })
@@ -72,7 +73,8 @@ func (t *target) connectAll(ctx context.Context, n, perRoom int) ([]*conn, error
 	})
 }
 
-// connect opens one connection. It joins the room unless room is empty.
+// connect opens one connection over the target's transport, and joins the room unless room is empty. For NATS it subscribes instead, and
+// for HTTP requests it only prepares their headers. An unreliable transport then switches to datagrams.
 func (t *target) connect(ctx context.Context, room, token string) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()

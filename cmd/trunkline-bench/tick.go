@@ -48,7 +48,8 @@ func (l *tickLoad) measure(s *server) (sample, error) {
 	return result, retry(l.ctx, deliveryTimeout, l.checkInputs)
 }
 
-// checkInputs succeeds once each client has a broadcast that counts all inputs of its room, and therefore all earlier broadcasts.
+// checkInputs fails unless each client has received a broadcast that counts all inputs sent to its room. Broadcasts arrive in order, so
+// success also means that no earlier one is missing.
 func (l *tickLoad) checkInputs() error {
 	sent := l.expected.Load()
 	if confirmed := l.confirmed.Load() / tickPerRoom; confirmed != sent {

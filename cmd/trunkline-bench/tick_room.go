@@ -25,8 +25,9 @@ const (
 	badInput = -1
 )
 
-// tickRoom is the game of the rows `tick`, which both backends and the bare server run. The header of a broadcast has its
-// sequence number and the number of the room's inputs so far, from which the clients learn of a lost input.
+// tickRoom is one room of the game in the rows `tick`, which both backends and the bare server run. It verifies and counts the players'
+// inputs, and builds a broadcast for each tick. A broadcast's header has its sequence number and the number of the room's inputs so far,
+// from which the clients learn of a lost input.
 type tickRoom struct {
 	mu        sync.Mutex
 	lastSeq   map[any]uint64 // by player
@@ -39,8 +40,8 @@ func newTickRoom() *tickRoom {
 	return &tickRoom{lastSeq: map[any]uint64{}, broadcast: newTemplate(tickMessageSize)}
 }
 
-// input verifies and counts an input. It returns true for the first input of the last player. The game starts then, so that
-// every client must receive every broadcast.
+// input verifies and counts a player's input. A wrong input sets the room's count to badInput for good. input returns true for the first
+// input of the last player. The game starts then, so that every client must receive every broadcast.
 func (r *tickRoom) input(player any, data []byte) (start bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,7 +56,7 @@ func (r *tickRoom) input(player any, data []byte) (start bool) {
 	return seq == 1 && len(r.lastSeq) == tickPerRoom
 }
 
-// tick returns the next broadcast, which is valid until the next call.
+// tick counts a tick, and returns a broadcast with the tick's number and the count of inputs. The bytes are valid until the next call.
 func (r *tickRoom) tick() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -69,7 +70,8 @@ func (r *tickRoom) tick() []byte {
 // rooms do not.
 func atRandomPhase(start func()) { time.AfterFunc(rand.N(tickInterval), start) }
 
-// startLoop sends the room's next broadcast at every tick, until the process ends. It stands in for Room.Every where there is no SDK.
+// startLoop starts a background loop that, after a random delay, sends the room's next broadcast at every tick until the process ends. It
+// stands in for Room.Every where there is no SDK.
 func (r *tickRoom) startLoop(send func(broadcast []byte)) {
 	atRandomPhase(func() {
 		for range time.Tick(tickInterval) {
@@ -128,7 +130,7 @@ func (r *bareRoom) send(broadcast []byte) {
 	}
 }
 
-// enterRoom assigns a client to a room. Rooms fill in the order in which clients connect.
+// enterRoom adds a client's connection to the baseline server's newest room, or to a new room if that is full, and returns the room.
 func (b *baselineCommand) enterRoom(nc net.Conn) *bareRoom {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -19,7 +19,8 @@ const (
 	nativeSubprotocol = "trunkline.v1"
 )
 
-// transport describes a protocol that clients can use to connect to a node.
+// transport describes one way in which a benchmark's clients reach a server: how they dial, which protocol they speak, whether they use
+// TLS or datagrams, and which baseline server matches.
 type transport struct {
 	name       string
 	dial       func(*target, context.Context) (net.Conn, error)

@@ -152,7 +152,7 @@ func (c *uploaderCommand) Run(ctx context.Context, out io.Writer) error {
 	return err
 }
 
-// proxyChain describes the proxies between the clients and the server.
+// proxyChain describes the proxies between the clients and the server: the first one's address, the clients' token, and the process IDs.
 type proxyChain struct {
 	addr, token string
 	pids        [uploadHops]int // the clients connect to the first one
@@ -171,7 +171,8 @@ func (p proxyChain) memoryMiB(field string) (sizes [uploadHops]float64) {
 	return sizes
 }
 
-// startChat records the round trips of a WebSocket in a room without uploads.
+// startChat opens a WebSocket through the proxies to a room without uploads, and returns a running workload that sends chatRate messages
+// per second on it and records their round trips.
 func (p proxyChain) startChat(ctx context.Context) (*workload, error) {
 	nc, _, _, err := ws.Dialer{Timeout: setupTimeout}.Dial(ctx, p.url("ws", "chat"))
 	if err != nil {
@@ -183,7 +184,8 @@ func (p proxyChain) startChat(ctx context.Context) (*workload, error) {
 	return chat, nil
 }
 
-// upload sends size bytes on a connection of its own, and compares the server's checksum.
+// upload sends size bytes through the proxies in a PUT request, on a connection of its own. It fails unless the server answers with the
+// right size and checksum.
 func (p proxyChain) upload(ctx context.Context, size int64) error {
 	body := newPattern()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPut, p.url("http", "files"), io.LimitReader(body, size))
@@ -208,7 +210,7 @@ func (p proxyChain) upload(ctx context.Context, size int64) error {
 	return nil
 }
 
-// pattern repeats random bytes without end, which costs less than generating them.
+// pattern is a reader that repeats a block of random bytes without end, which costs less than generating them. It checksums what is read.
 type pattern struct {
 	period   []byte
 	offset   int

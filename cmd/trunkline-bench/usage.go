@@ -24,8 +24,8 @@ type usage struct {
 	switches    float64 // voluntary and involuntary, of the threads that still exist
 }
 
-// readUsage returns the combined CPU time and memory of the server's processes. It reads /proc for local processes, and the
-// metrics endpoint for a remote node.
+// readUsage returns the combined CPU time, context switches and memory of the server's processes. It reads /proc for local processes. For a
+// remote node, it reads only CPU time and memory from the metrics endpoint, or returns zeros if there is no admin URL.
 func (s *server) readUsage(ctx context.Context) (usage, error) {
 	var u usage
 	for _, pid := range s.pids {
@@ -68,7 +68,8 @@ func ownSeconds() float64 {
 	return own.cpuSeconds + sumFields(stat[bytes.LastIndexByte(stat, ')')+1:], exitedUser, exitedSystem)/ticksPerSecond
 }
 
-// trackOtherLoad returns a function that computes sample.OtherLoad for the time since this call.
+// trackOtherLoad returns a function that computes sample.OtherLoad: the fraction of the machine's CPU time since this call that neither
+// this process nor its descendants have used, and that was not idle.
 func trackOtherLoad() func() float64 {
 	return trackLoad(func() float64 { return busySeconds() - ownSeconds() })
 }

@@ -47,7 +47,8 @@ func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	return webSocketStream{stream}, nil
 }
 
-// webSocketStream is a byte stream in which each write becomes one binary message, and a close frame an sdk.CloseError.
+// webSocketStream adapts a WebSocket to a byte stream. Each write sends one binary message, and a read returns a received close frame as an
+// sdk.CloseError.
 type webSocketStream struct{ *websocket.Stream }
 
 func (s webSocketStream) Read(p []byte) (int, error) {
@@ -61,8 +62,9 @@ func (s webSocketStream) Read(p []byte) (int, error) {
 
 func (s webSocketStream) Write(p []byte) (int, error) { return len(p), s.WriteFrame(ws.OpBinary, p) }
 
-// parseWebSocket calls handle for each complete message in the buffer and responds to pings. It serves the Hathora protocol and the
-// baseline server, which need the boundaries of messages that a websocket.Stream drops.
+// parseWebSocket consumes the complete frames in c.unread. It joins fragments, calls handle for each message, answers pings, and returns a
+// close frame as an error. It serves the Hathora protocol and the baseline server, which need the boundaries of messages that a
+// websocket.Stream drops.
 func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 	for {
 		f, n, err := splitFrame(c.unread)
@@ -141,7 +143,7 @@ func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 	return f, end, nil
 }
 
-// appendClientFrame appends a final frame with a random mask.
+// appendClientFrame appends to dst a client's final WebSocket frame with the opcode op and the payload, under a random mask.
 func appendClientFrame(dst []byte, op ws.OpCode, payload []byte) []byte {
 	var mask [4]byte
 	binary.BigEndian.PutUint32(mask[:], rand.Uint32())

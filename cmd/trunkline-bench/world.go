@@ -2,7 +2,8 @@ package main
 
 import "time"
 
-// worldCommand measures a cluster in the three regions of package world, beside direct connections. It needs Linux.
+// worldCommand is the benchmark `world`. It measures joins, ticks, downloads and faults of a cluster in the three simulated regions of
+// package world, beside direct connections. It needs Linux.
 type worldCommand struct {
 	Binary        string        `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Script        string        `type:"path" default:"test/world/testdata/backend.mjs" placeholder:"FILE" help:"JavaScript backend. Default: ${default}."`

@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/world"
 )
 
-// A worldFault injects a fault into a world whose leader is in fra. It returns the region whose players are now cut off, or nil.
+// A worldFault injects a fault into the simulated regions, whose leader is in fra, such as killing a process or cutting a line. It returns
+// the region whose players are now cut off, or nil.
 type worldFault func(w *world.World, backends map[*world.Region]world.Backend) (lost *world.Region)
 
 func faultTrials() []worldTrial {
@@ -141,7 +142,7 @@ func (s *stage) measureRestart(ctx context.Context) error {
 	return s.reportPing(ctx, fmt.Sprintf("%g s after it, new players", s.flags.Settle.Seconds()), newcomers)
 }
 
-// joinLocalRooms returns five players in syd, each in a new room.
+// joinLocalRooms joins five players in the region syd, each to a new room of its own, and returns them.
 func (s *stage) joinLocalRooms(ctx context.Context, app *world.App) ([]*world.Player, error) {
 	players := make([]*world.Player, 5)
 	return players, inParallel(len(players), func(i int) (err error) {

@@ -26,7 +26,8 @@ func (s *stage) startRunningRoom(ctx context.Context, r *world.Region) (*world.A
 	return app, err
 }
 
-// reportEntries compares joins through the node in syd, each with a login, with direct connections to the backend's region.
+// reportEntries reports the median time until a new player in syd gets a first message: once with a login and a join through the node in
+// syd, and once with a direct connection to the backend's region.
 func (s *stage) reportEntries(ctx context.Context, line string, app *world.App, backend *world.Region, room func() string) error {
 	err := s.reportMedian(ctx, joinTable, line, throughNodes, func() (time.Duration, error) { return app.TimeEntry(ctx, s.SYD, room()) })
 	if err != nil {

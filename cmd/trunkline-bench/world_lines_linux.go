@@ -19,7 +19,8 @@ const (
 	detour = 200 * time.Millisecond
 )
 
-// measureCutLine follows the ping of a local room in syd, while syd cannot reach the leader's region.
+// measureCutLine cuts the line between syd and the leader's region, while a player in syd pings a local room. It reports the median ping
+// before the cut and late in it, the longest ping, and how long after the cut pings were still slow.
 func (s *stage) measureCutLine(ctx context.Context) error {
 	const table = "local ping in syd while the line to the leader's region is cut, ms"
 	app, _, err := s.startApp(ctx, s.Regions()...)
@@ -69,8 +70,8 @@ func waitQuantile(waits []world.Wait, share float64) float64 {
 	return quantileMillis(times, share)
 }
 
-// measureFlapping repeatedly cuts and heals the lines of the leader's region, so that they are down half of the time. It measures the
-// effect on bystanders: players who, like their rooms, are in the other regions.
+// measureFlapping repeatedly cuts and heals the lines of the leader's region, so that they are down half of the time. It reports the
+// longest wait for an answer and the number of gaps among bystanders: players who, like their rooms, are in the other regions.
 func (s *stage) measureFlapping(ctx context.Context) error {
 	const table = "bystanders of a flapping leader"
 	app, _, err := s.startApp(ctx, s.Regions()...)

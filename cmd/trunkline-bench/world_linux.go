@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/world"
 )
 
-// The columns of the report.
+// These are the titles of the report's two columns: results through Trunkline's nodes, and results over direct connections.
 const (
 	throughNodes = "Trunkline"
 	directly     = "direct"
@@ -28,7 +28,8 @@ type worldTrial struct {
 	measure func(*stage, context.Context) error
 }
 
-// sharedTrials leave the cluster unchanged, so they run one after another in one world. The first trial needs links that are still unused.
+// sharedTrials lists the measurements of joins, downloads, ticks and a distant store. They leave the cluster unchanged, so they run one
+// after another in one simulated world. The first trial needs links that are still unused.
 var sharedTrials = []worldTrial{
 	{"first-player", (*stage).measureFirstPlayer},
 	{"far-room", (*stage).measureFarRoom},
@@ -81,15 +82,15 @@ func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
 
 func (worldBackendCommand) Run(ctx context.Context) error { return world.RunBackend(ctx) }
 
-// worldRun collects the results of all worlds. If a trial fails, the other trials still report their figures.
+// worldRun collects the figures and the errors of all simulated worlds. If a trial fails, the other trials still report their figures.
 type worldRun struct {
 	flags    *worldCommand
 	tables   figureTables
 	failures error
 }
 
-// measure runs the selected trials with one SDK. The fault trials mostly wait, so they run in parallel, each in a world of its own.
-// The storm runs alone, because it needs all processors.
+// measure runs the selected trials with one SDK, and collects their figures and errors. The shared trials run first, in one world. The
+// fault trials mostly wait, so they run in parallel, each in a world of its own. The storm runs alone, because it needs all processors.
 func (r *worldRun) measure(ctx context.Context, sdk string) {
 	if trials := r.selected(sharedTrials); len(trials) > 0 {
 		r.runWorlds(ctx, sdk, nil, [][]worldTrial{trials})
@@ -170,7 +171,7 @@ func (s *stage) report(table, line, column string, value float64) {
 	s.figures = append(s.figures, worldFigure{table, line, column, value})
 }
 
-// startApp starts a new app with a backend in each of the regions.
+// startApp starts a new app with a backend in each of the regions, and returns the app and the backends by region.
 func (s *stage) startApp(ctx context.Context, regions ...*world.Region) (*world.App, map[*world.Region]world.Backend, error) {
 	app, err := s.NewApp(ctx)
 	if err != nil {
@@ -200,7 +201,7 @@ func (s *stage) reportMedian(ctx context.Context, table, line, column string, tr
 	return nil
 }
 
-// inParallel calls f with the numbers below n, each in a goroutine, and returns the first error.
+// inParallel calls f with the numbers below n, each in a goroutine, waits for all calls, and returns the first error.
 func inParallel(n int, f func(i int) error) error {
 	var all errgroup.Group
 	for i := range n {
