@@ -76,7 +76,7 @@ func (n *Node) openKeys() (err error) {
 }
 
 // openState loads the state file and checks it against the configuration. It sets aside the Raft files of a node that has left or has no
-// server ID, and a node that has left starts with a fresh state. If the node has neither a cluster nor join addresses, it creates a cluster.
+// server ID, and a node that has left gets a fresh state. If the node has neither a cluster nor join addresses, it creates a cluster.
 func (n *Node) openState() error {
 	s, err := n.dir.readState()
 	if err = cmp.Or(err, n.checkState(s)); err != nil {

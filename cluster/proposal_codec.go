@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// A codec encodes or decodes a forwarded batch, so that one list of fields serves both directions.
-// Integers are varints, and byte strings are length-prefixed. JSON would reduce the rate of room creation by a fifth.
+// A codec encodes or decodes a batch of forwarded proposals or of the leader's responses, so that one list of fields serves both
+// directions. Integers are varints, and byte strings are length-prefixed. JSON would reduce the rate of room creation by a fifth.
 type codec struct {
 	buf              []byte
 	decoding, failed bool

@@ -97,7 +97,8 @@ func newProposal(cmds ...placement.Command) *proposal {
 	return p
 }
 
-// A response is the leader's decision on one proposal.
+// A response is the leader's decision on one proposal: a status, the index that the proposer's table must reach, and the room's backend
+// and epoch, the results of the commands, or the reason for a rejection.
 type response struct {
 	Status  responseStatus
 	Index   uint64 // the leader's table index after it handled the proposal
@@ -118,8 +119,9 @@ const (
 	statusRejected // the proposal is invalid and must not be retried
 )
 
-// Create commits a row with a random room ID, on a backend that the leader chooses. The row is pending below
-// placement.FinalCreateLevel. Create can return placement.ErrNoBackend or placement.ErrTooManyRooms.
+// Create commits a row with a random room ID, on a backend that the leader chooses, and returns the ID, backend and epoch. The row is
+// pending below placement.FinalCreateLevel. Create retries after a conflict, and can return placement.ErrNoBackend or
+// placement.ErrTooManyRooms.
 func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
 	// Draw the room's random ID once for all attempts, so that a retry cannot create a second room.
 	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid, Version: r.Version}
@@ -162,7 +164,8 @@ func (p *Proposer) Barrier(ctx context.Context) error {
 	return wrapf(err, "commit a barrier")
 }
 
-// commit commits an idempotent command. It retries if the command conflicts with another command in the same log entry.
+// commit commits an idempotent command and returns its result. If the command conflicts with another in the same log entry, commit tries
+// again, and fails after maxConflicts attempts.
 func (p *Proposer) commit(ctx context.Context, cmd placement.Command) (placement.Result, error) {
 	for range maxConflicts {
 		resp, err := p.submit(ctx, newProposal(cmd))
@@ -176,7 +179,8 @@ func (p *Proposer) commit(ctx context.Context, cmd placement.Command) (placement
 	return placement.Result{}, fmt.Errorf("commit proposal: all %d attempts conflicted with concurrent changes; try again", maxConflicts)
 }
 
-// outcomeError converts a command's result to an error. A non-nil err takes precedence over the result.
+// outcomeError converts a command's outcome to an error: nil for Done, the matching error for Held, NoApp and Full, and otherwise
+// placement.ErrStale. A non-nil err takes precedence over the result.
 func outcomeError(r placement.Result, err error) error {
 	if err != nil {
 		return err
@@ -202,7 +206,8 @@ func wrapf(err error, format string, args ...any) error {
 	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
 }
 
-// submit sends a proposal to the leader and waits until the local table has applied it.
+// submit sends a proposal to the leader, waits until the local table has applied it, and returns the leader's response. It turns the
+// statuses for no backend and too many rooms into errors, and returns placement.ErrUnknown if the local table does not catch up in time.
 func (p *Proposer) submit(ctx context.Context, prop *proposal) (response, error) {
 	start := time.Now()
 	resp, err := p.send(ctx, prop)
@@ -223,7 +228,8 @@ func (p *Proposer) submit(ctx context.Context, prop *proposal) (response, error)
 	return resp, nil
 }
 
-// waitApplied waits for the local table to apply a committed entry, and reports whether it has.
+// waitApplied waits for the local table to apply a committed entry, and reports whether it has. After ctx or the proposal's time limit has
+// ended, it still waits for up to outcomeWait.
 func (p *Proposer) waitApplied(ctx context.Context, index uint64) bool {
 	if p.table.Index() >= index {
 		return true
@@ -249,7 +255,8 @@ func (p *Proposer) timeout() time.Duration {
 	return proposalTimeout
 }
 
-// send retries a proposal until a leader responds.
+// send passes a proposal to the leader, which may be this node, retries until a leader responds or the time is up, and returns the
+// response. A rejected or expired proposal is an error. The error wraps placement.ErrUnknown if an attempt may have committed the proposal.
 func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -289,8 +296,8 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 	return response{}, err
 }
 
-// retry calls attempt until attempt returns true, ctx ends or the node stops. A change of leader triggers the next attempt
-// at once.
+// retry calls attempt until attempt returns true, and returns an error if ctx ends or the node stops first. It waits retryInterval between
+// attempts, but a change of leader triggers the next one at once.
 func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error {
 	for ctx.Err() == nil {
 		changed := p.roster.leaderChanged()
@@ -314,8 +321,8 @@ func (p *Proposer) startForward(batch []*proposal) awaitResponses {
 	return func() ([]response, error) { return p.forward(batch) }
 }
 
-// forward sends a batch to the leader. It uses its own context, so that one caller cannot cancel the proposals of other
-// callers.
+// forward sends a batch of proposals to the leader and returns the responses, or an error unless each proposal has a fitting one. It uses
+// its own context with forwardTimeout, so that one caller cannot cancel the proposals of other callers.
 func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()

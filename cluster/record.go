@@ -12,8 +12,8 @@ import (
 // MaxRecordSize is the maximum size of a record in bytes.
 const MaxRecordSize = placement.MaxRecord - trust.SealOverhead
 
-// PutRecord stores a named value for all nodes, encrypted with the cluster's secret.
-// It returns placement.ErrFull if the table would exceed its limit on the number or total size of records.
+// PutRecord stores a named value in the table for all nodes, encrypted with the cluster's secret. It rejects an empty or overlong name and
+// oversized data, and returns placement.ErrFull if the table would exceed its limit on the number or total size of records.
 func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) error {
 	var err error
 	switch {
@@ -40,7 +40,7 @@ func (p *Proposer) commitRecord(ctx context.Context, cmd placement.Command) erro
 	return outcomeError(p.commitOnce(ctx, cmd))
 }
 
-// Record returns a record from the local table. A record that cannot be decrypted is logged once, and counts as missing.
+// Record returns the decrypted data of a record in the local table. One that cannot be decrypted is logged once, and counts as missing.
 func (p *Proposer) Record(name string) (data []byte, ok bool) {
 	r, ok := p.table.Record(name)
 	if !ok {
@@ -94,7 +94,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 	}
 }
 
-// Unlock releases a lock, even if ctx has ended. It returns nil if this node no longer holds the lock.
+// Unlock releases a cluster-wide lock, even if ctx has ended. It also returns nil if this node no longer holds the lock.
 func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	err := p.commitRecord(context.WithoutCancel(ctx), &placement.DropLock{Name: name, Lease: p.leaseID()})
 	if errors.Is(err, placement.ErrStale) {
@@ -103,7 +103,8 @@ func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	return wrapf(err, "unlock %s", name)
 }
 
-// reencryptRecords switches all records from secret id to the primary secret, so that id can be dropped.
+// reencryptRecords encrypts each record that is sealed with secret id again with the primary secret, so that id can be dropped. It skips
+// records that are corrupt, or that another writer has replaced meanwhile.
 func (p *Proposer) reencryptRecords(ctx context.Context, id trust.KeyID) error {
 	for _, name := range p.table.Records("") {
 		r, ok := p.table.Record(name)

@@ -36,7 +36,8 @@ type relay struct {
 	byPeer ratelimit.Quota[string] // open connections by the dialer's node ID
 }
 
-// serve connects a member to the node that it names, and copies bytes until either side ends.
+// serve connects a member to the node that it names, copies bytes in both directions until either ends, and then closes both connections.
+// It refuses a member that already has maxRelayedPerPeer relayed connections.
 func (r *relay) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	if !r.byPeer.Acquire(peer.NodeID, maxRelayedPerPeer) {
 		r.log.Debug("relay request rejected: connection limit reached", "peer", peer.NodeID)
@@ -68,8 +69,8 @@ func (r *relay) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	copies.Wait()
 }
 
-// dialTarget reads a lease ID and dials that node directly. The address comes from the local table, so a caller can
-// reach only node ports.
+// dialTarget reads a lease ID from conn and returns a plain connection to that lease's node, which must not be this node. The address comes
+// from the local table, so a caller can reach only node ports.
 func (r *relay) dialTarget(ctx context.Context, conn net.Conn) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, linkHeaderTimeout)
 	defer cancel()
@@ -92,7 +93,7 @@ func (r *relay) dialTarget(ctx context.Context, conn net.Conn) (net.Conn, error)
 	return r.network.Dial(ctx, target.NodeAddr)
 }
 
-// copy copies bytes in one direction until a read or a write fails.
+// copy copies and counts bytes in one direction, until a read or a write fails or blocks for relayIdle.
 func (r *relay) copy(to, from net.Conn) {
 	buf := make([]byte, relayBuffer)
 	for {

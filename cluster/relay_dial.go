@@ -73,9 +73,9 @@ type dialResult struct {
 	err  error
 }
 
-// dialAnyPath dials the direct path and then one relay after another, and returns the first connection. The next attempt
-// starts when an earlier one fails or after headStart, because a path that drops packets reports no error. The relays are
-// dialed again after relayPause, while the direct dial has no result.
+// dialAnyPath dials a node's direct path and then one relay after another, and returns the first link connection. The next attempt starts
+// when an earlier one fails or after headStart, because a path that drops packets reports no error. The relays are dialed again after
+// relayPause, while the direct dial has no result. If all paths fail, dials to that node avoid relays for relayPause.
 func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -123,7 +123,8 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 	return nil, errors.Join(errs...)
 }
 
-// directHeadStart returns how long a direct dial runs before the first relay is dialed. A direct dial takes three round trips.
+// directHeadStart returns how long a direct dial runs before the first relay is dialed: headStart plus the three round trips to the node
+// that a direct dial takes.
 func (l *Links) directHeadStart(to placement.Lease) time.Duration {
 	peer, _ := l.gossip().Member(to.Node)
 	return headStart + 3*peer.RTT
@@ -159,7 +160,7 @@ func (l *Links) dialPath(ctx context.Context, to placement.Lease, relay Member) 
 	return r
 }
 
-// offerPath sends the result of dialPath to results, or discards it if ctx ends first.
+// offerPath dials one path to a node with dialPath, and sends the result to results. If ctx ends first, it closes the new connection.
 func (l *Links) offerPath(ctx context.Context, to placement.Lease, relay Member, results chan<- dialResult) {
 	r := l.dialPath(ctx, to, relay)
 	select {
@@ -171,8 +172,9 @@ func (l *Links) offerPath(ctx context.Context, to placement.Lease, relay Member,
 	}
 }
 
-// chooseRelays returns the relays for one dial, best first. It takes the nearest node of every region before a second node of
-// any region, because the nodes of one region often lose the same paths.
+// chooseRelays returns the nodes to try as relays for one dial: the nearestRelays best ones, and then randomRelays of the rest. It ranks
+// the nearest node of every region before a second node of any region, because the nodes of one region often lose the same paths. Nodes
+// that are draining or not live rank last.
 func chooseRelays(members []Member, from, to string) []Member {
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.Lease == 0 || m.Node == from || m.Node == to })
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(cmp.Or(a.RTT, time.Hour), cmp.Or(b.RTT, time.Hour)) })
@@ -248,8 +250,9 @@ func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
 	return c
 }
 
-// closeWhenDirectWorks closes the relayed connections to c's node once a direct handshake is fast enough to win the next dial
-// against the relay. The links then dial again and resume without loss.
+// closeWhenDirectWorks tests the direct path to c's node every directRetry, while c is the oldest relayed connection to that node. Once a
+// direct handshake is fast enough to win the next dial against the relay, it closes all relayed connections to the node. The links then
+// dial again and resume without loss.
 func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to placement.Lease, relayTook time.Duration) {
 	retry := time.NewTicker(directRetry)
 	defer retry.Stop()
@@ -277,8 +280,8 @@ func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to pla
 	}
 }
 
-// closeInTurn closes relayed link connections one after another, with a pause of returnGap after each. A link also redials its
-// connections one after another, and the rooms on each connection keep running until it is closed.
+// closeInTurn stops the direct-path tests of relayed link connections, and then closes them one by one, with a pause of returnGap after
+// each. A link also redials its connections one by one, and the rooms on each connection keep running until it is closed.
 func (l *Links) closeInTurn(conns []*relayedConn) {
 	for _, c := range conns {
 		c.stopTesting()

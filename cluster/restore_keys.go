@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// RecordsReport tells which encrypted records of a snapshot the restored node can read.
+// RecordsReport tells how a restore treats a snapshot's encrypted records: how many it encrypts again, which are unreadable or untested,
+// and whether the node adopts the old key file.
 type RecordsReport struct {
 	// Reencrypted counts the records that only RestoreConfig.OldKeyFile can decrypt.
 	Reencrypted int `json:"reencrypted,omitempty"`
@@ -33,7 +34,7 @@ func SealedRecords(info SnapshotInfo) []SealedRecord {
 	return report.Unchecked
 }
 
-// CheckRestore reports what RestoreSnapshot would do with the records of a snapshot. It changes nothing.
+// CheckRestore loads the key files, and reports which of a snapshot's records a restore would re-encrypt or not read. It changes nothing.
 func CheckRestore(cfg RestoreConfig, info SnapshotInfo) (RecordsReport, error) {
 	keys, err := loadRestoreKeys(cfg)
 	_, report := keys.reencrypt(info.Records)
@@ -71,8 +72,9 @@ func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 	return k, err
 }
 
-// reencrypt returns the commands that make a snapshot's records readable with the current keys. The commands also cancel the snapshot's
-// invites, which may have been used or cancelled since it was saved.
+// reencrypt returns the commands that seal with the current keys each record of a snapshot that only the old keys open, and a report of
+// the re-encrypted, unreadable and untested records. The commands also cancel the snapshot's invites, which may have been used or
+// cancelled since it was saved.
 func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Command, report RecordsReport) {
 	report.AdoptedOldKeyFile = k.adoptOld
 	edits = append(edits, &placement.DeleteRecords{Name: inviteRecordPrefix})

@@ -12,8 +12,9 @@ import (
 // bulkSize is the maximum number of commands per proposal in a bulk change. Larger proposals would delay other callers.
 const bulkSize = 1000
 
-// Place ensures that a room is assigned to a live backend, and returns its row. An unknown room gets a tentative row, and a
-// free row gets a new backend and epoch. It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
+// Place ensures that a room is assigned to a live backend, and returns its row. An unknown room gets a tentative row, and a free row gets a
+// new backend and epoch. With r.KeepRemoved, it returns an empty row if the row is removed right after its placement. It can return
+// placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
 	placed := false
 	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid, Version: r.Version}
@@ -57,7 +58,7 @@ func (p *Proposer) ReleaseAttached(ctx context.Context, app wire.AppID, room wir
 	return wrapf(outcomeError(p.commit(ctx, cmd)), "release room %s", room)
 }
 
-// ReportFailure tells all nodes that a handler of a room has failed. It needs placement.FailuresLevel.
+// ReportFailure commits a command that tells all nodes which handler of a room has failed. It needs placement.FailuresLevel.
 func (p *Proposer) ReportFailure(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, handler wire.Handler) error {
 	err := outcomeError(p.commit(ctx, &placement.ReportFailure{App: app, Room: room, Epoch: epoch, Handler: handler}))
 	return wrapf(err, "report the failure of room %s", room)
@@ -107,7 +108,8 @@ func (p *Proposer) CancelReminder(ctx context.Context, app wire.AppID, room wire
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.CancelReminder{App: app, Room: room})), "cancel the reminder of room %s", room)
 }
 
-// Untaint records that the named backend has dropped its stale copy of a room.
+// Untaint clears the taint in a room's row, to record that the named backend has dropped its stale copy of the room. It does nothing unless
+// the local row's taint names that backend.
 func (p *Proposer) Untaint(ctx context.Context, app wire.AppID, room wire.RoomID, backendName string) error {
 	if row, ok := p.table.Lookup(app, room); !ok || row.Taint != backendName {
 		return nil

@@ -67,7 +67,8 @@ func (r *roster) roles() map[string]string {
 	return roles
 }
 
-// addrOf returns a node's last known address, or "". Another node may listen there by now, so callers verify the node ID.
+// addrOf returns the last known address of a node's node port, from gossip or the state file, whichever is newer, or "". Another node may
+// listen there by now, so callers verify the node ID.
 func (r *roster) addrOf(node string) string {
 	if node == r.self {
 		return r.addr
@@ -133,7 +134,8 @@ func (r *roster) possibleLeaders() []string {
 	})
 }
 
-// callLeader sends an RPC to the leader. If callLeader returns ErrNoLeader, the RPC had no effect.
+// callLeader sends an RPC to the leader and returns the response. It returns ErrNoLeader if no leader is known, this node is the leader, or
+// the call was not sent. After ErrNoLeader, the RPC has had no effect.
 func callLeader[Req, Resp any](ctx context.Context, r *roster, method rpc.Method[Req, Resp], req Req) (resp Resp, err error) {
 	node, addr, ok := r.leaderAddr()
 	if !ok || node == r.self {
@@ -146,8 +148,9 @@ func callLeader[Req, Resp any](ctx context.Context, r *roster, method rpc.Method
 	return resp, err
 }
 
-// callLeaderOrPeers is like callLeader, but tries the voters and a few other peers if the leader is unknown or unreachable.
-// A removed replica receives no more entries, so it cannot learn the current leader or the voters from Raft.
+// callLeaderOrPeers sends an RPC to the leader. If the leader is unknown or unreachable, it calls the voters and a few other peers in turn,
+// until one succeeds or returns ErrLeaseOver. A removed replica receives no more entries, so it cannot learn the current leader or the
+// voters from Raft.
 func callLeaderOrPeers[Req, Resp any](ctx context.Context, r *roster, method rpc.Method[Req, Resp], req Req) (Resp, error) {
 	resp, err := callLeader(ctx, r, method, req)
 	if !errors.Is(err, ErrNoLeader) {

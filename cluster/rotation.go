@@ -21,7 +21,8 @@ import (
 
 const keysTimeout = 10 * time.Second
 
-// KeyState describes how far a secret has been rolled out to the nodes that have a lease.
+// KeyState describes how far a secret has been rolled out: it lists the nodes with a lease that encrypt with the secret, have it, lack it,
+// or did not respond.
 type KeyState struct {
 	ID      trust.KeyID `json:"id"`
 	Primary []string    `json:"primary"` // nodes that encrypt with the secret
@@ -30,7 +31,8 @@ type KeyState struct {
 	Silent  []string    `json:"silent"`  // nodes that did not respond
 }
 
-// keysRequest asks a node to perform one step of a secret rotation. An empty request only lists the node's secrets.
+// keysRequest asks a node to perform one step of a secret rotation: to add a secret, make one primary, or drop one. An empty request only
+// lists the node's secrets.
 type keysRequest struct {
 	Add  string      `json:"add,omitempty"` // secret to add, in base64url
 	Use  trust.KeyID `json:"use,omitempty"`
@@ -89,7 +91,7 @@ func (r *Rotation) broadcast(ctx context.Context, req keysRequest) (map[string][
 	return byNode, errors.Join(errs...)
 }
 
-// Status returns the state of every secret that any node has, ordered by ID.
+// Status asks all nodes for their secrets. For every secret that any node has, ordered by ID, it returns which nodes use, have or lack it.
 func (r *Rotation) Status(ctx context.Context) (states []KeyState, _ error) {
 	byNode, err := r.broadcast(ctx, keysRequest{})
 	ids := map[trust.KeyID]bool{}
@@ -169,8 +171,9 @@ func (r *Rotation) Drop(ctx context.Context, id trust.KeyID) error {
 	return wrapf(err, "drop secret %s", id)
 }
 
-// checkStep returns ErrRotationIncomplete if any node is unreachable or not ready for the next rotation step. The
-// blocking function lists the nodes that are not ready, and reason says why, as in "do not have it".
+// checkStep asks all nodes for their secrets, and returns ErrRotationIncomplete if any node is unreachable or not ready for the next
+// rotation step, or trust.ErrNoKey if none has secret id. The blocking function lists the nodes that are not ready, and reason says why,
+// as in "do not have it".
 func (r *Rotation) checkStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
 	states, err := r.Status(ctx)
 	i := slices.IndexFunc(states, func(k KeyState) bool { return k.ID == id })

@@ -13,7 +13,7 @@ func (p *Proposer) PutRoute(ctx context.Context, route placement.Route) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.PutRoute{Route: route})), "set route %s", route.Host)
 }
 
-// DeleteRoute removes a route. It returns placement.ErrStale unless the app has a route for the host.
+// DeleteRoute removes an app's route for a host name from the table. It returns placement.ErrStale if the app has no such route.
 func (p *Proposer) DeleteRoute(ctx context.Context, app wire.AppID, host string) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.DeleteRoute{App: app, Host: host})), "delete route %s", host)
 }

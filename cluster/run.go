@@ -17,8 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Run joins the cluster and keeps the node a member until ctx is done. If it returns ErrLeaseOver, the caller should open
-// and run a new Node. Any other error requires operator intervention.
+// Run joins the cluster, keeps the node a member until ctx is done, and then closes the node. If it returns ErrLeaseOver, the caller should
+// open and run a new Node. Any other error requires operator intervention.
 func (n *Node) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	spawn := func(task func(context.Context) error) {
@@ -36,7 +36,8 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(err, n.Close())
 }
 
-// startReplica starts the replica, gossip and the tasks that depend on them.
+// startReplica opens and starts the Raft replica, and starts gossip, the Leader and watchMembership. If this node is forming a cluster, it
+// also forms the table. It returns ErrLeaseOver, to restart the node, if the Raft files were damaged.
 func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context) error)) error {
 	if err := n.openReplica(); err != nil {
 		return err
@@ -72,8 +73,8 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	return nil
 }
 
-// becomeMember waits until the local table has the lease and the first renewal is granted. It then unblocks the callers of
-// WaitJoined.
+// becomeMember waits until the local table has the lease and the first renewal is granted. It then saves the membership in the state file,
+// deletes any Raft files that were set aside, updates gossip, checks the connected peers again, and unblocks the callers of WaitJoined.
 func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if err := n.table.WaitIndex(ctx, uint64(id)); err != nil {
 		return err
@@ -160,7 +161,8 @@ func (n *Node) watchMembership(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// syncStateFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
+// syncStateFromTable copies the peers' addresses from the table into s. Once this node has a lease, it also copies their keys and the
+// cluster's incarnation, generation and profile, and removes the peers that have neither a lease nor a replica.
 func (n *Node) syncStateFromTable(s *nodeState) {
 	admitting := n.admitter.admitting.Load() // read before the leases, so that a node admitted in between is not missed
 	current := n.LeaseID() != 0

@@ -27,7 +27,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// Method describes one kind of call. Use struct{} for an empty request or response.
+// Method describes one kind of call between nodes: its name, the types of its request and response, and options for its connection, time
+// limit and errors. Use struct{} for an empty request or response.
 type Method[Req, Resp any] struct {
 	Name string
 	// Bulk marks a method with large responses. Its calls use a second connection, so they cannot delay a lease renewal.
@@ -98,8 +99,8 @@ func (m Method[Req, Resp]) send(ctx context.Context, c *Client, addr, nodeID str
 	}
 }
 
-// sharedConn returns the connection to a node, dialing if necessary. Concurrent callers share one dial, which continues even
-// if their contexts end.
+// sharedConn returns the regular or bulk connection that calls to a node share, dialing if necessary and waiting until it is ready.
+// Concurrent callers share one dial, which continues even if their contexts end.
 func (c *Client) sharedConn(ctx context.Context, addr, nodeID string, bulk bool) (*clientConn, error) {
 	key := connKey{nodeID: nodeID, bulk: bulk}
 	if nodeID == "" {
@@ -128,7 +129,7 @@ func (c *clientConn) waitReady(ctx context.Context) error {
 	}
 }
 
-// finishCall counts a call and adds the method and target to its error, if any.
+// finishCall counts a call as sent and, if err is set, as failed. It returns err with the method and the target added, or nil.
 func (c *Client) finishCall(method, addr, nodeID string, err error) error {
 	c.Stats.Sent.Add(1)
 	if err == nil {
@@ -141,7 +142,8 @@ func (c *Client) finishCall(method, addr, nodeID string, err error) error {
 	return fmt.Errorf("call %s on node %s: %w", method, nodeID, err)
 }
 
-// roundTrip sends one request and decodes the response into out.
+// roundTrip waits for room in the connection's byte budget, sends one request with the time left in ctx, and decodes the response into out.
+// A failure in transit wraps ErrUnknown if sending had started. Otherwise it wraps ErrNotSent, and closes the connection unless ctx ended.
 func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, out any) error {
 	size := int64(len(body))
 	if err := c.budget.Acquire(ctx, budgetCost(size)); err != nil {
@@ -215,7 +217,7 @@ func readResponse(resp *http.Response, out any) error {
 	return nil
 }
 
-// readBody reads a body to its end. A body without a declared length must be empty.
+// readBody reads and returns a body, and fails unless it has exactly the declared length. A body without a declared length must be empty.
 func readBody(r io.Reader, length int64) ([]byte, error) {
 	body := make([]byte, max(length, 0))
 	if _, err := io.ReadFull(r, body); err != nil {
@@ -250,6 +252,6 @@ func decode(body []byte, out any) error {
 	return json.Unmarshal(body, out)
 }
 
-// budgetCost returns a request's share of connBudget. An empty request costs 1, so that Serve can wait for all handlers by
-// acquiring the whole budget.
+// budgetCost returns a request's share of connBudget, which is its size in bytes. An empty request costs 1, so that Serve can wait for all
+// handlers by acquiring the whole budget.
 func budgetCost(size int64) int64 { return max(size, 1) }

@@ -39,8 +39,8 @@ const (
 // test's fake clock.
 const requestWindow = 192 << 10
 
-// http2Settings returns the settings that both ends share. They select unencrypted HTTP/2, because the node port already
-// provides TLS.
+// http2Settings returns the HTTP/2 settings that both ends share: the limits on concurrent calls and frames, and the timeouts for pings and
+// writes. They select unencrypted HTTP/2, because the node port already provides TLS.
 func http2Settings() (*http.Protocols, *http.HTTP2Config) {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
@@ -61,7 +61,8 @@ type serverConn struct {
 	budget  *semaphore.Weighted
 }
 
-// Serve serves one connection until it closes or ctx ends. It is a nodeport.Handler.
+// Serve answers the calls on one connection over HTTP/2 until it closes or ctx ends, and then waits for the running handlers. A Join
+// connection gets lower limits on the size and number of calls. Serve is a nodeport.Handler.
 func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	defer conn.Close()
 	ctx, cancel := context.WithCancel(ctx)
@@ -184,7 +185,7 @@ func (c *Client) connect(dial func(context.Context) (net.Conn, error)) *clientCo
 	return conn
 }
 
-// run dials the peer and starts HTTP/2. It returns when the connection ends.
+// run dials the peer, starts HTTP/2, and marks the connection as ready for calls. It returns when that fails or the connection ends.
 func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 	conn, err := dial(c.ctx)
 	if err != nil {

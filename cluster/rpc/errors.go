@@ -59,8 +59,8 @@ func (e *Error) Is(target error) bool {
 	return slices.Contains(sentinelsByCode[e.Code], target)
 }
 
-// codeOf returns the code for a handler's error. ErrUnknown and ErrNotSent take precedence over other codes, because they
-// tell the caller whether a retry is safe.
+// codeOf returns the code to send for a handler's error: that of a wrapped Error, "deadline" or "canceled" for a context's error, or else
+// "failed". ErrUnknown and ErrNotSent take precedence over other codes, because they tell the caller whether a retry is safe.
 func codeOf(err error) Code {
 	isUnknown, isNotSent := errors.Is(err, ErrUnknown), errors.Is(err, ErrNotSent)
 	coded, ok := errors.AsType[*Error](err)

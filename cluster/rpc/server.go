@@ -41,7 +41,8 @@ func (s *Server) ExpectMore(err error) {
 	s.missing = err
 }
 
-// Add registers more handlers. They also serve connections that are already open.
+// Add registers more handlers, which also serve connections that are already open. It ends the effect of ExpectMore, so a method without
+// a handler fails with ErrUnknownMethod again.
 func (s *Server) Add(handlers ...Handler) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,7 +61,7 @@ func (s *Server) find(method string) (Handler, error) {
 	return Handler{}, s.missing
 }
 
-// Handler is the server's side of a method.
+// Handler is the server's side of a method: its name, whether non-members may call it, its time limit, and the function that serves it.
 type Handler struct {
 	name  string
 	join  bool
@@ -69,7 +70,8 @@ type Handler struct {
 	run   func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error)
 }
 
-// Handler returns a handler that serves m by calling f. f must return when its context ends.
+// Handler returns a handler that serves m: it decodes the request, calls f, and encodes the response or passes on the error. f must return
+// when its context ends.
 func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Peer, req Req) (Resp, error)) Handler {
 	run := func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 		var req Req
@@ -98,7 +100,8 @@ func (m Method[Req, Resp]) Action(f func(context.Context, Req) error) Handler {
 	return m.Handler(func(ctx context.Context, _ nodeport.Peer, req Req) (none Resp, _ error) { return none, f(ctx, req) })
 }
 
-// CallLocal runs the handler that s has for m. It encodes nothing, so MaxBody does not apply, and the error is the handler's own.
+// CallLocal runs the handler that s has for m directly and returns its result, or fails if s has none with m's types. It encodes nothing,
+// so MaxBody does not apply, and the error is the handler's own.
 func (m Method[Req, Resp]) CallLocal(ctx context.Context, s *Server, from nodeport.Peer, req Req) (none Resp, _ error) {
 	handler, err := s.find(m.Name)
 	if err != nil {
@@ -131,7 +134,9 @@ func (c *serverConn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body) // on failure the caller gets ErrUnknown
 }
 
-// handle checks a request against the connection's limits and runs its handler.
+// handle reads a request, runs its handler with the caller's timeout up to the method's limit, and returns the response body. It rejects
+// an unknown method, a method that a Join connection may not call, and a request over the size limit or the connection's budget. A panic
+// is logged and becomes ErrPanicked.
 func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
 	handler, err := c.server.find(strings.TrimPrefix(r.URL.Path, "/"))
 	switch {
