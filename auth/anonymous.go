@@ -58,7 +58,7 @@ func (p *Providers) newAnonymous(separator string) Identity {
 	return Identity{Type: TypeAnonymous, ID: random + string(mac[:]), Name: nameFromSeed(seed, separator)}
 }
 
-// LookupAnonymous returns the identity for an anonymous ID, and reports whether the ID's MAC is valid. The name is derived
+// LookupAnonymous returns the identity for an anonymous ID, or false if the ID's length or MAC is wrong. The name is derived
 // from the ID, so anonymous users need no storage.
 func (p *Providers) LookupAnonymous(id, separator string) (Identity, bool) {
 	if len(id) != anonymousRandom+anonymousMAC {
@@ -71,7 +71,7 @@ func (p *Providers) LookupAnonymous(id, separator string) (Identity, bool) {
 	return Identity{Type: TypeAnonymous, ID: id, Name: nameFromSeed(seed, separator)}, true
 }
 
-// nameFromSeed maps a seed to an adjective, a colour and an animal.
+// nameFromSeed returns the user name for a seed: an adjective, a colour and an animal, joined by separator.
 func nameFromSeed(seed uint64, separator string) string {
 	words := []string{adjectives[seed%uint64(len(adjectives))], "", ""}
 	seed /= uint64(len(adjectives))

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// cachedToken holds the claims of a token and the public key that verified it.
+// cachedToken holds the claims of a token, the public key that verified it, and that key's ID, which is empty for an app's key.
 type cachedToken struct {
 	verified Verified
 	kid      string

@@ -18,15 +18,17 @@ const (
 	maxIDTokenTTL = 24 * time.Hour // maximum remaining lifetime of an ID token
 	// maxSubject is the maximum length of an ID token's subject. It leaves room in a user ID for the issuer's name and a colon.
 	maxSubject = maxID - 33
-	// tenantPlaceholder stands for the tid claim in the issuer of Microsoft Entra ID's tenant-independent documents.
+	// tenantPlaceholder is the text in an issuer URL that is replaced by a token's tid claim, the ID of its tenant. Microsoft Entra ID
+	// uses it in the documents that all its tenants share.
 	tenantPlaceholder = "{tenantid}"
 	anyTenant         = "*"
 )
 
 var tenantID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// A Rejection explains to the app's developer why an ID token was not accepted. It wraps ErrCredential. Of the token's
-// content, it quotes only the issuer, the audiences, the authorized party, the tenant, the key ID and the algorithm.
+// A Rejection is an error that names the claim for which an ID token was not accepted, and explains the reason to the app's developer.
+// It wraps ErrCredential. Of the token's content, it quotes only the issuer, the audiences, the authorized party, the tenant, the key
+// ID and the algorithm.
 type Rejection struct {
 	// Claim names the claim or header field that failed. It can also be "token" or "signature".
 	Claim  string
@@ -43,7 +45,8 @@ func reject(claim, format string, args ...any) error {
 // quoteList quotes and truncates a list of untrusted values for the text of a Rejection.
 func quoteList(values []string) string { return truncateForLog(fmt.Sprintf("%.80q", values)) }
 
-// rejectionOf translates an error of the JWT parser. It leaves out the error's text, which can quote parts of the token.
+// rejectionOf converts an error of the JWT parser into a Rejection that blames the token's syntax, one of its times or else its signature.
+// It leaves out the error's text, which can quote parts of the token.
 func rejectionOf(err error) error {
 	switch {
 	case errors.Is(err, jwt.ErrTokenMalformed):
@@ -75,8 +78,8 @@ func (c *idClaims) tenant() string {
 	return tenant
 }
 
-// identity returns the user that the token describes, with prefix prepended to the user ID. It omits an unverified email
-// address, because some issuers let users enter any address.
+// identity returns the user that the token describes, whose ID is prefix followed by the subject. It omits a name that is too long.
+// It also omits an unverified email address, because some issuers let users enter any address.
 func (c *idClaims) identity(kind, prefix string) Identity {
 	id := Identity{Type: kind, ID: prefix + c.Subject, Name: c.Name, Email: c.Email, Locale: c.Locale, Picture: c.Picture}
 	if c.EmailVerified != true && c.EmailVerified != "true" {
@@ -88,7 +91,7 @@ func (c *idClaims) identity(kind, prefix string) Identity {
 	return id
 }
 
-// matchesNonce reports whether the client's nonce matches the token's nonce claim. A claim of 64 hex digits is compared with
+// matchesNonce reports whether the client's nonce equals the token's nonce claim. A claim of 64 hex digits is instead compared with
 // the SHA-256 of the nonce. Such a token does not reveal its nonce, so stealing the token is not enough to log in.
 func (c *idClaims) matchesNonce(nonce string) bool {
 	if hash, err := hex.DecodeString(c.Nonce); err == nil && len(hash) == sha256.Size {
@@ -98,8 +101,8 @@ func (c *idClaims) matchesNonce(nonce string) bool {
 	return subtle.ConstantTimeCompare([]byte(nonce), []byte(c.Nonce)) == 1
 }
 
-// check returns a Rejection unless the token's issuer and audience match src, and its subject and lifetime are within the
-// limits.
+// check returns a Rejection unless the token's issuer, tenant and audience match src, its subject is neither empty nor too long, and it
+// expires within 24 hours.
 func (c *idClaims) check(src *issuerConfig, now time.Time) error {
 	if err := c.checkIssuer(src); err != nil {
 		return err

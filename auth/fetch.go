@@ -67,8 +67,8 @@ func newClient(control func(network, address string, c syscall.RawConn) error) *
 	}
 }
 
-// refusePrivate rejects addresses outside the public internet. Backends choose the issuer URLs. Without this check, a
-// backend could make the node send requests to its private network or cloud metadata service.
+// refusePrivate is a dialer's Control hook that returns an error for an address outside the public internet. Backends choose the issuer
+// URLs. Without this check, a backend could make the node send requests to its private network or cloud metadata service.
 func refusePrivate(_, address string, _ syscall.RawConn) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -80,7 +80,7 @@ func refusePrivate(_, address string, _ syscall.RawConn) error {
 	return nil
 }
 
-// Addresses in these IPv6 ranges embed an IPv4 address, which may be private.
+// These are the IPv6 ranges of NAT64 and 6to4. Their addresses embed an IPv4 address, which may be private.
 var (
 	nat64     = netip.MustParsePrefix("64:ff9b::/96")
 	sixToFour = netip.MustParsePrefix("2002::/16")
@@ -154,7 +154,8 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	return body, nil
 }
 
-// fetchKeySet downloads an issuer's keys from address. If address is empty, it finds the URL through OIDC discovery.
+// fetchKeySet downloads an issuer's keys from address within the fetcher's timeout, and returns the usable ones by key ID. If address is
+// empty, it takes the URL from the issuer's OIDC discovery document, which must name the same issuer.
 func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()

@@ -9,17 +9,18 @@ const (
 	TypeGoogle    = "google"
 )
 
-// Identity is an authenticated user. Nodes store only Type, ID and Name. Email, Locale and Picture appear only in the token.
+// Identity is an authenticated user: the login type, user ID and display name, optional profile data, and options for the user's token.
+// Nodes store only Type, ID and Name. Email, Locale and Picture appear only in the token.
 type Identity struct {
 	Type, ID, Name         string
 	Email, Locale, Picture string
-	// Renewable is set for a guest whose login has asked for a token that [Tokens.VerifyGuest] accepts.
+	// Renewable is set if a guest's login has asked for a token that can be exchanged for a new one. See [Tokens.VerifyGuest].
 	Renewable bool
 	// Room, if set, restricts the token that [Tokens.Mint] issues to one room. Nodes of 0.4.0 ignore that restriction.
 	Room string
 }
 
-// Verified holds the claims of a verified token.
+// Verified holds the claims of a verified token: its app, user and expiry, and optionally a room, data for the backend and a server flag.
 type Verified struct {
 	// App is the app ID, as 64 lowercase hexadecimal digits.
 	App string
@@ -30,7 +31,7 @@ type Verified struct {
 	Room string
 	// Data is optional JSON for the backend, at most 1 KiB. The caller must not modify it.
 	Data []byte
-	// Server reports whether the token has the claim "server", which counts only if the app's own server issued it.
+	// Server reports whether the app's own server has issued the token, and has set its claim "server" to true.
 	Server bool
 	// Expires is the time in the token's exp claim. Verify accepts the token until Expires plus [Leeway].
 	Expires time.Time

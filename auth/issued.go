@@ -17,8 +17,9 @@ const (
 	maxCachedData = 128
 )
 
-// appKey returns the public key for a token that an app's own server signed. An app has few secrets, so appKey ignores kid
-// and tries each key. It returns the last key unchecked, because the JWT parser verifies the signature anyway.
+// appKey returns the public key for a token that an app's own server signed, or a Refusal unless the token's audience is one app that has
+// keys. An app has few secrets, so appKey ignores kid and tries each key on the signature. It returns the last key unchecked, because
+// the JWT parser verifies the signature anyway.
 func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return nil, RefusedClaims

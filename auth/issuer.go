@@ -23,8 +23,8 @@ const (
 	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in allowApp
 )
 
-// issuerConfig describes the issuer of a login method: the accepted iss and aud claims, and the URL of the key set. If
-// keysURL is empty, the URL comes from OIDC discovery.
+// issuerConfig describes the issuer of one of an app's login methods: the accepted iss, aud, azp and tid claims, and the URL of the key
+// set. If keysURL is empty, the URL comes from OIDC discovery.
 type issuerConfig struct {
 	app      string
 	names    []string
@@ -35,7 +35,7 @@ type issuerConfig struct {
 	requiredAudience, parties, tenants []string // the values that aud must all contain, and the accepted azp and tid claims
 }
 
-// issuer holds the cached public keys of one identity provider.
+// issuer holds the cached public keys of one identity provider, the times of the latest fetches, and whether a fetch is running.
 type issuer struct {
 	mu          sync.Mutex
 	keys        map[string]issuerKey
@@ -44,7 +44,8 @@ type issuer struct {
 	fetchDone   chan struct{} // closed when the current fetch ends; nil when idle
 }
 
-// issuerCache holds the key sets of up to maxCachedIssuers issuers, and verifies ID tokens with those keys.
+// issuerCache fetches and holds the key sets of up to maxCachedIssuers issuers, and verifies ID tokens with those keys. It limits the
+// rate of fetches, both for each app and in total.
 type issuerCache struct {
 	clock   func() time.Time
 	log     *slog.Logger
@@ -78,7 +79,8 @@ func newIssuerCache(cfg ProvidersConfig, stats *metrics.Providers) *issuerCache 
 	}
 }
 
-// verify checks an ID token and its nonce. On failure it returns a Rejection or ErrUnavailable.
+// verify checks an ID token's size, claims, signature and nonce, and returns its claims. It fetches the issuer's keys if necessary.
+// On failure it returns a Rejection or ErrUnavailable.
 func (s *issuerCache) verify(ctx context.Context, src issuerConfig, token, nonce string) (*idClaims, error) {
 	if token == "" || len(token) > MaxToken {
 		return nil, reject("token", "has %d bytes, want 1 to %d; send it as idToken", len(token), MaxToken)
@@ -102,8 +104,8 @@ func (s *issuerCache) verify(ctx context.Context, src issuerConfig, token, nonce
 	return &c, nil
 }
 
-// keyFor returns the key that must have signed a token. It checks the claims first, so that a token with invalid claims
-// cannot trigger a key fetch.
+// keyFor returns the issuer's public key that a token's kid header names, and rejects the token if that key is for another algorithm or
+// tenant. It first rejects a crit header and invalid claims, so that such a token cannot trigger a key fetch.
 func (s *issuerCache) keyFor(ctx context.Context, src issuerConfig, t *jwt.Token, c *idClaims) (crypto.PublicKey, error) {
 	if _, critical := t.Header["crit"]; critical {
 		return nil, reject("crit", "is unsupported")
@@ -126,7 +128,8 @@ func (s *issuerCache) keyFor(ctx context.Context, src issuerConfig, t *jwt.Token
 }
 
 // publicKey returns the issuer's public key with the given kid. If the cached key set is stale or lacks kid, publicKey
-// fetches the set again. Each issuer's set is fetched at most once a minute.
+// fetches the set again, as far as the rate limits allow: each issuer's set at most once a minute. It returns a Rejection if the set
+// still lacks kid, and ErrUnavailable if it has no usable set.
 func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid string) (issuerKey, error) {
 	if !s.contains(src) && !s.allowApp(src.app) {
 		return issuerKey{}, ErrUnavailable
@@ -154,7 +157,8 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 			}
 		}
 
-		// If a rate limit forbids a fetch, answer from the cached keys.
+		// If a rate limit forbids a fetch, return the cached key. Without that key, reject the token if the cached set is still usable, and
+		// otherwise report the issuer as unavailable.
 		isTooSoon := !is.attemptedAt.IsZero() && now.Sub(is.attemptedAt) < minFetchInterval
 		if isTooSoon || !s.allowApp(src.app) || !s.limit.AllowN(now, 1) {
 			usable := !is.fetchedAt.IsZero() && now.Sub(is.fetchedAt) < maxKeyAge
@@ -186,8 +190,8 @@ func (is *issuer) findKey(kid string) (issuerKey, bool) {
 	return key, ok
 }
 
-// refreshKeys fetches the key set and wakes the logins that are waiting for it. Those logins share the result, so the fetch
-// continues even if ctx is canceled.
+// refreshKeys fetches an issuer's key set and caches it, or logs the failure and keeps the old keys. It then wakes the logins that are
+// waiting for the fetch. Those logins share the result, so the fetch continues even if ctx is canceled.
 func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerConfig) {
 	s.stats.Fetches.Add(1)
 	keys, err := s.fetcher.fetchKeySet(context.WithoutCancel(ctx), src.names[0], src.keysURL)
@@ -206,8 +210,8 @@ func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerCon
 	is.fetchDone = nil
 }
 
-// allowApp reports whether app is within its rate limit for fetching keys and adding issuers. Without the limit, one app
-// could evict the issuers of other apps and exhaust the shared fetch limit.
+// allowApp takes one token from app's rate limit for fetching keys and adding issuers, and reports whether there was one. Without the
+// limit, one app could evict the issuers of other apps and exhaust the shared fetch limit.
 func (s *issuerCache) allowApp(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,7 +234,8 @@ func (s *issuerCache) contains(src issuerConfig) bool {
 	return s.entries[src.cacheKey()] != nil
 }
 
-// getOrAdd returns the cache entry for src. Adding an entry to a full cache evicts the least recently used entry.
+// getOrAdd returns the cache entry for src, which it adds if it is missing, and marks it as the most recently used. Adding an entry to
+// a full cache evicts the least recently used entry that is not pinned.
 func (s *issuerCache) getOrAdd(src issuerConfig) *issuer {
 	name := src.cacheKey()
 	s.mu.Lock()

@@ -18,15 +18,15 @@ import (
 
 const maxKeys = 64
 
-// issuerKey is an issuer's public key. The key determines the signing algorithm, so that a forged token cannot choose a
-// different algorithm.
+// issuerKey is an issuer's public key, with its signing algorithm and, if the key is limited to one tenant, that tenant's issuer URL.
+// The key determines the algorithm, so that a forged token cannot choose a different one.
 type issuerKey struct {
 	public crypto.PublicKey
 	alg    string
 	issuer string // Entra ID limits some keys to one tenant
 }
 
-// jwk is the supported subset of a JSON Web Key (RFC 7517).
+// jwk is the JSON form of a JSON Web Key (RFC 7517), with only the fields that RSA, ECDSA and Ed25519 public keys need.
 type jwk struct {
 	Kty string `json:"kty"`
 	Use string `json:"use"`
@@ -41,8 +41,8 @@ type jwk struct {
 	Issuer any `json:"issuer"` // only Entra ID defines its type
 }
 
-// parseKeys parses a JSON Web Key Set into a map keyed by kid. It skips unsupported and weak keys, and returns an error if
-// none remain.
+// parseKeys parses the first maxKeys keys of a JSON Web Key Set into a map keyed by kid. It skips keys that are unsupported, weak or not
+// for signing, and returns an error if none remain.
 func parseKeys(raw []byte) (map[string]issuerKey, error) {
 	var set struct {
 		Keys []jwk `json:"keys"`
@@ -69,8 +69,8 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 	return keys, nil
 }
 
-// publicKey decodes k and reports whether the key is supported. An RSA key defaults to RS256, and may specify RS384, RS512
-// or PS256. For other key types, the curve determines the algorithm.
+// publicKey returns k as a public key with its signing algorithm, and reports whether it is a valid RSA, P-256, P-384 or Ed25519 key.
+// An RSA key defaults to RS256, and may specify RS384, RS512 or PS256. For other key types, the curve determines the algorithm.
 func (k *jwk) publicKey() (issuerKey, bool) {
 	var key issuerKey
 	switch k.Kty + " " + k.Crv {

@@ -21,7 +21,8 @@ const (
 	maxURLLen      = 1024
 )
 
-// LoginConfig lists the login methods of an app. The zero value enables anonymous and nickname logins.
+// LoginConfig lists the login methods of an app, anonymous, nickname, Google and custom OIDC, with their settings. The zero value enables
+// anonymous and nickname logins.
 type LoginConfig struct {
 	// Configured is true if the configuration names any login method, even an unsupported method.
 	Configured          bool
@@ -36,7 +37,7 @@ type LoginConfig struct {
 	Ignored []string
 }
 
-// OIDCLogin configures logins through a custom OpenID Connect issuer.
+// OIDCLogin configures logins through a custom OpenID Connect issuer: its URL, its key set's URL, and the claims that its tokens need.
 type OIDCLogin struct {
 	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
 	Issuer string
@@ -52,7 +53,7 @@ type OIDCLogin struct {
 	JWKS string
 }
 
-// Enabled reports whether the app allows the given login method.
+// Enabled reports whether the app allows the given login method. An app that configures no method allows anonymous and nickname logins.
 func (c *LoginConfig) Enabled(method string) bool {
 	switch method {
 	case TypeAnonymous:
@@ -66,7 +67,8 @@ func (c *LoginConfig) Enabled(method string) bool {
 	return ok
 }
 
-// NameSeparator returns the separator between the words of anonymous names.
+// NameSeparator returns the separator between the words of anonymous names: the app's own if it has configured anonymous logins, and
+// otherwise the default.
 func (c *LoginConfig) NameSeparator() string {
 	if !c.Anonymous {
 		return Separator
@@ -74,7 +76,7 @@ func (c *LoginConfig) NameSeparator() string {
 	return c.Separator
 }
 
-// rawLogin is the JSON form of a LoginConfig.
+// rawLogin is the JSON form of a LoginConfig, with one unparsed value for each kind of login method.
 type rawLogin struct {
 	Anonymous json.RawMessage `json:"anonymous"`
 	Nickname  json.RawMessage `json:"nickname"`
@@ -163,7 +165,8 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 	c.Google = clients
 }
 
-// parseList accepts either a JSON string or an array of strings.
+// parseList parses a JSON string or an array of strings into a list of trimmed strings. It returns an error unless there are 1 to
+// maxClients strings, none of them empty.
 func parseList(field string, raw json.RawMessage) ([]string, error) {
 	var one string
 	var many []string
@@ -289,8 +292,8 @@ func (o *OIDCLogin) normalizeTenants() error {
 	return nil
 }
 
-// checkURL accepts absolute HTTP and HTTPS URLs without credentials or a fragment. Its errors omit the URL, which may
-// contain a password. The fetcher decides later whether a host may use plain HTTP.
+// checkURL returns an error unless s is an absolute HTTP or HTTPS URL of at most maxURLLen bytes, without credentials or a fragment. Its
+// errors omit the URL, which may contain a password. The fetcher decides later whether a host may use plain HTTP.
 func checkURL(s string) error {
 	u, err := url.Parse(s)
 	switch {

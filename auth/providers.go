@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
-// Errors returned by Login.
+// Login returns these errors for a disabled login method, an invalid credential and an issuer whose keys are unavailable.
 var (
 	ErrLoginDisabled = errors.New("login method is disabled for this app")
 	// ErrCredential means that the nickname or the ID token is invalid.
@@ -28,7 +28,7 @@ var googleIssuers = []string{"https://accounts.google.com", "accounts.google.com
 
 const googleKeys = "https://www.googleapis.com/oauth2/v3/certs"
 
-// ProvidersConfig configures Providers.
+// ProvidersConfig holds the settings of Providers: the key for anonymous IDs, where keys may be fetched, a clock, a log and two hooks.
 type ProvidersConfig struct {
 	// MACKey authenticates anonymous IDs. Required.
 	MACKey [32]byte
@@ -41,7 +41,7 @@ type ProvidersConfig struct {
 	Clock func() time.Time
 	// Log receives at most one line per minute for each failing issuer. Required.
 	Log *slog.Logger
-	// OnRejected, if set, is called for each ID token that is not accepted.
+	// OnRejected, if set, is called with the app, the login method and the reason for each ID token that is rejected.
 	OnRejected func(app, method string, why *Rejection)
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
 	IsListed func(app string) bool
@@ -77,7 +77,7 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	return p, nil
 }
 
-// LoginRequest is one attempt to log in.
+// LoginRequest is one attempt to log in: the app with its login configuration, the method, and the client's credentials.
 type LoginRequest struct {
 	// App is the ID of the app to log in to. Key fetches are rate-limited per app.
 	App string
@@ -93,8 +93,8 @@ type LoginRequest struct {
 	Nonce string
 }
 
-// Login authenticates a user, waiting at most 5 s for an issuer. Its error wraps ErrLoginDisabled, ErrCredential or
-// ErrUnavailable.
+// Login returns the user for a login request, and counts the outcome. It creates a new user for an anonymous or nickname login, and
+// otherwise verifies the ID token, waiting at most 5 s for its issuer. Its error wraps ErrLoginDisabled, ErrCredential or ErrUnavailable.
 func (p *Providers) Login(ctx context.Context, r LoginRequest) (Identity, error) {
 	id, err := p.login(ctx, &r)
 	switch {
@@ -138,7 +138,7 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 		return Identity{}, err
 	}
 
-	// Two issuers or tenants may use the same subject. Prefixing their names keeps user IDs unique.
+	// Prefix the subject with the issuer's name and any tenant, to keep user IDs unique. Two issuers or tenants may use the same subject.
 	prefix := r.Method + ":"
 	if o.Tenants != nil {
 		prefix += c.tenant() + ":"
@@ -158,8 +158,8 @@ func (p *Providers) verify(ctx context.Context, r *LoginRequest, src issuerConfi
 	return c, err
 }
 
-// newNickname creates an identity with the given name. It generates a name if none is given, because two Hathora SDKs send
-// the login request without a body.
+// newNickname returns an identity with a random ID and the given name, or ErrCredential if the name is too long or not UTF-8. It
+// generates a name if none is given, because two Hathora SDKs send the login request without a body.
 func (p *Providers) newNickname(name string) (Identity, error) {
 	if len(name) > MaxNickname || !utf8.ValidString(name) {
 		return Identity{}, ErrCredential
@@ -172,7 +172,7 @@ func (p *Providers) newNickname(name string) (Identity, error) {
 	return id, nil
 }
 
-// Collect emits the login and key fetch counters.
+// Collect emits the login and key fetch counters, and the number of cached issuers.
 func (p *Providers) Collect(emit metrics.Emit) {
 	p.stats.Issuers.Store(int64(p.issuers.size() + p.unlistedIssuers.size()))
 	metrics.Collect(emit, &p.stats)

@@ -33,7 +33,8 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	return id, nil
 }
 
-// renewalKey returns the key of the node that has issued a token, and never an app's key.
+// renewalKey returns the public key of the node that has issued a token, and never an app's key. It returns a Refusal if the token is
+// not from this cluster, or the key is unknown.
 func (t *Tokens) renewalKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	c.kid, _ = token.Header["kid"].(string)

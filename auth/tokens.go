@@ -34,7 +34,7 @@ const (
 	defaultCache = 1 << 16
 )
 
-// Config configures Tokens.
+// Config holds the settings of Tokens: the issuer and its signing key, lifetimes, a clock, lookups of public keys, and the cache size.
 type Config struct {
 	// Issuer is the cluster's name, used as the iss claim of every token. Required.
 	Issuer string
@@ -94,7 +94,7 @@ func (c *Config) checkAndSetDefaults() error {
 // Refusal is the reason why a token was rejected. It contains no part of the token.
 type Refusal uint8
 
-// Verify rejects a token for one of these reasons.
+// These are the reasons for which Verify rejects a token: its size, syntax, key, signature, times or claims.
 const (
 	RefusedSize      Refusal = iota // the token is empty or larger than MaxToken
 	RefusedMalformed                // the token has invalid syntax or an unknown critical header
@@ -112,7 +112,7 @@ func (r Refusal) String() string { return refusalNames[r] }
 
 func (r Refusal) Error() string { return "token refused: " + r.String() }
 
-// Tokens issues and verifies tokens. It is safe for concurrent use.
+// Tokens issues and verifies clients' tokens, which are JWTs signed with Ed25519, and caches valid ones. It is safe for concurrent use.
 type Tokens struct {
 	cfg    Config
 	header string // encoded JWT header of every issued token
@@ -144,8 +144,8 @@ func NewTokens(cfg Config) (*Tokens, error) {
 	}, nil
 }
 
-// Mint returns a signed token for a user of the app. It fails if the app ID or user ID is invalid, the name is too long, or
-// the token exceeds [MaxToken]. It omits an e-mail address, locale or picture URL that is too long.
+// Mint returns a signed token for a user of the app, and caches it as verified. It fails if the app ID or user ID is invalid, the user's
+// or room's name is too long, or the token exceeds [MaxToken]. It omits an e-mail address, locale or picture URL that is too long.
 func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	if !isAppID(app) {
 		return "", errors.New("mint token: app ID must be 64 lowercase hexadecimal digits")
@@ -188,7 +188,8 @@ func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Tim
 	t.cache.put(sha256.Sum256(token), e)
 }
 
-// appendClaims appends the claims as ASCII JSON. The result encodes identically in base64 and base64url (see appendText).
+// appendClaims appends a new token's claims as an ASCII JSON object: the user and profile, any room or renewable flag, the app, the issuer,
+// and the times of issue and expiry. The result encodes identically in base64 and base64url (see appendText).
 func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) []byte {
 	p = append(p, '{')
 	p = append(appendPair(p, "type", id.Type), ',')
@@ -226,7 +227,8 @@ type claims struct {
 	Name string          `json:"name"`
 	Room string          `json:"room"`
 	Data json.RawMessage `json:"data"`
-	// Server and Renewable are raw JSON, because an app may use these names for claims of its own, with any type.
+	// Server and Renewable hold the claims that mark an app server's token and a guest's renewable token. They are raw JSON, because an
+	// app may use these names for claims of its own, with any type.
 	Server    json.RawMessage `json:"server"`
 	Renewable json.RawMessage `json:"renewable"`
 
@@ -254,8 +256,8 @@ func (c *claims) validate() (v Verified, ok bool) {
 	return v, v.ID != "" && len(v.ID) <= maxID && len(v.Name) <= maxName && len(v.Room) <= maxRoom && len(v.Data) <= maxDataClaim
 }
 
-// Verify checks a token's signature and lifetime, and returns its claims. Any error is a [Refusal]. The caller must check
-// that [Verified.App] is the requested app. Verify does not allocate for a cached token.
+// Verify checks a token's size, signature, lifetime and claims, and returns the claims. It caches valid tokens, and does not allocate for
+// a cached one. Any error is a [Refusal]. The caller must check that [Verified.App] is the requested app.
 func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if len(token) == 0 || len(token) > MaxToken {
 		return Verified{}, t.refuse(RefusedSize)
@@ -310,8 +312,9 @@ func (t *Tokens) recheckCached(sum [32]byte, e *cachedToken) (Verified, error) {
 	return e.verified, nil
 }
 
-// verificationKey returns a node's public key if the token's iss claim names this cluster, and an app's public key
-// otherwise. It ignores the jku, x5u, x5c and jwk headers, which an attacker controls.
+// verificationKey returns the public key that must verify a token, and saves it in the claims: the node's key that kid names if the iss
+// claim names this cluster, and an app's key otherwise. It first lowercases the app ID in aud, and returns a Refusal if there is no such
+// key. It ignores the jku, x5u, x5c and jwk headers, which an attacker controls.
 func (t *Tokens) verificationKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	if len(c.Audience) == 1 {

@@ -1,7 +1,7 @@
 package auth
 
-// Anonymous names are built from these words. The lists may change between versions, because users are identified by ID and
-// never by name.
+// Anonymous names are built from these lists of adjectives, colours and animals. The lists may change between versions, because users are
+// identified by ID and never by name.
 var (
 	adjectives = [...]string{
 		"able", "agile", "airy", "alert", "ample", "apt", "avid", "awake", "bold", "brave", "breezy", "brief",

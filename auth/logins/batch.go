@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// Stores exchange batches and cursors in these formats. Sizes are in bytes.
+// These constants describe and limit the batches of logins and the cursors that stores exchange, in these formats. Sizes are in bytes.
 //
 //	batch   "TKL1" | CRC-32C of the records (4) | records
 //	record  app (32) | ID length (1) | ID | type length (1) | type | name length (2) | name | seen (8)
@@ -30,8 +30,8 @@ var (
 	errBatch   = errors.New("invalid login replication message")
 )
 
-// Export returns up to 700 identities written after cursor, oldest first, and the next cursor. If cursor is nil or comes from
-// another store, Export starts at the oldest identity. The batch is nil if nothing has changed.
+// Export returns an encoded batch of up to 700 identities written after cursor, oldest first, and the next cursor. If cursor is nil or
+// comes from another store, Export starts at the oldest identity. The batch is nil if nothing has changed.
 func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
 	storeID := s.file.id
 	var seq uint64
@@ -72,8 +72,8 @@ func appendRecord(b []byte, r *record) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(r.lastSeen))
 }
 
-// Import merges the results of another store's Export, and returns the number of changed identities. A corrupt batch changes
-// nothing.
+// Import merges the batch that another store's Export has returned with the cursor next, and keeps the newer of two records for a user.
+// It returns the number of changed identities. A corrupt or oversized batch is an error, and changes nothing.
 func (s *Store) Import(data, next []byte) (changed int, err error) {
 	records, err := decodeBatch(data)
 	if err != nil {
@@ -93,7 +93,8 @@ func (s *Store) skips() func(record) bool {
 	return func(r record) bool { return expired(&r) || r.lastSeen > latest }
 }
 
-// merge writes a peer's batches, and keeps the newer of two records for a user. It drops expired and future-dated records.
+// merge writes a peer's batches without their expired and future-dated records, and keeps the newer of two records for a user. It returns
+// the number of changed records. If there are any, it wakes the waiting polls of peers, and warns if the store is nearly full.
 func (s *Store) merge(batches ...batch) (changed int, err error) {
 	skips := s.skips()
 	for i := range batches {

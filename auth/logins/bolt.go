@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
-// The file has the following buckets. All numbers are big-endian.
+// These are the buckets of the file of logins, the keys of its meta bucket, and its format version. All numbers below are big-endian.
 //
 //	meta     "version" -> 1, "lineage" -> store ID (16)
 //	logins   app (32) | ID -> sequence number (8) | seen (8) | type length (1) | type | name
@@ -46,7 +46,7 @@ var (
 )
 
 const (
-	// sweepBatch is the number of identities that a sweep reads per transaction.
+	// sweepBatch is the number of identities or segments that the removal of expired logins reads per transaction.
 	sweepBatch = 4096
 	// maxFileSize is the maximum size of the file in bytes, excluding free pages. Nickname logins need no credentials, so
 	// without a limit any client could fill the disk. At the limit, the least recently changed identities are evicted.
@@ -57,7 +57,7 @@ const (
 
 var errCorrupt = errors.New("login store is corrupt")
 
-// boltFile stores records in a bbolt file.
+// boltFile stores the login records in a bbolt file of limited size, and counts the bytes in use and the evicted records.
 type boltFile struct {
 	path      string
 	db        *bbolt.DB
@@ -74,7 +74,8 @@ type boltFile struct {
 	evicted atomic.Uint64
 }
 
-// openBolt opens or creates a file. For an empty path, it creates a temporary one.
+// openBolt opens or creates a bbolt file of logins, creates its missing buckets and checks its format version. For an empty path, it
+// creates a temporary file, which has a lower size limit.
 func openBolt(path string) (*boltFile, error) {
 	b := &boltFile{path: path, maxSize: maxFileSize}
 	if path == "" {
@@ -154,8 +155,8 @@ func (b *boltFile) view(f func(boltIndex)) (err error) {
 	})
 }
 
-// recoverCorrupt converts bbolt's panic on a corrupt file into *err, and renames the file. After a restart, the node creates
-// an empty store and copies the identities from its peers.
+// recoverCorrupt converts bbolt's panic on a corrupt file into *err, and adds ".damaged" to the file's name unless it is temporary.
+// After a restart, the node creates an empty store and copies the identities from its peers.
 //
 // It must be deferred. onFault is the [debug.SetPanicOnFault] setting to restore.
 func (b *boltFile) recoverCorrupt(onFault bool, err *error) {
@@ -215,7 +216,8 @@ type sequencedRecord struct {
 	seq uint64
 }
 
-// decodeValue decodes an entry of the logins bucket. It copies from k and v, which are valid only during the transaction.
+// decodeValue decodes an entry of the logins bucket into a record with its sequence number, and returns false if the entry is too short.
+// It copies from k and v, which are valid only during the transaction.
 func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	if len(k) <= 32 || len(v) < 17 || len(v) < 17+int(v[16]) {
 		return sequencedRecord{}, false
@@ -228,8 +230,8 @@ func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	return p, true
 }
 
-// write merges the batches that the file does not have yet, keeping the newer record for each key. It returns the number of changed
-// records.
+// write merges the batches that the file does not have yet, keeping the newer record for each key, and adds them to the index of batches.
+// If the file is full, it evicts old records in the same transaction. It returns the number of changed records.
 func (b *boltFile) write(batches ...batch) (changed int, err error) {
 	err = b.update(func(tx *bbolt.Tx) error {
 		x := boltIndex{tx}
@@ -322,8 +324,8 @@ func (b *boltFile) changesSince(seq uint64, max int) (out []record, reached uint
 	return out, reached, err
 }
 
-// removeExpired removes the expired identities, and the segments that have become empty. It uses short transactions, to avoid blocking
-// writes.
+// removeExpired removes the expired identities, and then the segments, or index entries of batches, that have become empty. It returns the
+// number of removed identities. It uses short transactions, to avoid blocking writes.
 func (b *boltFile) removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error) {
 	for from := []byte{}; from != nil && ctx.Err() == nil; {
 		err := b.update(func(tx *bbolt.Tx) error {

@@ -74,9 +74,9 @@ func (x boltIndex) add(s segment) error {
 	)
 }
 
-// adoptUnindexed adds segments for the changes that a release up to 0.2.0 has written, before an upgrade or during a rollback. Such
-// changes get the store's ID as their origin, and keep their sequence numbers. A saved cursor thus tells which of a peer's changes
-// need not be copied again.
+// adoptUnindexed adds segments, the index entries of batches, for the changes that a release up to 0.2.0 has written, before an upgrade or
+// during a rollback. Such changes get the store's ID as their origin, and keep their sequence numbers. It also adds an empty segment
+// for each saved cursor that is ahead of the index, so that the peer's changes up to that cursor are not copied again.
 func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 	end := x.Bucket(bucketChanges).Sequence()
 	for from := x.Bucket(bucketSegments).Sequence(); from < end; from += maxExportRecords {
@@ -94,8 +94,8 @@ func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 	})
 }
 
-// removeEmptySegments removes the segments that have no records left. It keeps the last segment of each origin, because that segment
-// tells other stores the origin's sequence number.
+// removeEmptySegments removes the segments, or index entries of batches, that have no records left, in short transactions. It keeps the
+// last segment of each origin, because that segment tells other stores the origin's sequence number.
 func (b *boltFile) removeEmptySegments(ctx context.Context) (err error) {
 	for from := []byte{}; from != nil && err == nil && ctx.Err() == nil; {
 		err = b.update(func(tx *bbolt.Tx) error {

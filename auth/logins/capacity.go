@@ -17,7 +17,8 @@ type fill struct {
 	evicted uint64  // identities that were removed to make room
 }
 
-// warnIfFull logs that the store is full or nearly full. It does so at most once an hour, and again at the first eviction.
+// warnIfFull logs an error if the store has evicted logins since its last report, or else a warning if it uses 80% of its size limit.
+// It logs at most once an hour, except that it reports the first eviction at once.
 func (s *Store) warnIfFull() {
 	f := s.file.fill()
 	if f.share < warnAtShare && f.evicted == 0 {
@@ -42,8 +43,8 @@ func (s *Store) warnIfFull() {
 	}
 }
 
-// evictOldest removes up to count of the least recently changed identities if the file has reached its size limit. It removes
-// identities of listed apps only if unlisted apps have none left.
+// evictOldest removes and counts up to count of the least recently changed identities if the file has reached its size limit. It removes
+// identities of listed apps, which an operator has created, only if the other apps have none left.
 func (b *boltFile) evictOldest(tx *bbolt.Tx, count int) error {
 	if b.used.Load() < b.maxSize {
 		return nil
@@ -68,7 +69,7 @@ func (b *boltFile) fill() fill {
 	return fill{float64(b.used.Load()) / float64(b.maxSize), b.evicted.Load()}
 }
 
-// findOldest returns up to count identities in the order of their changes, and the last key of bucketChanges that it has read.
+// findOldest returns up to count identities, the least recently changed first, and the last key of bucketChanges that it has read.
 // It starts at the key from, and leaves out the apps for which skip returns true.
 func findOldest(tx *bbolt.Tx, from []byte, count int, skip func(app [32]byte) bool) (old []sequencedRecord, last []byte) {
 	logins := tx.Bucket(bucketLogins)

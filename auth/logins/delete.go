@@ -15,7 +15,8 @@ const kindDeleted = "(deleted)"
 
 func (r *record) deleted() bool { return r.kind == kindDeleted }
 
-// Delete replaces a user's identity with a tombstone that holds only the ID and the time. A later login replaces the tombstone.
+// Delete replaces a user's stored identity with a tombstone that holds only the ID and the time, and sends the tombstone to the peers.
+// It also drops the user's queued login. A later login replaces the tombstone.
 func (s *Store) Delete(app, id string) error {
 	k, ok := keyOf(app, id)
 	if !ok {
@@ -45,7 +46,8 @@ func (s *Store) IsDeleted(app, id string) bool {
 	return ok && r.deleted()
 }
 
-// LastLogin is like [Store.Get], and also returns the time of the last login. That time may be up to a day too early.
+// LastLogin returns the identity of an app's user and the time of the last login, which may be up to a day too early. It returns false
+// if the user is unknown, deleted or expired.
 func (s *Store) LastLogin(app, id string) (auth.Identity, time.Time, bool) {
 	k, ok := keyOf(app, id)
 	if !ok {

@@ -53,7 +53,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 			return nil, err
 		}
 
-		// Respond to the first poll immediately, so that the peer gets a cursor.
+		// Respond if there are changes or the wait is over. Respond to the first poll immediately, so that the peer gets a cursor.
 		if batch != nil || over || len(request) == 0 {
 			return append(next, batch...), nil
 		}
@@ -68,9 +68,9 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	}
 }
 
-// Follow copies identities from the stores of other nodes until ctx is done. The peers function returns the live peers, and a
-// channel that is closed when that list changes. Follow runs one goroutine per peer, and waits for the goroutines before it
-// returns.
+// Follow long-polls the stores of other nodes and imports their identities, until ctx is done. The peers function returns the live peers,
+// and a channel that is closed when that list changes. Follow runs one goroutine per peer while that peer is in the list, and waits
+// for the goroutines before it returns.
 func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{})) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -128,7 +128,7 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 	}
 }
 
-// pollOnce polls p and imports the response. It saves and returns the next cursor.
+// pollOnce asks the peer p for its changes after cursor, and imports them. It returns the next cursor, and saves it if it has moved.
 func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()

@@ -2,7 +2,7 @@ package logins
 
 import "slices"
 
-// queue holds up to maxQueue identities that are waiting to be written.
+// queue holds up to maxQueue identities that are waiting to be written, one for each app and user, with an index by user ID.
 type queue struct {
 	records map[key]record
 	byID    map[string][][32]byte // maps a user ID to its apps
@@ -26,7 +26,7 @@ func (q *queue) add(r record) bool {
 	return true
 }
 
-// appsWithUser returns the apps that have a user with this ID. It stops at two, which is enough to detect an ambiguous ID.
+// appsWithUser returns the apps that have a queued login with this user ID. It stops at two, which is enough to detect an ambiguous ID.
 func (q *queue) appsWithUser(id string) [][32]byte {
 	apps := q.byID[id]
 	return append([][32]byte(nil), apps[:min(2, len(apps))]...)

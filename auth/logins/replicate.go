@@ -10,19 +10,20 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
-// maxPageSegments limits the segments in one page for a peer. A page with maxExportRecords of the longest records stays below 1 MiB.
+// maxPageSegments limits the number of batches in one page of logins for a peer. A page with maxExportRecords of the longest records
+// stays below 1 MiB.
 const maxPageSegments = 1000
 
-// A batch is the unit in which logins replicate: up to maxExportRecords records of one origin, the run of a node that created them. A store
-// that has written a batch also has the origin's earlier batches.
+// A batch is the unit in which logins replicate: up to maxExportRecords records, their origin, which is the run of a node that created
+// them, and the batch's sequence number at that origin. A store that has written a batch also has the origin's earlier batches.
 type batch struct {
 	origin  uint64
 	seq     uint64 // 0 selects the origin's next number
 	records []record
 }
 
-// A segment tells where a store has written a batch: the batch's records have the change numbers after from, up to and including to.
-// A record leaves its segment when it is replaced or removed.
+// A segment is an index entry that names a batch by its origin and sequence number, and tells where a store has written it: its records
+// have the change numbers after from, up to and including to. A record leaves its segment when it is replaced or removed.
 type segment struct{ origin, seq, from, to uint64 }
 
 // segment returns the index entry for a batch whose records got the change numbers after from, up to to. A batch without a number gets
@@ -31,7 +32,8 @@ func (b batch) segment(seen, from, to uint64) (s segment, needed bool) {
 	return segment{b.origin, cmp.Or(b.seq, seen+1), from, to}, b.seq != 0 || to > from
 }
 
-// replica implements [spread.Log]. The data of a page is the sender's Unix time in milliseconds (8), and a series of these entries:
+// replica wraps a Store as a [spread.Log], through which nodes exchange pages of logins. The data of a page is the sender's Unix time
+// in milliseconds (8), and a series of these entries:
 //
 //	origin (8) | sequence number (8) | length (4) | records, in the format of [Store.Export]
 type replica struct{ *Store }
@@ -56,7 +58,8 @@ func (r replica) Vector() (v spread.Vector, err error) {
 	return v, err
 }
 
-// Read returns a page of the batches of logins that a peer has not seen: only this store's own, or with all those of every origin.
+// Read returns a page of the batches of logins that a peer has not seen: those of every origin if all is set, and otherwise only this
+// store's own. The page has a limited size, and says whether more batches remain.
 // They are in the order in which this store has written them. Two origins can have the same record, and only the earlier segment holds
 // it, so this order ensures that a peer misses no such record if it continues to read from another store.
 func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
@@ -112,9 +115,9 @@ func appendEntry(data []byte, b batch) []byte {
 	return append(binary.BigEndian.AppendUint32(data, uint32(len(records))), records...)
 }
 
-// Write imports a page of logins from a peer. It refuses the page if it has an expired or future-dated record while the two clocks differ
-// by more than maxClockDifference. Otherwise this store would skip that record, count it as received and never fetch it again, and so
-// would every store that pulls from this one.
+// Write imports a page of logins from a peer, and returns an error if it is malformed. It also refuses a page that has an expired or
+// future-dated record while the two clocks differ by more than maxClockDifference. Otherwise this store would skip that record, count it
+// as received and never fetch it again, and so would every store that pulls from this one.
 func (r replica) Write(_ string, data []byte) error {
 	if len(data) == 0 {
 		return nil

@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	// DefaultRetention is how long an identity is kept after the user's last login.
+	// DefaultRetention is how long an identity is kept after the user's last login, unless the Config sets another time.
 	DefaultRetention = 365 * 24 * time.Hour
 
 	maxQueue         = 1 << 16 // maximum number of identities waiting to be written
@@ -44,7 +44,7 @@ const (
 	maxName = 1024
 )
 
-// Config configures a Store.
+// Config holds a Store's retention times, its connection to the other nodes, its clock and log, and which apps it evicts last.
 type Config struct {
 	// Retention is how long an identity is kept after the user's last login. The minimum is one hour, and the default is 365 days.
 	Retention time.Duration
@@ -94,7 +94,8 @@ func shouldOverwrite(old, r *record) bool {
 	return !same || r.deleted() || time.Duration(r.lastSeen-old.lastSeen)*time.Millisecond >= lastSeenInterval
 }
 
-// Store holds the identities of all apps. It is safe for concurrent use.
+// Store holds the identities of all apps' users in a file, queues new ones for writing, and replicates them to the other nodes. It is
+// safe for concurrent use.
 type Store struct {
 	cfg     Config
 	file    *boltFile
@@ -115,7 +116,8 @@ type Store struct {
 	pollFailures atomic.Uint64
 }
 
-// Open opens or creates the store at path. With an empty path, the store lasts only until it is closed.
+// Open validates cfg, opens or creates the store at path, and registers it with cfg.Spread for replication. With an empty path, the
+// store lasts only until it is closed.
 func Open(path string, cfg Config) (*Store, error) {
 	cfg.Retention = cmp.Or(cfg.Retention, DefaultRetention)
 	switch {
@@ -140,7 +142,8 @@ func Open(path string, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Put queues an identity without blocking. It returns false if the identity is invalid, the queue is full or the store is closed.
+// Put queues a user's identity for writing, with the current time as the last login, and does not block. It returns false if the identity
+// is invalid, the queue is full or the store is closed.
 func (s *Store) Put(app string, id auth.Identity) bool {
 	k, ok := keyOf(app, id.ID)
 	r := record{key: k, kind: id.Type, name: id.Name, lastSeen: s.cfg.Clock().UnixMilli()}
@@ -170,7 +173,7 @@ func keyOf(app, id string) (key, bool) {
 	return k, err == nil && n == len(k.app) && id != "" && len(id) <= maxID
 }
 
-// Get returns the identity of an app's user. It returns false if the user is unknown or the identity has expired.
+// Get returns the identity of an app's user. It returns false if the user is unknown or deleted, or the identity has expired.
 func (s *Store) Get(app, id string) (auth.Identity, bool) {
 	identity, _, ok := s.LastLogin(app, id)
 	return identity, ok
@@ -184,7 +187,7 @@ func (s *Store) lookup(k key) (record, bool) {
 	return r, true
 }
 
-// newest returns the queued or stored record, even if it has expired or is a tombstone.
+// newest returns a user's queued record, or else the stored one, even if it has expired or is a tombstone. It reports whether one exists.
 func (s *Store) newest(k key) (record, bool) {
 	s.mu.Lock()
 	r, ok := s.queued.records[k]
@@ -200,7 +203,7 @@ func (s *Store) newest(k key) (record, bool) {
 	return r, ok
 }
 
-// Find looks up a user ID across all apps. It returns false unless exactly one app has that user.
+// Find returns the identity with a user ID, in whichever app. It returns false unless exactly one app has that user, unexpired.
 func (s *Store) Find(id string) (auth.Identity, bool) {
 	if id == "" || len(id) > maxID {
 		return auth.Identity{}, false
@@ -235,8 +238,8 @@ func (s *Store) expiry() func(*record) bool {
 	}
 }
 
-// Run writes queued identities and removes expired ones until ctx is done. It then flushes the queue and closes the store. It
-// returns early if the file is corrupt.
+// Run writes queued identities, retries failed writes and removes expired identities every hour, until ctx is done. It then flushes the
+// queue and closes the store. It returns early with an error if the file is corrupt.
 func (s *Store) Run(ctx context.Context) error {
 	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
@@ -268,8 +271,8 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// flush writes the queued identities. If a write fails, the remaining identities are kept for the next flush. An identity stays visible
-// to lookups while it is being written.
+// flush writes the queued identities in batches, until none are left. If a write fails, it returns the error and keeps the remaining
+// identities for the next flush. An identity stays visible to lookups while it is being written.
 func (s *Store) flush() error {
 	for {
 		s.mu.Lock()
@@ -294,7 +297,8 @@ func (s *Store) flush() error {
 	}
 }
 
-// writeOwn writes records as this node's own, and sends those that have changed to the peers.
+// writeOwn writes records to the file as batches of this node. If any record has changed, it has the batches sent to the peers, and warns
+// if the store is nearly full.
 func (s *Store) writeOwn(records []record) error {
 	var batches []batch
 	for part := range slices.Chunk(records, maxExportRecords) {
@@ -309,8 +313,8 @@ func (s *Store) writeOwn(records []record) error {
 	return err
 }
 
-// removeExpired deletes the identities that have exceeded their retention. It returns an error only if the file is
-// corrupt, and logs other errors.
+// removeExpired deletes and counts the identities that have exceeded their retention, and then warns if the store is nearly full. It
+// returns an error only if the file is corrupt, and logs other errors.
 func (s *Store) removeExpired(ctx context.Context) error {
 	n, err := s.file.removeExpired(ctx, s.expiry())
 	s.stats.Removed.Add(uint64(n))
@@ -336,7 +340,7 @@ func (s *Store) Close() error {
 	return s.file.close()
 }
 
-// Collect emits the store's counters.
+// Collect emits the store's metrics: its counters, the length of its queue, and how full its file is.
 func (s *Store) Collect(emit metrics.Emit) {
 	s.mu.Lock()
 	s.stats.Queued.Store(int64(len(s.queued.records) + len(s.writing.records)))
