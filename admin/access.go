@@ -15,7 +15,8 @@ var (
 	forbidden    = Code{http.StatusForbidden, "forbidden"}
 )
 
-// Caller identifies the sender of a request. The zero value is an operator.
+// Caller holds the rights of a request's sender: the app to which it is limited, whether it may only read, and whether it has used a
+// login cookie. The zero value is an operator.
 type Caller struct {
 	App      string // ID of the only app that the caller may access; empty for an operator
 	LoggedIn bool   // whether a login cookie authenticated the request
@@ -26,7 +27,8 @@ type Caller struct {
 
 type callerKey struct{}
 
-// CallerOf returns the sender of a request that the server has passed to an [Endpoint].
+// CallerOf returns the sender of a request that the server has passed to an [Endpoint]. For a request that the server has not
+// authenticated, such as one that another node has forwarded, it returns the zero Caller.
 func CallerOf(r *http.Request) Caller {
 	caller, _ := r.Context().Value(callerKey{}).(Caller)
 	return caller
@@ -67,7 +69,7 @@ func isFromOtherOrigin(r *http.Request) bool {
 	return site == "cross-site" || site == "same-site"
 }
 
-// routeOf returns the pattern that matches r, or "".
+// routeOf returns the registered route pattern that matches a request, such as "GET /v1/live", or "" if none does.
 func (s *Server) routeOf(r *http.Request) string {
 	_, route := s.mux.Handler(r)
 	if route == routeForwardable {
@@ -116,8 +118,9 @@ func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
 	return Caller{App: app.String(), fingerprint: fingerprint.String()}, ok
 }
 
-// checkRoute returns an error unless the caller may use the route. It denies by default, so a new route is closed to apps until
-// Config.AppRoutes lists it.
+// checkRoute returns an error unless the caller may use the route. The admin token opens every route, and an operator's login cookie
+// mainly the reading ones. An app may use only Config.AppRoutes, the live stream and, unless it is logged in, the login codes, so a new
+// route is closed to apps. A share link may only read the live stream and Config.AppRoutes.
 func (s *Server) checkRoute(caller Caller, route string) error {
 	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
 	isAppRoute := slices.Contains(s.cfg.AppRoutes, route)

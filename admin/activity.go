@@ -5,8 +5,8 @@ import "time"
 // RoomActivity holds a backend's measurements of one room: the ticks of its game loop, and the handler failures that it has survived.
 type RoomActivity struct {
 	Ticks *RoomTicks `json:"ticks,omitempty"` // nil without a game loop
-	// SurvivedErrors counts the handler failures after which the room kept running, since the backend loaded the room. Any other
-	// failure is recorded in an [Assignment].
+	// SurvivedErrors counts the handler failures after which the room kept running, since the backend loaded the room. A failure
+	// that makes the backend release or refuse the room is recorded in an [Assignment] instead.
 	SurvivedErrors uint64    `json:"survivedErrors"`
 	LastHandler    string    `json:"lastHandler,omitempty"` // of the last such failure, like Assignment.FailedHandler
 	LastErrorAt    time.Time `json:"lastErrorAt,omitzero"`

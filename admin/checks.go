@@ -6,7 +6,8 @@ import (
 	"net/http"
 )
 
-// BackendAbilities tells a rollout whether a backend can save and check rooms. It is the response to GET /v1/backends/{backend}/abilities.
+// BackendAbilities tells a rollout whether a backend can save and check rooms, and which store it uses. It is the response to
+// GET /v1/backends/{backend}/abilities.
 type BackendAbilities struct {
 	Saves  bool   `json:"saves"`           // whether the backend's rooms move with their state
 	Checks bool   `json:"checks"`          // whether its SDK answers a CheckRequest
@@ -18,11 +19,13 @@ type CheckRequest struct {
 	// Room is the name or ID of a room. If the backend has the room, it saves and commits it. Otherwise it runs load, some ticks and
 	// save on a copy of the stored room, and commits nothing. Without Room, the backend lists some stored rooms of each kind.
 	Room string `json:"room,omitempty"`
-	// ID is any number. After the outcome CheckPending, a repeat of the request with the same ID waits for the same check.
+	// ID is a number that the caller chooses for the check. After the outcome CheckPending, a repeat of the request with the same ID
+	// waits for the same check.
 	ID uint64 `json:"id,omitempty"`
 }
 
-// CheckResult is a backend's answer to a CheckRequest: how the check has ended, or the stored rooms that the backend has listed.
+// CheckResult is a backend's answer to a CheckRequest: how the check has ended, with the room's name and any handler that has failed,
+// or the stored rooms that the backend has listed.
 type CheckResult struct {
 	Outcome       string   `json:"outcome"`
 	FailedHandler string   `json:"failedHandler,omitempty"` // like Assignment.FailedHandler
@@ -42,12 +45,13 @@ const (
 	CheckNothing    = "nothing"    // the backend has no store, or its store lacks the room
 )
 
-// BackendAbilities returns what a backend can do in a rollout.
+// BackendAbilities asks whether a backend can save rooms and check them for a rollout, and which store it uses.
 func (c *Client) BackendAbilities(ctx context.Context, backend uint64) (a BackendAbilities, err error) {
 	return a, c.do(ctx, http.MethodGet, fmt.Sprintf("/v1/backends/%d/abilities", backend), nil, nil, &a)
 }
 
-// CheckBackend makes a backend check a room, or list stored rooms.
+// CheckBackend makes a backend test that it can load or save a room, and returns the outcome. If req names no room, the backend lists
+// some stored rooms instead.
 func (c *Client) CheckBackend(ctx context.Context, backend uint64, req CheckRequest) (result CheckResult, err error) {
 	return result, c.do(ctx, http.MethodPost, fmt.Sprintf("/v1/backends/%d/check", backend), nil, req, &result)
 }

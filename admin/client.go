@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxResponseBytes is the maximum size of a JSON response. It is large enough for a full page of rooms.
+// maxResponseBytes is the size of the largest JSON response that a Client reads. It is large enough for a full page of rooms.
 const maxResponseBytes = 16 << 20
 
 // Client calls a node's admin API. It is safe for concurrent use.
@@ -71,7 +71,8 @@ func (c *Client) CreateLoginCode(ctx context.Context) (code LoginCode, err error
 	return code, c.do(ctx, http.MethodPost, "/v1/console/codes", nil, nil, &code)
 }
 
-// LoginURL returns the console's URL with the code in the fragment, which browsers omit from requests and Referer headers.
+// LoginURL returns the URL that logs a browser in to the console with a one-time code. The code stands in the fragment, which browsers
+// omit from requests and Referer headers.
 func (c *Client) LoginURL(code LoginCode) string {
 	return strings.TrimSuffix(c.base.String(), "/") + "/#once=" + url.QueryEscape(code.Code)
 }
@@ -79,8 +80,8 @@ func (c *Client) LoginURL(code LoginCode) string {
 // Host returns the host name or IP address that the client connects to.
 func (c *Client) Host() string { return c.base.Hostname() }
 
-// send sends a request with an optional JSON body. If the response status is neither 2xx nor extraStatus, send returns a
-// [*Failure].
+// send sends a request to the admin API, with the client's token and an optional JSON body, and returns the unread response. A GET asks
+// to be forwarded to c.node, if that is set. If the response status is neither 2xx nor extraStatus, send returns a [*Failure].
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
 	if strings.Contains(path+"/", "/../") { // JoinPath would resolve ".." and reach a different endpoint
 		return nil, errors.New(`invalid name or ID "..": check the command's arguments`)
@@ -243,7 +244,7 @@ func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l Roo
 	return l, c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l)
 }
 
-// RestingRooms is like Rooms, but lists the unloaded rooms that wait for their alarm.
+// RestingRooms returns one page of the unloaded rooms that wait for their alarm. Its parameters are those of [Client.Rooms].
 func (c *Client) RestingRooms(ctx context.Context, app, after string, limit int) (l RoomList, err error) {
 	q := withLimit(queryOf(map[string]string{"app": app, "after": after, "status": "resting"}), limit)
 	if err = c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l); len(l.Rooms) > 0 && l.Rooms[0].Status != "resting" {
@@ -252,7 +253,7 @@ func (c *Client) RestingRooms(ctx context.Context, app, after string, limit int)
 	return l, err
 }
 
-// FindRoom looks up a room in an app, or in all apps if app is empty.
+// FindRoom returns where a room is placed. It searches one app, or all apps if app is empty, so there may be several results.
 func (c *Client) FindRoom(ctx context.Context, app, room string) ([]RoomLocation, error) {
 	var l RoomLocationList
 	err := c.do(ctx, http.MethodGet, roomPath(room), appFilter(app), nil, &l)
@@ -271,7 +272,7 @@ func (c *Client) Apps(ctx context.Context) ([]App, error) {
 	return l.Apps, err
 }
 
-// CreateApp creates an app. If req.Secret is empty, the node generates a secret.
+// CreateApp creates an app and returns it. If req.Secret is empty, the node generates a secret, which the result then includes.
 func (c *Client) CreateApp(ctx context.Context, req CreateAppRequest) (a CreatedApp, err error) {
 	return a, c.do(ctx, http.MethodPost, "/v1/apps", nil, req, &a)
 }
@@ -281,7 +282,8 @@ func (c *Client) SetApp(ctx context.Context, app string, change SettingsChange) 
 	return a, c.do(ctx, http.MethodPatch, appPath(app), nil, change, &a)
 }
 
-// AddSecret adds a secret to an app. If req.Secret is empty, the node generates a secret.
+// AddSecret adds a secret to an app, and returns its fingerprint. If req.Secret is empty, the node generates a secret, which the result
+// then includes.
 func (c *Client) AddSecret(ctx context.Context, app string, req AddSecretRequest) (s AppSecret, err error) {
 	return s, c.do(ctx, http.MethodPost, appPath(app)+"/secrets", nil, req, &s)
 }
@@ -296,7 +298,7 @@ func (c *Client) DeleteApp(ctx context.Context, app string) error {
 	return c.do(ctx, http.MethodDelete, appPath(app), nil, nil, nil)
 }
 
-// MintToken issues a test token for an app.
+// MintToken has the node issue a token with which a test client can connect to an app.
 func (c *Client) MintToken(ctx context.Context, app string, req TokenRequest) (t Token, err error) {
 	return t, c.do(ctx, http.MethodPost, appPath(app)+"/tokens", nil, req, &t)
 }

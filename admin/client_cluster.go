@@ -16,12 +16,12 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	return l.Members, err
 }
 
-// ClusterStatus returns the status of every node.
+// ClusterStatus returns the cluster's leader, voters and profile, the status of every node, and the nodes that cannot reach each other.
 func (c *Client) ClusterStatus(ctx context.Context) (s ClusterStatus, err error) {
 	return s, c.do(ctx, http.MethodGet, "/v1/cluster", nil, nil, &s)
 }
 
-// Peers returns the Raft configuration.
+// Peers returns the servers in the Raft configuration, with the current leader and term.
 func (c *Client) Peers(ctx context.Context) (p Peers, err error) {
 	return p, c.do(ctx, http.MethodGet, "/v1/raft/peers", nil, nil, &p)
 }
@@ -54,17 +54,18 @@ func (c *Client) DownloadSnapshot(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-// CreateInvite creates an invite for one new node.
+// CreateInvite creates an invite, which is a secret that lets one new node join the cluster before ttl has passed.
 func (c *Client) CreateInvite(ctx context.Context, ttl time.Duration) (i Invite, err error) {
 	return i, c.do(ctx, http.MethodPost, "/v1/invites", nil, InviteRequest{TTLSeconds: int32(ttl / time.Second)}, &i)
 }
 
-// Keys lists the cluster secrets and the nodes that have them.
+// Keys lists the fingerprints of the cluster secrets, and which live members have each secret.
 func (c *Client) Keys(ctx context.Context) (l KeyList, err error) {
 	return l, c.do(ctx, http.MethodGet, "/v1/keys", nil, nil, &l)
 }
 
-// AddKey adds a secret to the key file of every live member.
+// AddKey adds a cluster secret to the key file of every live member, and returns its ID. If req.Secret is empty, the node generates
+// the secret.
 func (c *Client) AddKey(ctx context.Context, req AddKeyRequest) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys", nil, req, &k)
 }
@@ -84,8 +85,8 @@ func (c *Client) SetProfile(ctx context.Context, profile string) (s ClusterStatu
 	return s, c.do(ctx, http.MethodPut, "/v1/cluster/profile", nil, ProfileRequest{profile}, &s)
 }
 
-// DrainNode marks a node as draining, and has it redirect or close the clients or the tunnel that req selects. It returns the clients and
-// tunnels that are left on the node.
+// DrainNode marks a node as draining, and has it give up its leadership and redirect or close the clients or the tunnel that req
+// selects. With req.Cancel, it ends the draining instead. It returns the clients and tunnels that are left on the node.
 func (c *Client) DrainNode(ctx context.Context, node string, req NodeDrainRequest) (d NodeDrain, err error) {
 	return d, c.do(ctx, http.MethodPost, "/v1/members/"+url.PathEscape(node)+"/drain", nil, req, &d)
 }

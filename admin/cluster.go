@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Member describes one node of the cluster.
+// Member describes one node of the cluster: its identity, addresses, version, status, Raft role, lease and lag behind the leader.
 type Member struct {
 	NodeID      string `json:"nodeId"`
 	Number      uint32 `json:"number"` // node number in the table; 0 until assigned
@@ -23,12 +23,13 @@ type Member struct {
 	Lag         int64  `json:"lag"`             // number of log entries behind the leader; -1 if unknown
 }
 
-// MemberList is the response to GET /v1/members.
+// MemberList is the response to GET /v1/members, which lists the cluster's nodes.
 type MemberList struct {
 	Members []Member `json:"members"`
 }
 
-// ClusterStatus is the response to GET /v1/cluster. It combines the status of all nodes.
+// ClusterStatus is the response to GET /v1/cluster. It has the cluster's identity, profile, leader and voters, the status of every
+// node, the nodes that cannot reach each other, and the round trips between regions.
 type ClusterStatus struct {
 	Cluster     string       `json:"cluster"`     // cluster name from the key file
 	Incarnation string       `json:"incarnation"` // random cluster ID in hex
@@ -98,14 +99,14 @@ type NodePair struct {
 	Via   string    `json:"via,omitempty"` // the node that relays their links; empty if a link is down
 }
 
-// Peers is the response to GET /v1/raft/peers.
+// Peers is the response to GET /v1/raft/peers. It has the servers in the Raft configuration, and the current leader and term.
 type Peers struct {
 	Leader string `json:"leader"` // empty if unknown
 	Term   uint64 `json:"term"`
 	Peers  []Peer `json:"peers"`
 }
 
-// Peer is one server in the Raft configuration.
+// Peer is one server in the Raft configuration, with its node, its address, whether it votes or leads, and its contact with the leader.
 type Peer struct {
 	ServerID      string `json:"serverId"` // combines the node ID and the log index at which the node joined
 	NodeID        string `json:"nodeId"`
@@ -116,21 +117,21 @@ type Peer struct {
 	ContactMillis int64  `json:"lastContactMillis"` // time since the last contact with the leader; -1 if unknown
 }
 
-// KeyList is the response to GET /v1/keys. It identifies the cluster secrets by fingerprint.
+// KeyList is the response to GET /v1/keys. It lists the cluster secrets by fingerprint, and the secrets that each live member holds.
 type KeyList struct {
 	Cluster string      `json:"cluster"`
 	Keys    []Key       `json:"keys"`
 	Members []KeyMember `json:"members"`
 }
 
-// Key describes one cluster secret.
+// Key has the fingerprint of one cluster secret, and says whether it is the primary secret and which live members lack it.
 type Key struct {
 	ID      string   `json:"id"`
 	Primary bool     `json:"primary"` // whether the responding node uses this secret as its primary
 	Missing []string `json:"missing"` // live members that lack the secret
 }
 
-// KeyMember lists the fingerprints of the cluster secrets that one live member holds.
+// KeyMember lists the fingerprints of the cluster secrets that one live member holds, and names the member's primary secret.
 type KeyMember struct {
 	NodeID  string   `json:"nodeId"`
 	Primary string   `json:"primary"`
@@ -138,7 +139,7 @@ type KeyMember struct {
 	Error   string   `json:"error,omitempty"` // set if the member did not respond
 }
 
-// AddKeyRequest is the request body of POST /v1/keys.
+// AddKeyRequest is the request body of POST /v1/keys. It has the cluster secret to add.
 type AddKeyRequest struct {
 	Secret string `json:"secret,omitempty"` // generated if empty
 }
@@ -148,29 +149,30 @@ type KeyID struct {
 	ID string `json:"id"`
 }
 
-// InviteRequest is the request body of POST /v1/invites.
+// InviteRequest is the request body of POST /v1/invites. It says for how many seconds the new invite is valid.
 type InviteRequest struct {
 	TTLSeconds int32 `json:"ttlSeconds"`
 }
 
-// Invite lets one new node join the cluster.
+// Invite holds a secret that lets one new node join the cluster, and the time at which it expires.
 type Invite struct {
 	Invite  string    `json:"invite"` // the secret value for --join
 	Expires time.Time `json:"expires"`
 }
 
-// RemovedNode is the response to a leave, force-remove or revoke request.
+// RemovedNode names the node that a leave, force-remove or revoke request has removed from the cluster.
 type RemovedNode struct {
 	NodeID string `json:"nodeId"`
 }
 
-// ProfileRequest is the request body of PUT /v1/cluster/profile.
+// ProfileRequest is the request body of PUT /v1/cluster/profile. It names the profile to which the cluster should change.
 type ProfileRequest struct {
 	Profile string `json:"profile"` // "one-region" or "multi-region"
 }
 
 // NodeDrainRequest is the body of POST /v1/members/{node}/drain. Each request marks the node as draining, transfers its
-// leadership, and takes at most one further step, which redirects or closes some clients or one tunnel.
+// leadership, and takes at most one further step, which redirects or closes some clients or one tunnel. A request with Cancel ends the
+// draining instead, and one with DryRun changes nothing.
 type NodeDrainRequest struct {
 	Cancel  bool   `json:"cancel,omitempty"`  // lets the node accept clients and tunnels again
 	DryRun  bool   `json:"dryRun,omitempty"`  // checks the request and changes nothing
@@ -187,11 +189,11 @@ type NodeDrain struct {
 	SDKClients   int          `json:"sdkClients"`
 	OtherClients int          `json:"otherClients"` // clients without an SDK, which only Force removes
 	Tunnels      []NodeTunnel `json:"tunnels"`
-	// StopMillis is the time that Force gives to uploads and downloads.
+	// StopMillis is the time that uploads and downloads get to finish when a request with Force closes the clients.
 	StopMillis int64 `json:"stopMillis,omitempty"`
 }
 
-// NodeTunnel describes a tunnel in a NodeDrain.
+// NodeTunnel describes a tunnel that is still on a draining node: its backend, its app, and whether the node can redirect it.
 type NodeTunnel struct {
 	Backend     uint64 `json:"backend"`
 	BackendName string `json:"backendName"`
@@ -199,7 +201,8 @@ type NodeTunnel struct {
 	CanRedirect bool   `json:"canRedirect"` // false for a legacy backend and for an SDK of release 0.1.0
 }
 
-// Summarize computes each node's Lag and the Unreachable pairs from the nodes' reports.
+// Summarize computes from the nodes' reports how many committed entries each node has yet to apply (Lag), and which pairs of responding
+// nodes have a link that is down. Those pairs, and the ones whose link is relayed, become Unreachable.
 func (c *ClusterStatus) Summarize() {
 	var committed uint64
 	responded := make(map[string]bool)

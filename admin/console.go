@@ -26,12 +26,13 @@ const (
 	streamWriteTimeout = 10 * time.Second
 )
 
-// contentPolicy is the console's Content-Security-Policy. It lets a page load only the console's own files, and forbids the DOM functions
-// that parse HTML.
+// contentPolicy is the console's Content-Security-Policy. It lets a page load only the console's own files, and forbids forms, embedding
+// in a frame, and the DOM functions that parse HTML. It ends with connect-src, to which fileHandler adds the origin of the client port.
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; frame-ancestors 'none'; " +
 	"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'"
 
-// originPattern matches a plain origin. It keeps a hostile Host header from injecting syntax into the content policy.
+// originPattern matches the HTTP or HTTPS scheme, host and port at the start of a URL. It keeps a hostile Host header from injecting
+// syntax into the content policy.
 var originPattern = regexp.MustCompile(`^https?://[\w.-]+(:\d+)?`)
 
 // contentTypes maps the extensions of the console's scripts and styles to their MIME types. It takes priority over the system's table,
@@ -66,7 +67,8 @@ func (s *Server) fileHandler(extension string, content []byte) http.HandlerFunc 
 	}
 }
 
-// serveLive streams server-sent events. It authorizes the request again for each event, so a stream ends with its login.
+// serveLive streams the live state of the cluster or of one app to a console, as server-sent events. It refuses the request if too many
+// streams are open. It authorizes the request again for each event, so a stream ends with its login.
 func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
 	owner := CallerOf(r).App
 	app := strings.ToLower(r.URL.Query().Get("app"))
@@ -105,7 +107,7 @@ func writeEvent(w http.ResponseWriter, live Live) error {
 	return cmp.Or(err, control.Flush())
 }
 
-// streamCounts counts the console's open live streams, in total and by [Caller.App].
+// streamCounts counts the console's open live streams, in total and by [Caller.App], and refuses a stream beyond their limits.
 type streamCounts struct {
 	isListed func(app string) bool // whether an operator has created the app
 

@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// RoomCrash describes a handler of a room that has recently crashed or blocked its backends.
+// RoomCrash names a room's handler that has recently crashed or blocked its backends, and says what the nodes have done about it and
+// until when.
 type RoomCrash struct {
 	// Handler is the handler's name in the JavaScript SDK, such as "message" or "alarm". wire.Handler lists all handlers.
 	Handler string `json:"handler"`
-	// Action is "message_dropped", "alarm_failed", "user_refused", "request_refused", "quarantined", or "lifted" once a refusal
-	// has ended.
+	// Action is what the nodes have done about the crashes: "message_dropped", "alarm_failed", "user_refused", "request_refused" or
+	// "quarantined". It is "lifted" once a refusal has ended.
 	Action string    `json:"action"`
 	Time   time.Time `json:"time"` // of the last crash
 	// RetryAt is when a refusal ends by itself. It is zero if nothing is refused.

@@ -42,7 +42,8 @@ func (s *Server) writeCSVOrJSON(w http.ResponseWriter, r *http.Request, result c
 	}
 }
 
-// formulaStart matches the start of a formula. Some spreadsheets also begin a cell after a semicolon, even between quotes.
+// formulaStart matches the start of a spreadsheet formula: -, =, + or @ at the start of a cell, after any spaces and quotes. It also
+// matches after a semicolon, where some spreadsheets begin a new cell even between quotes.
 var formulaStart = regexp.MustCompile(`(^|;)([\pZ"]*[-=+@＝＋－＠])`)
 
 // safeCell replaces the control characters of untrusted text, and puts an apostrophe before the start of each formula. The text then
@@ -70,7 +71,7 @@ func omitZero[T uint64 | float64](v T) string {
 // Title returns the name of a series, which joins its metric, statistic and label, as in "rtt p99 quic".
 func (s Series) Title() string { return strings.TrimSpace(s.Metric + " " + s.Stat + " " + s.Label) }
 
-// SilentAt returns the sorted names of the nodes whose share is missing from the values at u.Times[i].
+// SilentAt returns the sorted names of the nodes whose usage is missing for any part of the step that begins at u.Times[i].
 func (u Usage) SilentAt(i int) (nodes []string) {
 	start := u.Times[i]
 	end := start.Add(map[string]time.Duration{StepMinute: time.Minute, StepHour: time.Hour, StepDay: 24 * time.Hour}[u.Step])
@@ -85,7 +86,8 @@ func (u Usage) SilentAt(i int) (nodes []string) {
 
 func (Usage) describeCSV(http.Header) string { return "usage" }
 
-// WriteCSV writes one row per step and one column per series. An unknown value is an empty cell.
+// WriteCSV writes the usage as CSV, after a header row if withHeader is set. Each step has a row with its time, the value of each
+// series, and the nodes whose usage is missing. An unknown value is an empty cell.
 func (u Usage) WriteCSV(w io.Writer, withHeader bool) error {
 	var rows [][]string
 	if withHeader {
@@ -124,7 +126,7 @@ func (l EventList) describeCSV(h http.Header) string {
 	return "events"
 }
 
-// eventColumns holds the JSON names of the fields of Event, in the order of [Event.cells].
+// eventColumns is the header row of the events' CSV. It has the JSON names of the fields of Event, in the order of [Event.cells].
 var eventColumns = []string{
 	"time", "kind", "appId", "text", "user", "name", "sessionId", "client", "transport",
 	"room", "roomName", "epoch", "backend", "previousBackend", "cause", "nodeId", "region", "code", "reason", "fault",
@@ -143,7 +145,7 @@ func (e Event) cells() []string {
 	return cells
 }
 
-// WriteCSV writes one row per event.
+// WriteCSV writes the events as CSV with one row per event, after a header row if withHeader is set.
 func (l EventList) WriteCSV(w io.Writer, withHeader bool) error {
 	var rows [][]string
 	if withHeader {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// This file holds the Go names of release 0.1.0.
+// This file keeps the type and method names of release 0.1.0, as deprecated aliases and wrappers of the current ones.
 
 type (
 	// Deprecated: Use [AddKeyRequest].

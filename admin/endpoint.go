@@ -14,7 +14,8 @@ import (
 )
 
 // An Endpoint handles one API request. The server sends the result as JSON with status 200, or sends status 204 if the
-// result is nil. An error from [Code.Errorf] determines the response status. Any other error results in status 500.
+// result is nil, and 201 if it is a [Created]. An error from [Code.Errorf] determines the response status. Any other error results in
+// status 500.
 type Endpoint func(*http.Request) (result any, err error)
 
 // Created wraps the result of an Endpoint so that the server responds with status 201.
@@ -26,7 +27,7 @@ type Code struct {
 	Name   string
 }
 
-// Error codes returned by endpoints.
+// These are the kinds of error that endpoints return, each with its HTTP status and its name in the response body.
 var (
 	BadRequest  = Code{http.StatusBadRequest, "bad_request"} // the request is malformed
 	Refused     = Code{http.StatusBadRequest, "refused"}     // the request is well-formed but not allowed
@@ -40,12 +41,12 @@ var (
 	internalError = Code{http.StatusInternalServerError, "internal"}
 )
 
-// Errorf returns a [*Failure] with this code.
+// Errorf returns a [*Failure] with this code's status and name, and with the formatted message.
 func (c Code) Errorf(format string, args ...any) error {
 	return &Failure{Status: c.Status, Code: c.Name, Message: fmt.Sprintf(format, args...)}
 }
 
-// Failure is an error response of the admin API.
+// Failure is an error response of the admin API, with its HTTP status, the name of its code, and a message. It is also a Go error.
 type Failure struct {
 	Status  int    `json:"-"`
 	Code    string `json:"code"`
@@ -127,7 +128,7 @@ func (s *Server) endpointHandler(endpoint Endpoint) http.HandlerFunc {
 	}
 }
 
-// writeJSON sends v as indented JSON, so that the response is readable with curl.
+// writeJSON responds with the given status and with v as JSON. The JSON is indented, so that it is readable with curl.
 func writeJSON(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
@@ -149,8 +150,8 @@ func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	writeJSON(w, failure.Status, errorBody{*failure})
 }
 
-// serveSnapshot streams a snapshot of the table. If an error occurs after the first byte, the handler aborts the response so that
-// the client detects the truncation.
+// serveSnapshot streams a snapshot of the table. An error before the first byte becomes an error response. After that, the handler logs
+// the error and aborts the response, so that the client detects the truncation.
 func (s *Server) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 	out := &trackingWriter{w: w}
 	w.Header().Set("Content-Type", "application/octet-stream")

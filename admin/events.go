@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Values of Event.Kind. The events of a session have a User.
+// These are the values of Event.Kind, which says what has happened to a session, room, backend or process. A session's events have a User.
 const (
 	EventJoined       = "joined"
 	EventRefused      = "refused"
@@ -21,7 +21,7 @@ const (
 	EventDisconnected = "disconnected" // the connection has ended, and the SDK client may resume its session
 	EventLeft         = "left"         // the connection and the session have ended
 
-	// EventLimited is logged once in place of a minute's remaining events, if one user, room or backend has too many.
+	// EventLimited is the kind of the one event that stands for the rest of a minute's events, if one user, room or backend has too many.
 	EventLimited = "limited"
 
 	EventRoomAssigned    = "room-assigned"   // the room has a new epoch on Backend
@@ -46,7 +46,8 @@ func EventKinds() []string {
 	}
 }
 
-// Event describes a change of a session, a room or a backend. It contains no game data and no address.
+// Event is one entry of the event log. It says when and how a session, a room, a room's process or a backend has changed, with the
+// user, node, cause and measurements that apply. It contains no game data and no address.
 type Event struct {
 	Time time.Time `json:"time"`
 	Kind string    `json:"kind"`
@@ -79,14 +80,16 @@ type Event struct {
 	WaitedMillis float64 `json:"waitedMillis,omitempty"` // the session's hold; for EventRoomUnassigned, the time since the backend ended
 }
 
-// EventList is the response to GET /v1/events.
+// EventList is the response to GET /v1/events. It has one page of events and the cursor for the next page, and says which events may
+// be missing because of sampling, deletion or silent nodes.
 type EventList struct {
 	Events []Event `json:"events"` // oldest first
 	// More reports whether the limit has excluded events: older ones, or later ones if the query has a cursor.
 	More    bool         `json:"more"`
 	Cursor  string       `json:"cursor"` // the value of EventQuery.After for the events that follow
 	Missing []MissingDay `json:"missing"`
-	// KeptSince is set if the node has deleted events of the range, because of their age or of --usage-size.
+	// KeptSince is the time from which the node still has events. It is set only if the node has deleted events of the range, because of
+	// their age or of --usage-size.
 	KeptSince time.Time `json:"keptSince,omitzero"`
 	Silent    []Silence `json:"silent"`
 }
@@ -106,7 +109,8 @@ type MissingDay struct {
 // CursorStart is the value of EventQuery.After that selects the oldest events of a range.
 const CursorStart = "start"
 
-// EventQuery holds the parameters of GET /v1/events. Empty filters match everything.
+// EventQuery holds the parameters of GET /v1/events: filters by app, user, room, backend, kind and time, a cursor and a limit. Empty
+// filters match everything.
 type EventQuery struct {
 	App      string
 	User     string    // user ID, or display name in any case
@@ -114,8 +118,8 @@ type EventQuery struct {
 	Backend  string    // backend name; matches Event.Backend and Event.Previous
 	Kinds    []string  // ?kind=, separated by commas
 	From, To time.Time // RFC 3339; default: the last 24 hours
-	// After is CursorStart, or the cursor of an earlier response to the same query, from any node. Without it, the
-	// response has the newest events.
+	// After is the position after which the response begins: CursorStart, or the cursor of an earlier response to the same query, from
+	// any node. Without it, the response has the newest events.
 	After string
 	Limit int // defaults to DefaultPage; with After, a response may exceed it by a few hundred events
 }
@@ -128,7 +132,7 @@ func (q EventQuery) Values() url.Values {
 	return withLimit(values, q.Limit)
 }
 
-// Events returns events of the whole cluster.
+// Events returns one page of the whole cluster's logged events that match q.
 func (c *Client) Events(ctx context.Context, q EventQuery) (l EventList, err error) {
 	return l, c.do(ctx, http.MethodGet, "/v1/events", q.Values(), nil, &l)
 }

@@ -44,7 +44,8 @@ func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-// ServeForwarded serves a GET request that another node has forwarded. The caller must have authenticated that node.
+// ServeForwarded serves a GET request that another node has forwarded, and returns the response's status and body. It responds with an
+// error if the request asks to be forwarded again, or if the body is too large to forward. The caller must have authenticated that node.
 func (s *Server) ServeForwarded(ctx context.Context, path string) (status int, body []byte) {
 	out := newResponseBuffer()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://node"+path, http.NoBody)

@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ServeHTTP authorizes and serves one request.
+// ServeHTTP authorizes one request to the admin port and passes it to its route, or responds with an error. It limits the size of the
+// body, forbids caching, turns a panic into status 500, and protects an authenticated request's connection from eviction.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.recoverPanic(w, r)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -54,7 +55,7 @@ func (s *Server) protectConn(r *http.Request) (release func()) {
 	}
 }
 
-// recoverPanic turns a panic in a handler into a 500 response.
+// recoverPanic logs a panic in a handler and turns it into a 500 response. It lets http.ErrAbortHandler pass, and must be deferred.
 func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 	switch p := recover(); p {
 	case nil:
@@ -66,7 +67,7 @@ func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// isPlainHealthCheck reports whether r is a health check that reveals no details and so needs no token.
+// isPlainHealthCheck reports whether r is a GET of /livez, or of /readyz without a query. These reveal no details, and need no token.
 func isPlainHealthCheck(r *http.Request) bool {
 	return r.Method == http.MethodGet && (r.URL.Path == "/livez" || r.URL.Path == "/readyz" && r.URL.RawQuery == "")
 }
@@ -79,7 +80,8 @@ func bearerToken(r *http.Request) wire.Secret {
 	return wire.Secret(strings.TrimSpace(token))
 }
 
-// secretsEqual compares fixed-size hashes in constant time, so timing reveals neither a secret's contents nor its length.
+// secretsEqual reports whether two secrets are equal. It compares their hashes in constant time, so timing reveals neither a secret's
+// contents nor its length.
 func secretsEqual(given, want wire.Secret) bool {
 	a, b := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(want))
 	return subtle.ConstantTimeCompare(a[:], b[:]) == 1

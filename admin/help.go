@@ -11,8 +11,8 @@ import (
 // metricHelp maps the name of each metric, without the prefix, to its help text.
 var metricHelp = withUsageHelp(metrics.Help())
 
-// PrometheusName returns the metric's name in /metrics, without the trunkline_ prefix. It returns "" for a ratio or a daily
-// metric, because their values cannot be added over nodes.
+// PrometheusName returns the usage metric's name in /metrics, such as usage_NAME_total for a sum, without the trunkline_ prefix. It
+// returns "" for a ratio or a daily metric, because their values cannot be added over nodes.
 func (m Metric) PrometheusName() string {
 	if suffix, ok := map[string]string{"peak": "", "sum": "_total", "p50": "_seconds"}[m.Stats[0]]; ok {
 		return "usage_" + m.Name + suffix
@@ -46,7 +46,7 @@ type MetricHelp struct {
 	Text string
 }
 
-// MetricsReference returns every known metric, sorted by name.
+// MetricsReference returns the full name and the help text of every known metric, sorted by name.
 func MetricsReference() []MetricHelp {
 	list := make([]MetricHelp, 0, len(metricHelp))
 	for _, name := range slices.Sorted(maps.Keys(metricHelp)) {

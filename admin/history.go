@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// RoomExplanation is the response to GET /v1/rooms/{room}/why.
+// RoomExplanation is the response to GET /v1/rooms/{room}/why. It has a room's state, its former backends and processes, what it is
+// waiting for, its place and activity, and its sessions with their paths to the backend.
 type RoomExplanation struct {
 	Room Room `json:"room"` // its status is "removed" if the table has neither the room nor its reminder
 	RoomHistory
@@ -23,20 +24,20 @@ type RoomExplanation struct {
 	Unresponsive  []string      `json:"unresponsiveNodes,omitempty"` // nodes that did not send their sessions or their history
 }
 
-// RoomWait says what a stalled room is waiting for, such as a slow store.
+// RoomWait says what a stalled room is waiting for, such as a slow store, and which node knows of the wait.
 type RoomWait struct {
 	Reason string `json:"reason"` // as in the JavaScript client's event, such as "slow-store"
 	Text   string `json:"text"`   // in English, and in the backend's own words if it has reported the wait
 	NodeID string `json:"nodeId"` // the node that knows of the wait; clients of other nodes may not be affected
 }
 
-// RoomHistory lists the backends of a room.
+// RoomHistory lists a room's past and current assignments to backends, and says whether older ones may be missing.
 type RoomHistory struct {
 	Assignments []Assignment `json:"assignments"`          // oldest first
 	Incomplete  *Incomplete  `json:"incomplete,omitempty"` // nil if no assignment is missing
 }
 
-// Incomplete means that a RoomHistory may lack assignments that ended before a certain time.
+// Incomplete means that a RoomHistory may lack assignments that ended before a certain time. It has that time and the reason.
 type Incomplete struct {
 	Before time.Time `json:"before"`
 	Reason string    `json:"reason"` // IncompleteRestart or IncompleteLimit
@@ -48,7 +49,8 @@ const (
 	IncompleteLimit   = "limit"   // the node has dropped assignments to save memory
 )
 
-// Assignment describes one epoch of a room. A zero time is unknown, or has yet to come.
+// Assignment describes one epoch of a room: which backend had the room, from when to when, why the room left, and how long its sessions
+// then paused. A zero time is unknown, or has yet to come.
 type Assignment struct {
 	Epoch       uint64    `json:"epoch"`
 	Backend     uint64    `json:"backend"`
@@ -71,7 +73,8 @@ type Assignment struct {
 // Cause tells why a room has left a backend.
 type Cause string
 
-// These are the values of Cause. causeSentences describes each one, and docs/operations/troubleshooting.md the ambiguous ones.
+// These are the values of Cause, which tells why a room has left a backend. [Cause.Sentence] describes each one, and
+// docs/operations/troubleshooting.md the ambiguous ones.
 const (
 	CauseDisconnected  Cause = "backend-disconnected"
 	CauseSilent        Cause = "backend-silent"
@@ -107,7 +110,7 @@ var causeSentences = map[Cause]string{
 // Sentence explains the cause in plain words. It returns the name of a cause that this version does not know.
 func (c Cause) Sentence() string { return cmp.Or(causeSentences[c], string(c)) }
 
-// SentenceFor is like Sentence, but names the handler of CauseHandlerFailed.
+// SentenceFor explains the cause in plain words, as Sentence does. For CauseHandlerFailed, it names the given handler if there is one.
 func (c Cause) SentenceFor(handler string) string {
 	if c == CauseHandlerFailed && handler != "" {
 		return fmt.Sprintf("the handler %q failed", handler)
@@ -115,10 +118,12 @@ func (c Cause) SentenceFor(handler string) string {
 	return c.Sentence()
 }
 
-// IsTimeout reports whether the nodes detect the failure by a timeout. The clients then wait longer than the measured pause.
+// IsTimeout reports whether the cause is a silent backend or a lost node, which the nodes detect by a timeout. The clients then wait
+// longer than the measured pause.
 func (c Cause) IsTimeout() bool { return c == CauseSilent || c == CauseNodeLost }
 
-// SessionPath describes a session and the hops from its node to the room's backend. A round trip of 0 is not measured.
+// SessionPath describes a session and the hops from its node to the room's backend, with the round trip of each hop and their total. A
+// round trip of 0 is not measured.
 type SessionPath struct {
 	Session
 	Relay           string  `json:"relay,omitempty"` // the node that relays the link to the owner node
@@ -129,7 +134,8 @@ type SessionPath struct {
 	TotalRTTMillis  float64 `json:"totalRttMillis"`        // between the client and the backend; 0 unless every hop is measured
 }
 
-// ExplainRoom returns the history and the session paths of filter.Room. filter.App is required only if several apps have the room.
+// ExplainRoom returns the state of filter.Room, the backends that it has had, and its sessions with their paths to the backend.
+// filter.App is required only if several apps have the room.
 func (c *Client) ExplainRoom(ctx context.Context, filter Filter) (e RoomExplanation, err error) {
 	return e, c.do(ctx, http.MethodGet, roomPath(filter.Room)+"/why", filter.query(), nil, &e)
 }

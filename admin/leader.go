@@ -5,7 +5,8 @@ import (
 	"net/http"
 )
 
-// Region has the measured round trips of one of a cluster's regions.
+// Region has the measured round trips from one of a cluster's regions to the others, and how long a new room would wait if the leader
+// were there.
 type Region struct {
 	Name            string           `json:"name"`
 	RoundTripMillis map[string]int64 `json:"roundTripMillis"` // by the name of the other region; omits unmeasured regions
@@ -14,7 +15,7 @@ type Region struct {
 	NewRoomMillis int64 `json:"newRoomMillis"`
 }
 
-// ProfileMisfit names two nodes that are too far apart for the cluster's profile.
+// ProfileMisfit names two nodes that are too far apart for the cluster's profile, with their round trip and the profile that fits.
 type ProfileMisfit struct {
 	From            string `json:"from"`
 	To              string `json:"to"`
@@ -22,7 +23,7 @@ type ProfileMisfit struct {
 	Needs           string `json:"needs"` // the profile that fits
 }
 
-// LeaderRegionRequest is the request body of PUT /v1/cluster/leader-region.
+// LeaderRegionRequest is the request body of PUT /v1/cluster/leader-region. It names the region that should have the Raft leader.
 type LeaderRegionRequest struct {
 	Region string `json:"region"`
 }
@@ -32,7 +33,7 @@ func (c *Client) PreferLeaderRegion(ctx context.Context, region string) (s Clust
 	return s, c.do(ctx, http.MethodPut, "/v1/cluster/leader-region", nil, LeaderRegionRequest{region}, &s)
 }
 
-// ClearLeaderRegion removes the preference for a region, and returns the status. The leader stays where it is.
+// ClearLeaderRegion removes the preferred region for the Raft leader, and returns the cluster's status. The leader stays where it is.
 func (c *Client) ClearLeaderRegion(ctx context.Context) (s ClusterStatus, err error) {
 	return s, c.do(ctx, http.MethodDelete, "/v1/cluster/leader-region", nil, nil, &s)
 }

@@ -2,13 +2,14 @@ package admin
 
 import "time"
 
-// Roles of a [Viewer].
+// These are the roles of a console's [Viewer]: an operator sees the whole cluster, and an app only itself.
 const (
 	RoleOperator = "operator" // sees the whole cluster
 	RoleApp      = "app"      // sees one app
 )
 
-// Viewer is the response to GET /v1/viewer. A browser that must log in first gets status 401.
+// Viewer is the response to GET /v1/viewer, which tells the console who is using it: the role, the kind of login, the visible apps, and
+// some facts about the node. A browser that must log in first gets status 401.
 type Viewer struct {
 	Role       string      `json:"role"`
 	LoggedIn   bool        `json:"loggedIn"` // whether the request had a login cookie, which DELETE /v1/console/login removes
@@ -20,27 +21,30 @@ type Viewer struct {
 	DevActions bool        `json:"devActions"` // whether the viewer can stop the backends of bots, and cut links
 }
 
-// ViewerApp is an app that a viewer can see. The dev app is named "dev".
+// ViewerApp has the ID and name of an app that the user of a console can see. The dev app is named "dev".
 type ViewerApp struct {
 	ID   string `json:"appId"`
 	Name string `json:"name,omitempty"`
 }
 
-// LoginCode is the response to POST /v1/console/codes. The console reads the code from its URL: /#once=CODE.
+// LoginCode is the response to POST /v1/console/codes: a one-time code that logs a browser in, with its app and its expiry. The console
+// reads the code from its URL: /#once=CODE.
 type LoginCode struct {
 	Code    string    `json:"code"`
 	App     string    `json:"appId,omitempty"` // the only app that the login shows; empty for an operator
 	Expires time.Time `json:"expires"`
 }
 
-// LoginRequest is the request body of POST /v1/console/login, with exactly one field set. The response sets a cookie.
+// LoginRequest is the request body of POST /v1/console/login. It has exactly one credential: a one-time code, an app's secret or the
+// token of a share link. The response sets a cookie.
 type LoginRequest struct {
 	Code      string `json:"code,omitempty"`
 	AppSecret string `json:"appSecret,omitempty"`
 	Share     string `json:"share,omitempty"` // Share.Token
 }
 
-// Live is the data of one unnamed server-sent event of GET /v1/live?app=. The node sends an event every second.
+// Live is what the console shows of a running cluster: samples of its load, events, nodes, links, backends, rooms and recent failures.
+// It is the data of one unnamed server-sent event of GET /v1/live?app=. The node sends an event every second.
 //
 // In the first event of a stream, Samples and Events hold the recent past. In later events, they hold only new entries. Both
 // lists are sorted oldest first. The other fields always hold the current state. No list is null.
@@ -78,7 +82,7 @@ type Sample struct {
 	PerSecond        *Rates         `json:"perSecond,omitempty"` // missing in the stream of one app, and in the first sample after a pause
 }
 
-// Rates holds the traffic of all apps, per second.
+// Rates holds the messages, joins, leaves and HTTP requests per second, of all apps together.
 type Rates struct {
 	Messages float64 `json:"messages"` // counted for each recipient, at each node that forwards the message
 	Joins    float64 `json:"joins"`
@@ -86,7 +90,7 @@ type Rates struct {
 	Requests float64 `json:"requests"` // HTTP requests to rooms
 }
 
-// LiveEvent describes a change in the cluster.
+// LiveEvent describes a change in the cluster for the console, with its time, its text, its app, and whether it is a failure.
 type LiveEvent struct {
 	Time    time.Time `json:"time"`
 	Text    string    `json:"text"`            // complete sentences
@@ -94,7 +98,7 @@ type LiveEvent struct {
 	App     string    `json:"appId,omitempty"` // empty for nodes and links
 }
 
-// LiveFailure describes a handler whose failure has made a backend release or refuse a room.
+// LiveFailure names a handler whose failure has made a backend release or refuse a room, with the room, its app and the time.
 type LiveFailure struct {
 	Time    time.Time `json:"time"`
 	App     string    `json:"appId"`
@@ -103,7 +107,7 @@ type LiveFailure struct {
 	Handler string    `json:"handler"`        // like Assignment.FailedHandler
 }
 
-// Values of [LiveNode.Status].
+// These are the values of [LiveNode.Status], which says whether a node is live, draining, not responding or gone.
 const (
 	NodeLive     = "live"
 	NodeDraining = "draining"
@@ -111,7 +115,7 @@ const (
 	NodeGone     = "gone"   // the node has stopped or has lost its lease
 )
 
-// LiveNode describes a node on the console's map.
+// LiveNode describes a node on the console's map: its region, status, number of sessions and position, and whether it is the leader.
 type LiveNode struct {
 	NodeID   string    `json:"nodeId"`
 	Region   string    `json:"region"`
@@ -127,7 +131,7 @@ type Position struct {
 	Longitude float64 `json:"longitude"`
 }
 
-// LiveLink describes the link between two nodes. From sorts before To.
+// LiveLink says whether the link between two nodes is connected. From sorts before To.
 type LiveLink struct {
 	From      string `json:"from"`
 	To        string `json:"to"`

@@ -16,14 +16,14 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
-// Emit reports one sample. The name omits the trunkline_ prefix, and labels alternate between key and value. Names that end
-// in _total are counters. Samples named NAME_bucket and NAME_sum form a histogram, with "le" as the last label of a bucket. All
-// other names are gauges.
+// Emit reports one sample of a metric for /metrics. The name omits the trunkline_ prefix, and labels alternate between key and value.
+// Names that end in _total are counters. Samples named NAME_bucket and NAME_sum form a histogram, with "le" as the last label of a
+// bucket. All other names are gauges.
 type Emit = func(name string, value float64, labels ...string)
 
 const metricPrefix = "trunkline_"
 
-// Limits on the number of series in one scrape.
+// These limit the series in one scrape of /metrics, in total and for each metric name. Samples beyond a limit are rejected.
 const (
 	maxSeries        = 20_000
 	maxSeriesPerName = 500
@@ -36,7 +36,7 @@ var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", 
 // each app, and an alert must name the room.
 const roomMetric = "crashing_room"
 
-// collector adapts Config.Collect to Prometheus.
+// collector is the function Config.Collect as a Prometheus collector, which turns the emitted samples into Prometheus metrics.
 type collector func(Emit)
 
 func newRegistry(version string, collect collector) *prometheus.Registry {
@@ -50,7 +50,7 @@ func newRegistry(version string, collect collector) *prometheus.Registry {
 	return reg
 }
 
-// Gather returns the samples of GET /metrics.
+// Gather collects the node's current metrics, and returns them as the Prometheus metric families that GET /metrics would serve.
 func (s *Server) Gather() ([]*dto.MetricFamily, error) { return s.registry.Gather() }
 
 func (s *Server) metricsHandler() http.Handler {
@@ -63,7 +63,8 @@ func (s *Server) metricsHandler() http.Handler {
 // Describe sends no descriptors, so the registry accepts any metric from this collector.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends the current samples, and the number of rejected samples by reason.
+// Collect runs the collector, and sends its samples to Prometheus as counters, gauges and histograms. It drops those that sampleFilter
+// rejects, and finally sends their number by reason.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	s := sampleFilter{seen: map[string]bool{}, perName: map[string]int{}, refused: map[string]int{"labels": 0, "repeated": 0, "excess": 0}}
 	var open histogram
@@ -104,7 +105,8 @@ func valueType(name string) prometheus.ValueType {
 	return prometheus.GaugeValue
 }
 
-// sampleFilter rejects the samples of one scrape that are repeated, have bad labels or exceed a limit on series. Earlier samples win.
+// sampleFilter rejects the samples of one scrape that are repeated, have bad labels or exceed a limit on series, and counts them by
+// reason. Earlier samples win.
 type sampleFilter struct {
 	seen    map[string]bool
 	series  int
@@ -112,7 +114,8 @@ type sampleFilter struct {
 	refused map[string]int
 }
 
-// admit builds a metric that has the given number of series. It returns nil if it rejects the metric.
+// admit builds and returns a metric, and counts its series against the scrape's limits. If the metric has bad labels, is repeated or
+// exceeds a limit, admit counts a rejection for that reason and returns nil.
 func (s *sampleFilter) admit(name string, pairs []string, series int, build func(*prometheus.Desc, []string) (prometheus.Metric, error)) prometheus.Metric {
 	names, values, ok := splitLabels(name, pairs)
 	key := name + "\xff" + strings.Join(pairs, "\xff")
@@ -137,8 +140,8 @@ func (s *sampleFilter) admit(name string, pairs []string, series int, build func
 	return nil
 }
 
-// splitLabels splits a metric's alternating label names and values into two lists. It returns false if a label is unpaired, duplicate
-// or forbidden.
+// splitLabels splits a metric's alternating label names and values into two lists, and replaces invalid UTF-8 in the values. It returns
+// false if a label is unpaired, duplicate or forbidden.
 func splitLabels(metric string, pairs []string) (names, values []string, ok bool) {
 	for pair := range slices.Chunk(pairs, 2) {
 		isException := metric == roomMetric && pair[0] == "room"
@@ -159,7 +162,8 @@ type histogram struct {
 	count   uint64
 }
 
-// addBucket adds a sample to the histogram if the sample is a NAME_bucket with a valid "le" label, and reports whether it did.
+// addBucket adds a sample to the histogram if the sample is a NAME_bucket with a valid "le" label, and reports whether it did. A new
+// NAME starts the histogram afresh, and the bucket +Inf sets its total count.
 func (h *histogram) addBucket(name string, value float64, pairs []string) bool {
 	base, ok := strings.CutSuffix(name, "_bucket")
 	if !ok || len(pairs) < 2 || pairs[len(pairs)-2] != "le" {

@@ -5,7 +5,8 @@ import (
 	"net/http"
 )
 
-// MoveRequest is the body of POST /v1/rooms/{room}/move.
+// MoveRequest is the body of POST /v1/rooms/{room}/move. It says to and from which backend the room moves and why, whether it may lose
+// its state, and whether the move is a trial.
 type MoveRequest struct {
 	To    string `json:"to,omitempty"`    // ID or name of the target backend; by default the node chooses
 	From  uint64 `json:"from,omitempty"`  // if set, the room moves only if this backend has it
@@ -17,7 +18,7 @@ type MoveRequest struct {
 	Trial bool `json:"trial,omitempty"`
 }
 
-// Move describes a completed move of a room.
+// Move describes a completed move of a room: the room, its old and new backend, and how long the move took.
 type Move struct {
 	App      string  `json:"appId"`
 	Room     string  `json:"room"`
@@ -29,7 +30,7 @@ type Move struct {
 	Millis   float64 `json:"durationMillis"` // includes the time that the target needs to load the room
 }
 
-// DrainRequest is the body of POST /v1/drain.
+// DrainRequest is the body of POST /v1/drain. It names a backend that should get no new rooms, or with Cancel should get them again.
 type DrainRequest struct {
 	Backend string `json:"backend"`          // ID or name
 	Cancel  bool   `json:"cancel,omitempty"` // lets the backend get new rooms again

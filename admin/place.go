@@ -1,12 +1,12 @@
 package admin
 
-// RoomHome is the region in which a room belongs.
+// RoomHome is the region in which a room belongs, together with who has chosen that region.
 type RoomHome struct {
 	Region string     `json:"region"`
 	Source HomeSource `json:"source"`
 }
 
-// HomeSource says who has chosen a RoomHome.
+// HomeSource says who has chosen a room's home region: its players, the caller who named the region, or an operator.
 type HomeSource string
 
 // These are the values of RoomHome.Source, which says who has chosen a room's home region.
@@ -16,7 +16,7 @@ const (
 	HomeOfOperator HomeSource = "operator" // an operator has moved the room there
 )
 
-// RoomPlace says why a room is in its region, and how much latency that adds for its players.
+// RoomPlace says in which region a room is and why, what keeps it from its home, and how much latency that adds for its players.
 type RoomPlace struct {
 	// Region is where the room runs. For a room without a backend, it is where an alarm or a request would load the room now, or
 	// empty if no backend could.
@@ -26,7 +26,7 @@ type RoomPlace struct {
 	Players  []PlayerCost `json:"players"`            // sorted by region
 }
 
-// PlayerCost describes the sessions of a room on the nodes of one region.
+// PlayerCost counts the sessions of a room on the nodes of one region, and says how much the room's distance adds to their round trip.
 type PlayerCost struct {
 	Region   string `json:"region"`
 	Sessions int    `json:"sessions"`

@@ -2,7 +2,8 @@ package admin
 
 import "time"
 
-// RoomProcess describes a process that an agent has started for a room.
+// RoomProcess describes a process that an agent has started for a room: its agent, state, PID, memory, the failures before it, and how
+// it has ended.
 type RoomProcess struct {
 	ID          string    `json:"id"` // random; a PID may repeat
 	Epoch       uint64    `json:"epoch,string"`
@@ -25,35 +26,38 @@ const (
 	ProcessUnknown  = "unknown" // the agent has lost the room, and has reported no end
 )
 
-// ProcessEnd tells how a room's process has ended. Only Output has text that the process has chosen.
+// ProcessEnd tells when and how a room's process has ended: the cause, any exit status or signal, and perhaps its last output. Only
+// Output has text that the process has chosen.
 type ProcessEnd struct {
 	Time time.Time `json:"time"`
-	// Cause is "finished", "idle", "stopped" or "no-lease". For a failure, it is "exited", "not-run", "start-timeout", "hung" or
-	// "out-of-memory".
+	// Cause is why the process has ended: "finished", "idle", "stopped" or "no-lease". For a failure, it is "exited", "not-run",
+	// "start-timeout", "hung" or "out-of-memory".
 	Cause      string `json:"cause"`
 	Failure    string `json:"failure,omitempty"`    // ProblemFailedStart or ProblemCrash
 	ExitStatus uint32 `json:"exitStatus,omitempty"` // with the cause "exited"
 	Signal     string `json:"signal,omitempty"`     // such as "SIGSEGV"
 	Text       string `json:"text"`                 // what the process did, such as "crashed (exit status 7)"
-	// Output has the last lines of the room's latest failure, if the agent runs with --report-output. They may hold game data.
+	// Output has the last lines that the process printed in the room's latest failure, if the agent runs with --report-output. They may
+	// hold game data.
 	Output []string `json:"output,omitempty"`
 }
 
-// AgentRefusal describes the last time that an agent refused a room because the agent was full.
+// AgentRefusal says when an agent last refused a room because the agent was full, and names that agent and the room's epoch.
 type AgentRefusal struct {
 	Time        time.Time `json:"time"`
 	Epoch       uint64    `json:"epoch,string"`
 	BackendName string    `json:"backendName"`
 }
 
-// ProcessProblem counts one kind of trouble with an app's processes in the last ten minutes.
+// ProcessProblem counts one kind of trouble with an app's processes in the last ten minutes: failed starts, crashes or full agents. It
+// also describes the latest occurrence.
 type ProcessProblem struct {
 	App    string `json:"appId"`
 	Kind   string `json:"kind"`             // ProblemFailedStart, ProblemCrash or ProblemAgentFull
 	Reason string `json:"reason,omitempty"` // for a failure, such as "exit status 7"
 	Count  int    `json:"count"`
 
-	// These fields describe the problem's latest occurrence.
+	// These fields have the time, the room and the backend of the problem's latest occurrence.
 	Time        time.Time `json:"time"`
 	Room        string    `json:"room"`
 	RoomName    string    `json:"roomName,omitempty"` // like Room.Name

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// OverdueRoom is a room whose alarm is due, and that the cluster cannot load.
+// OverdueRoom names a room whose alarm is due but that the cluster cannot load, and gives the reason.
 type OverdueRoom struct {
 	App    string `json:"appId"`
 	Room   string `json:"room"`
@@ -13,7 +13,8 @@ type OverdueRoom struct {
 	Reason string `json:"reason"`
 }
 
-// OverdueList is the response to GET /v1/overdue.
+// OverdueList is the response to GET /v1/overdue. It lists rooms that fail to load for their alarm, with their total number and the
+// nodes that did not respond.
 type OverdueList struct {
 	Rooms        []OverdueRoom `json:"rooms"`
 	Total        int           `json:"total"`

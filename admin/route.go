@@ -6,13 +6,13 @@ import (
 	"net/url"
 )
 
-// Values of RouteRequest.Login.
+// These are the values of RouteRequest.Login, which says who checks the logins at an app's host: the node, or the app's own server.
 const (
 	LoginToken  = "token"  // the node requires a Trunkline token
 	LoginServer = "server" // the app's server checks logins
 )
 
-// Values of HostRoute.Certificate.
+// These are the values of HostRoute.Certificate, which says whether the node has a TLS certificate for the host, or why it has none.
 const (
 	CertificateReady   = "ready"
 	CertificatePending = "pending" // the ACME server has not issued it yet
@@ -20,8 +20,9 @@ const (
 	CertificateTLSOff  = "tls-off" // a proxy must have the certificate
 )
 
-// RouteRequest is the body of POST /v1/apps/{app}/routes. It needs a rule or a default room, unless its host is a wildcard such as
-// *.notes.example.com. A wildcard gives each room its own host, and allows only the rule "host", which is also its default.
+// RouteRequest is the body of POST /v1/apps/{app}/routes. It gives an app a host name, with the rules that find a request's room and
+// the way in which clients log in. It needs a rule or a default room, unless its host is a wildcard such as *.notes.example.com. A
+// wildcard gives each room its own host, and allows only the rule "host", which is also its default.
 type RouteRequest struct {
 	Host        string   `json:"host"`
 	Rules       []string `json:"rules"`                 // path:/docs/{room}, query:NAME or header:NAME; the first match names the room
@@ -32,7 +33,7 @@ type RouteRequest struct {
 	FrameAncestors []string `json:"frameAncestors,omitempty"`
 }
 
-// HostRoute describes a host name of an app.
+// HostRoute describes a host name of an app: its settings, the state of its certificate, and any advice or warning.
 type HostRoute struct {
 	App string `json:"appId"`
 	RouteRequest
@@ -43,7 +44,7 @@ type HostRoute struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// RouteList is the response to GET /v1/routes.
+// RouteList is the response to GET /v1/routes. It lists the host names of apps with their settings, sorted by host.
 type RouteList struct {
 	Routes []HostRoute `json:"routes"` // sorted by host
 }
@@ -54,7 +55,7 @@ func (c *Client) SetRoute(ctx context.Context, app string, req RouteRequest) (r 
 	return r, c.do(ctx, http.MethodPost, appPath(app)+"/routes", nil, req, &r)
 }
 
-// Routes returns the routes of an app, or of all apps if app is empty.
+// Routes returns the host names of an app with their settings and certificate states, or those of all apps if app is empty.
 func (c *Client) Routes(ctx context.Context, app string) (l RouteList, err error) {
 	return l, c.do(ctx, http.MethodGet, "/v1/routes", url.Values{"app": {app}}, nil, &l)
 }

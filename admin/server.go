@@ -35,17 +35,18 @@ const (
 	maxAppRequests  = maxConnsPerPort / 2
 )
 
-// Config configures a Server.
+// Config configures a Server. It has the listeners and the admin token, and the functions through which the node supplies the
+// endpoints, readiness checks, metrics, apps' credentials and the console's data.
 type Config struct {
 	// Listeners are the bound listeners, already wrapped in TLS if needed. Run closes them.
 	Listeners []net.Listener
-	// MetricsListeners serve only /metrics, /livez and /readyz, without a token. Run closes them.
+	// MetricsListeners are further listeners that serve only /metrics, /livez and /readyz, without a token. Run closes them.
 	MetricsListeners []net.Listener
-	// Token is the required bearer token. If it is empty, all Listeners must be on loopback or Unix sockets.
+	// Token is the admin token, which operators send as a bearer token. If it is empty, all Listeners must be on loopback or Unix sockets.
 	Token wire.Secret
 	// NodeID is the name of this node. The server forwards a read request if the ?node= parameter names a different node.
 	NodeID string
-	// Pprof enables /debug/pprof/.
+	// Pprof enables Go's profiling endpoints under /debug/pprof/.
 	Pprof bool
 	// Version is the version label of trunkline_build_info.
 	Version string
@@ -57,12 +58,12 @@ type Config struct {
 	Checks func() []Check
 	// Collect emits the node's metrics, once per scrape.
 	Collect func(Emit)
-	// Snapshot writes the body of GET /v1/snapshot.
+	// Snapshot writes a snapshot of the table, as the body of GET /v1/snapshot.
 	Snapshot func(io.Writer) error
-	// Forward calls [Server.ServeForwarded] on another node.
+	// Forward passes a read request to the named node, which calls [Server.ServeForwarded], and returns that node's status and body.
 	Forward func(ctx context.Context, node, path string) (status int, body []byte, err error)
 
-	// AppRoutes lists the patterns in Endpoints that accept an app's secret. The server sets ?app= for such a request.
+	// AppRoutes lists the patterns in Endpoints that accept an app's secret. The server sets ?app= to that app for such a request.
 	AppRoutes []string
 	// AppBySecret returns the app that has a secret with the given SHA-256 fingerprint.
 	AppBySecret func(fingerprint wire.AppID) (app wire.AppID, ok bool)
@@ -76,7 +77,8 @@ type Config struct {
 	ConsoleFiles map[string][]byte
 	// ClientURL returns the URL of the client port for the browser that sent the request.
 	ClientURL func(*http.Request) string
-	// NextLive waits until it can return at least one sample that is newer than after. An empty app selects all apps.
+	// NextLive returns the console's live state of an app, or of all apps if app is empty. It waits until it can include at least one
+	// sample that is newer than after.
 	NextLive func(ctx context.Context, app string, after time.Time) (Live, error)
 }
 
@@ -99,7 +101,8 @@ func checkToken(token wire.Secret) error {
 	return nil
 }
 
-// Server serves the admin port.
+// Server serves the admin port. It authorizes each request, and routes it to the API's endpoints, the health checks, the metrics or
+// the console.
 type Server struct {
 	cfg            Config
 	token          atomic.Pointer[wire.Secret]
@@ -126,7 +129,7 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// SetToken replaces the bearer token. It is safe to call while the server is running.
+// SetToken replaces the admin token, or returns an error if the new one has fewer than 16 bytes. It is safe to call while Run runs.
 func (s *Server) SetToken(token wire.Secret) error {
 	if err := checkToken(token); err != nil {
 		return err
@@ -135,7 +138,8 @@ func (s *Server) SetToken(token wire.Secret) error {
 	return nil
 }
 
-// Run serves the admin API until ctx is canceled. In-flight requests then have two seconds to finish.
+// Run serves the admin API and the metrics listeners until ctx is canceled or a listener fails, and returns that error. In-flight
+// requests then have two seconds to finish.
 func (s *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	s.serve(ctx, g, "admin API", s, s.cfg.Listeners)
@@ -143,7 +147,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return cmp.Or(g.Wait(), ctx.Err())
 }
 
-// serve adds the goroutines to g that serve the listeners until ctx is canceled.
+// serve adds goroutines to g that serve handler on each listener, with timeouts and a limit on connections. Once ctx is canceled, one
+// more goroutine gives the open requests shutdownTimeout to finish, and then closes their connections.
 func (s *Server) serve(ctx context.Context, g *errgroup.Group, name string, handler http.Handler, listeners []net.Listener) {
 	server := &http.Server{
 		Handler:           handler,

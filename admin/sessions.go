@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// SessionList is the response to GET /v1/rooms/{room}/sessions. The oldest session is first.
+// SessionList is the response to GET /v1/rooms/{room}/sessions. It has a room's sessions, oldest first, their total number, and the
+// nodes that did not respond.
 type SessionList struct {
 	Sessions     []Session `json:"sessions"`
 	Total        int       `json:"total"`                       // includes the sessions beyond the limit
 	Unresponsive []string  `json:"unresponsiveNodes,omitempty"` // nodes whose sessions are missing
 }
 
-// Session describes a client's membership of a room.
+// Session describes a client's membership of a room: the room, the user, the node, the transport, the round trip and the time of the join.
 type Session struct {
 	App       string  `json:"appId"`
 	Room      string  `json:"room"`
@@ -30,20 +31,23 @@ type Session struct {
 	JoinedAt  time.Time `json:"joinedAt,omitzero"`   // zero if the join was rejected
 }
 
-// ClosedSessions is the response to a DELETE of /v1/rooms/{room}, /v1/rooms/{room}/sessions or /v1/rooms/{room}/sessions/{id}.
+// ClosedSessions says how many sessions the nodes have closed, and which nodes did not respond. It is the response to a DELETE of
+// /v1/rooms/{room}, /v1/rooms/{room}/sessions or /v1/rooms/{room}/sessions/{id}.
 type ClosedSessions struct {
 	Closed       int      `json:"closedSessions"`
 	Unresponsive []string `json:"unresponsiveNodes,omitempty"` // nodes whose clients may still be connected
 }
 
-// DisconnectList is the response to GET /v1/disconnects. The newest disconnect is first.
+// DisconnectList is the response to GET /v1/disconnects. It has the recent disconnects and rejected joins, newest first, their total
+// number, and the nodes that did not respond.
 type DisconnectList struct {
 	Disconnects  []Disconnect `json:"disconnects"`
 	Total        int          `json:"total"`                       // includes the matching disconnects beyond the limit
 	Unresponsive []string     `json:"unresponsiveNodes,omitempty"` // nodes whose disconnects are missing
 }
 
-// Disconnect describes a session that ended, or a rejected join. For a rejected join, the fields of Session may be empty.
+// Disconnect describes a session that ended, or a rejected join, with the time, the close code and reason, whose fault it was, and
+// advice. For a rejected join, the fields of Session may be empty.
 type Disconnect struct {
 	Time time.Time `json:"time"`
 	Session
@@ -54,7 +58,7 @@ type Disconnect struct {
 	Advice   string `json:"advice,omitempty"` // the next step for the app's developer
 }
 
-// Filter selects sessions or disconnects. Empty fields match everything.
+// Filter selects sessions or disconnects by app, room and user, and limits their number. Empty fields match everything.
 type Filter struct {
 	App   string // app ID
 	Room  string // room name or ID
@@ -86,7 +90,7 @@ func (c *Client) DisconnectSession(ctx context.Context, app, room, sessionID str
 	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions/"+url.PathEscape(sessionID), appFilter(app), nil, &s)
 }
 
-// DisconnectAll closes all sessions of a room like [Client.CloseRoom], but the room's process keeps running.
+// DisconnectAll closes all sessions of a room like [Client.CloseRoom], but a process that an agent runs for the room keeps running.
 func (c *Client) DisconnectAll(ctx context.Context, app, room string) (s ClosedSessions, err error) {
 	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions", appFilter(app), nil, &s)
 }
@@ -97,7 +101,7 @@ func (c *Client) CloseRoom(ctx context.Context, app, room string) (s ClosedSessi
 	return s, c.do(ctx, http.MethodDelete, roomPath(room), appFilter(app), nil, &s)
 }
 
-// Disconnects lists the recent disconnects and rejected joins of all nodes.
+// Disconnects lists the recent disconnects and rejected joins of all nodes that match the filter, newest first.
 func (c *Client) Disconnects(ctx context.Context, filter Filter) (l DisconnectList, err error) {
 	return l, c.do(ctx, http.MethodGet, "/v1/disconnects", filter.query(), nil, &l)
 }

@@ -15,37 +15,39 @@ const sharePrefix = "share-"
 
 var errShareEnded = unauthorized.Errorf("the share link is invalid, has expired or was ended; ask the operator for a new link")
 
-// ShareRequest is the body of POST /v1/apps/{app}/shares.
+// ShareRequest is the body of POST /v1/apps/{app}/shares. It says for how many seconds the new share link is valid.
 type ShareRequest struct {
 	DurationSeconds int64 `json:"durationSeconds"`
 }
 
-// Share is the response to POST /v1/apps/{app}/shares. The console reads the token from its URL: /#share=TOKEN.
+// Share is the response to POST /v1/apps/{app}/shares: a token that lets its holders read one app, with that app and the token's
+// expiry. The console reads the token from its URL: /#share=TOKEN.
 type Share struct {
 	Token   string    `json:"token"` // also valid as a bearer token
 	App     string    `json:"appId"`
 	Expires time.Time `json:"expires"`
 }
 
-// EndedShares is the response to DELETE /v1/apps/{app}/shares.
+// EndedShares is the response to DELETE /v1/apps/{app}/shares. It says how many share links the request has ended.
 type EndedShares struct {
 	Ended int `json:"endedLinks"`
 }
 
-// SignShare returns a token for reading one app. The token is valid while [Config.HasShare] accepts id, which must contain no dot.
+// SignShare returns a signed token for reading one app. The token is valid until expires, and only while [Config.HasShare] accepts id,
+// which must contain no dot.
 func (s *Server) SignShare(app, id string, expires time.Time) Share {
 	token := s.signCookie(s.cfg.CookieKeys()[0], Caller{App: app, fingerprint: sharePrefix + id}, expires.Unix())
 	return Share{Token: token, App: app, Expires: expires}
 }
 
-// callerByShare authenticates the token of a share link. It rejects the cookies of other logins, which have the same format and would
-// gain rights as bearer tokens.
+// callerByShare authenticates the token of a share link, and returns its read-only caller and its expiry. It rejects the cookies of
+// other logins, which have the same format and would gain rights as bearer tokens.
 func (s *Server) callerByShare(token string) (caller Caller, expires time.Time, ok bool) {
 	caller, expires, ok = s.verifyCookie(token)
 	return caller, expires, ok && caller.ReadOnly
 }
 
-// ShareApp creates a token that lets its holders read one app.
+// ShareApp creates the token of a share link, which lets its holders read one app for the duration in req.
 func (c *Client) ShareApp(ctx context.Context, app string, req ShareRequest) (s Share, err error) {
 	return s, c.do(ctx, http.MethodPost, appPath(app)+"/shares", nil, req, &s)
 }
@@ -55,12 +57,12 @@ func (c *Client) UnshareApp(ctx context.Context, app string) (e EndedShares, err
 	return e, c.do(ctx, http.MethodDelete, appPath(app)+"/shares", nil, nil, &e)
 }
 
-// ShareURL returns the console's URL with the token in the fragment, like [Client.LoginURL].
+// ShareURL returns the link that opens the console with a share's token. The token stands in the fragment, as in [Client.LoginURL].
 func (c *Client) ShareURL(share Share) string {
 	return strings.TrimSuffix(c.base.String(), "/") + "/#share=" + share.Token
 }
 
-// Viewer returns the caller's role and apps.
+// Viewer returns the role of the client's credentials and the apps that they can see, with some facts about the node.
 func (c *Client) Viewer(ctx context.Context) (v Viewer, err error) {
 	return v, c.do(ctx, http.MethodGet, "/v1/viewer", nil, nil, &v)
 }

@@ -15,8 +15,8 @@ import (
 // SocketPrefix marks an admin address as the path of a Unix socket, as in unix:/run/trunkline/admin.sock.
 const SocketPrefix = "unix:"
 
-// headerNeedsLogin marks a request whose sender may lack access to the socket. Without credentials, such a request is
-// rejected even by a node that has no token.
+// headerNeedsLogin names the header with which BrowserProxy marks a request, because its sender may lack access to the socket. Without
+// credentials, such a request is rejected even by a node that has no token.
 const headerNeedsLogin = "Trunkline-Needs-Login"
 
 func socketTransport(path string) http.RoundTripper {
@@ -51,7 +51,8 @@ func (c *Client) mayBeDev() bool {
 	return c.base.Scheme == "http" && (strings.EqualFold(c.Host(), "localhost") || net.ParseIP(c.Host()).IsLoopback())
 }
 
-// unreachable wraps a connection error with advice on what to do next.
+// unreachable wraps a connection error with the node's address and with advice: to use sudo if the socket denies access, and otherwise
+// to check --admin and that a node is running.
 func (c *Client) unreachable(err error) error {
 	advice := "check --admin, or start a node with 'trunkline dev'"
 	if c.onSocket && errors.Is(err, fs.ErrPermission) {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// AdoptStoreRequest is the body of POST /v1/adopt-store.
+// AdoptStoreRequest is the body of POST /v1/adopt-store. It names the backend whose store is declared to have all rooms of its app.
 type AdoptStoreRequest struct {
 	Backend string `json:"backend"` // ID or name
 }

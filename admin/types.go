@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Status is the response to GET /v1/status.
+// Status is the response to GET /v1/status. It has one node's identity, readiness, addresses and certificates, and the numbers of apps,
+// backends, rooms and sessions.
 type Status struct {
 	NodeID    string              `json:"nodeId"`
 	Region    string              `json:"region"`
@@ -34,21 +35,22 @@ type Status struct {
 	Sessions   int    `json:"sessions"`
 }
 
-// Certificate describes a TLS certificate that the node serves.
+// Certificate has the host names and the expiry of a TLS certificate that the node serves.
 type Certificate struct {
 	Names   []string  `json:"names"`
 	Expires time.Time `json:"expires,omitzero"` // zero until the certificate is issued
 }
 
-// FailedOrder says why a node's last attempt to obtain or renew a certificate by ACME has failed. Only the node that has
-// made the attempt reports it, until the certificate is issued.
+// FailedOrder says for which name, when and why a node's last attempt to obtain or renew a certificate by ACME has failed. Only the
+// node that has made the attempt reports it, until the certificate is issued.
 type FailedOrder struct {
 	Name  string    `json:"name"`
 	At    time.Time `json:"at"`
 	Error string    `json:"error"`
 }
 
-// Settings holds an app's limits and options. Zero values select the node's defaults.
+// Settings holds an app's display name, its limits on rooms, messages and request bodies, and its options, such as the login and how
+// its rooms move. Zero values select the node's defaults.
 type Settings struct {
 	Name        string          `json:"name,omitempty"` // display name, at most 128 bytes
 	MaxRooms    int             `json:"maxRooms"`
@@ -59,7 +61,7 @@ type Settings struct {
 	FollowPlayers bool `json:"followPlayers"` // whether rooms move to the region of most of their users
 	// RoomsEndWithBackend closes a room's clients with 4000 when its backend ends, instead of moving the room.
 	RoomsEndWithBackend bool `json:"roomsEndWithBackend,omitempty"`
-	// WithoutQuorum is what the app's rooms do on a node whose lease has expired. Responses omit the default.
+	// WithoutQuorum says whether the app's rooms pause or keep serving on a node whose lease has expired. Responses omit the default.
 	WithoutQuorum string `json:"withoutQuorum,omitempty"`
 	// MaxBody is the size limit of a request body for a server behind an agent, in bytes.
 	MaxBody int `json:"maxBody,omitempty"`
@@ -67,7 +69,7 @@ type Settings struct {
 	Compression bool `json:"compression,omitempty"`
 }
 
-// The values of Settings.WithoutQuorum.
+// These are the values of Settings.WithoutQuorum, which says whether rooms pause or keep running on a node whose lease has expired.
 const (
 	WithoutQuorumPause = "pause" // the default: a room never runs on two backends
 	WithoutQuorumServe = "serve" // rooms keep running, even if a majority elsewhere has moved them
@@ -90,7 +92,7 @@ type SettingsChange struct {
 	Compression   *bool   `json:"compression,omitempty"`
 }
 
-// Apply returns s with the change applied.
+// Apply returns a copy of the settings s in which each non-nil field of the change replaces the old value.
 func (c SettingsChange) Apply(s Settings) Settings {
 	s.Name = *cmp.Or(c.Name, &s.Name)
 	s.MaxRooms = *cmp.Or(c.MaxRooms, &s.MaxRooms)
@@ -107,12 +109,13 @@ func (c SettingsChange) Apply(s Settings) Settings {
 	return s
 }
 
-// AppList is the response to GET /v1/apps.
+// AppList is the response to GET /v1/apps, which lists the cluster's apps.
 type AppList struct {
 	Apps []App `json:"apps"`
 }
 
-// App describes one tenant of the cluster: its ID, settings and hosts, and the fingerprints of its secrets.
+// App describes one tenant of the cluster: its ID, settings and hosts, the fingerprints of its secrets, and whether an operator has
+// created it.
 type App struct {
 	ID       string   `json:"appId"`
 	Listed   bool     `json:"listed"`  // whether an operator created the app
@@ -121,7 +124,7 @@ type App struct {
 	Hosts    []string `json:"hosts,omitempty"` // of the app's routes
 }
 
-// CreateAppRequest is the request body of POST /v1/apps.
+// CreateAppRequest is the request body of POST /v1/apps. It has the new app's settings, and optionally its ID and its secret.
 type CreateAppRequest struct {
 	AppID           string   `json:"appId,omitempty"`  // defaults to the SHA-256 of the secret
 	Secret          string   `json:"secret,omitempty"` // generated if empty
@@ -129,31 +132,34 @@ type CreateAppRequest struct {
 	Settings        Settings `json:"settings"`
 }
 
-// CreatedApp is the response to POST /v1/apps.
+// CreatedApp is the response to POST /v1/apps. It has the new app, and its secret if the node has generated one.
 type CreatedApp struct {
 	App
 	Secret string `json:"appSecret,omitempty"` // set only if the node generated the secret
 }
 
-// AddSecretRequest is the request body of POST /v1/apps/{app}/secrets.
+// AddSecretRequest is the request body of POST /v1/apps/{app}/secrets. It has the secret to add, which the node generates if it is
+// empty, and says whether a weak one is allowed.
 type AddSecretRequest struct {
 	Secret          string `json:"secret,omitempty"` // generated if empty
 	AllowWeakSecret bool   `json:"allowWeakSecret,omitempty"`
 }
 
-// AppSecret is the response to POST /v1/apps/{app}/secrets.
+// AppSecret is the response to POST /v1/apps/{app}/secrets. It has the app's ID, the new secret's fingerprint, and the secret itself if
+// the node has generated it.
 type AppSecret struct {
 	AppID       string `json:"appId"`
 	Secret      string `json:"appSecret,omitempty"` // set only if the node generated the secret
 	Fingerprint string `json:"fingerprint"`
 }
 
-// BackendList is the response to GET /v1/backends.
+// BackendList is the response to GET /v1/backends, which lists the backends of one app or of all apps.
 type BackendList struct {
 	Backends []Backend `json:"backends"`
 }
 
-// Backend describes one backend process.
+// Backend describes one backend process: its identity, region and owner node, its tunnel, its capacity, load and health, and its
+// numbers of rooms and sessions.
 type Backend struct {
 	ID          uint64  `json:"backend"`
 	App         string  `json:"appId"`
@@ -174,7 +180,7 @@ type Backend struct {
 	Draining    bool    `json:"draining"`
 	Rooms       int     `json:"rooms"`
 	Sessions    int     `json:"sessions"` // summed over all nodes
-	// GraceMillis is how long the backend keeps its rooms after its tunnel breaks. It is 0 if unknown, like RTTMillis.
+	// GraceMillis is how long the backend keeps its rooms after its tunnel breaks. It is 0 if unknown.
 	GraceMillis float64 `json:"graceMillis,omitempty"`
 	// Health is "degraded" while the backend wants no new rooms, and "failed" while it also gives up its rooms.
 	Health string `json:"health,omitempty"`
@@ -188,7 +194,7 @@ type RoomList struct {
 	Next  string `json:"next,omitempty"`
 }
 
-// Room describes a room and its assignment to a backend.
+// Room describes a room: its status, backend and epoch, its number of sessions, its alarm and home, and any failure, crash or stall.
 type Room struct {
 	App         string `json:"appId"`
 	Room        string `json:"room"`
@@ -202,7 +208,8 @@ type Room struct {
 	Tainted     string `json:"taintedBackendName,omitempty"` // name of the previous backend, which may have a stale copy of the room
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
 
-	// Failing is nil unless the room cannot load, or keeps failing without any client input. Status does not show such failures.
+	// Failing names the step at which the room fails. It is nil unless the room cannot load, or keeps failing without any client input.
+	// Status does not show such failures.
 	Failing *RoomFailure `json:"failing,omitempty"`
 	// Cause says how the backend of a "free" room has ended. With CauseShutdown, nothing has failed.
 	Cause Cause `json:"cause,omitempty"`
@@ -219,9 +226,11 @@ type Room struct {
 	Home RoomHome `json:"home,omitzero"` // zero below feature level 5, and in a cluster with one region unless the room is away
 }
 
-// RoomAlarm describes a room's next alarm.
+// RoomAlarm says when a room's next alarm or retry is due, whether the cluster will load the room for it, and why that fails if it
+// does.
 type RoomAlarm struct {
-	// Time is zero if only the room's store knows it. For a loaded room, it is set only in a RoomExplanation.
+	// Time is when the alarm is due, or zero if only the room's store knows that. For a loaded room, it is set only in a
+	// RoomExplanation.
 	Time time.Time `json:"time,omitzero"`
 	// Retry is when a resting room tries a failed post or alarm again, or zero. Time is then zero if the room has no other alarm.
 	Retry time.Time `json:"retry,omitzero"`
@@ -231,7 +240,8 @@ type RoomAlarm struct {
 	Failure string `json:"failure,omitempty"`
 }
 
-// RoomLocationList is the response to GET /v1/rooms/{room}, with one entry for each app that has the room.
+// RoomLocationList is the response to GET /v1/rooms/{room}. It describes the room and its backend, with one entry for each app that has
+// the room.
 type RoomLocationList struct {
 	Where []RoomLocation `json:"where"`
 }
@@ -248,14 +258,16 @@ const (
 	DefaultPage = 1_000
 )
 
-// TokenRequest is the request body of POST /v1/apps/{app}/tokens.
+// TokenRequest is the request body of POST /v1/apps/{app}/tokens. It asks for a client's token, optionally for a given user ID and
+// display name, and for only one room.
 type TokenRequest struct {
 	User string `json:"user,omitempty"` // defaults to a new anonymous user
 	Name string `json:"name,omitempty"`
 	Room string `json:"room,omitempty"` // the only room that the token opens; defaults to all rooms
 }
 
-// Token is the response to POST /v1/apps/{app}/tokens.
+// Token is the response to POST /v1/apps/{app}/tokens. It has a client's token with its app, user and expiry, and a login link if the
+// token's room has a host of its own.
 type Token struct {
 	Token   string    `json:"token"`
 	AppID   string    `json:"appId"`
@@ -267,7 +279,7 @@ type Token struct {
 	NeedsRoom bool `json:"needsRoom,omitempty"`
 }
 
-// DNSRoute explains which nodes DNS returns for a client address.
+// DNSRoute explains which region and nodes DNS selects for a client address, by which rule, and why.
 type DNSRoute struct {
 	Address netip.Addr   `json:"address"`
 	Network netip.Prefix `json:"network"` // all clients in this network get the same region

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Usage is the response to GET /v1/usage.
+// Usage is the response to GET /v1/usage. It has series of metrics with one value for each step of time, and the spans for which a
+// node's records are missing.
 type Usage struct {
 	Step   string      `json:"step"`
 	Times  []time.Time `json:"times"` // the start of each step, in UTC
@@ -16,7 +17,8 @@ type Usage struct {
 	Silent []Silence   `json:"silent"` // the values of these spans lack a node's share
 }
 
-// Series holds one value of a metric for each of Usage.Times. A nil value is unknown, or had no measurement.
+// Series holds one statistic of a metric, with one value for each of Usage.Times and a total for the whole range. A nil value is
+// unknown, or had no measurement.
 type Series struct {
 	Metric string     `json:"metric"`
 	Label  string     `json:"label,omitempty"` // the value of UsageQuery.By, such as the name of a region
@@ -35,7 +37,7 @@ type Silence struct {
 	To     time.Time `json:"to"`
 }
 
-// Values of Usage.Step.
+// These are the values of Usage.Step, the time that one value of a series covers. Longer steps are kept for longer.
 const (
 	StepMinute = "minute" // kept for 48 hours
 	StepHour   = "hour"   // kept for 90 days
@@ -51,7 +53,7 @@ type Metric struct {
 	Help       string
 }
 
-// Metrics returns the metrics of GET /v1/usage.
+// Metrics returns the name, unit, statistics, groupings and help text of each metric that GET /v1/usage offers.
 func Metrics() []Metric {
 	peak := []string{"peak"}
 	sum := []string{"sum"}
@@ -90,7 +92,7 @@ func Metrics() []Metric {
 	}
 }
 
-// UsageQuery holds the parameters of GET /v1/usage.
+// UsageQuery holds the parameters of GET /v1/usage: the app, the metrics, their grouping, the range of time and the step.
 type UsageQuery struct {
 	App      string    // app ID; empty for the sum of all apps
 	Metrics  []string  // ?metric=, separated by commas; default: players and joins
@@ -114,7 +116,7 @@ func rangeValues(from, to time.Time, parameters map[string]string) url.Values {
 	return values
 }
 
-// Usage returns metrics over time, for the whole cluster.
+// Usage returns the whole cluster's usage metrics that q selects, as series over time.
 func (c *Client) Usage(ctx context.Context, q UsageQuery) (u Usage, err error) {
 	return u, c.do(ctx, http.MethodGet, "/v1/usage", q.Values(), nil, &u)
 }

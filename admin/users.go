@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// UserData is the response to GET /v1/apps/{app}/users?user=ID. GET /v1/events has the user's events.
+// UserData is the response to GET /v1/apps/{app}/users?user=ID. It has a user's login record, ban and recent disconnects, and the nodes
+// that did not respond. GET /v1/events has the user's events.
 type UserData struct {
 	App          string       `json:"appId"`
 	Login        *Login       `json:"login"` // nil for an anonymous user, and for a user with a token of the app's own server
@@ -16,7 +17,7 @@ type UserData struct {
 	Unresponsive []string     `json:"unresponsiveNodes,omitempty"` // nodes whose disconnects are missing
 }
 
-// Login is the stored record of a user's last login.
+// Login is the stored record of a user's last login: its type, the user's name and the time.
 type Login struct {
 	Type string    `json:"type"`
 	Name string    `json:"name"`
@@ -32,7 +33,7 @@ type DeletedUser struct {
 	Unresponsive []string `json:"unresponsiveNodes,omitempty"` // nodes that keep the user's disconnects until they restart
 }
 
-// UserList is the response to GET /v1/apps/{app}/users?name=TEXT.
+// UserList is the response to GET /v1/apps/{app}/users?name=TEXT. It lists the recent users whose ID or display name is that text.
 type UserList struct {
 	Users []User `json:"users"`
 }
@@ -55,26 +56,27 @@ func (c *Client) UserData(ctx context.Context, app, user string) (d UserData, er
 	return d, c.do(ctx, http.MethodGet, appPath(app)+"/users", url.Values{"user": {user}}, nil, &d)
 }
 
-// DeleteUser deletes the login record, the events and the recent disconnects of a user ID on every node.
+// DeleteUser deletes the login record, the events and the recent disconnects of a user ID on every node. It returns what remains of the
+// user, such as a ban or open sessions.
 func (c *Client) DeleteUser(ctx context.Context, app, user string) (d DeletedUser, err error) {
 	return d, c.do(ctx, http.MethodDelete, appPath(app)+"/users", url.Values{"user": {user}}, nil, &d)
 }
 
-// BanRequest is the body of POST /v1/apps/{app}/bans.
+// BanRequest is the body of POST /v1/apps/{app}/bans. It says which user to ban, for how long, and with which reason.
 type BanRequest struct {
 	User            string `json:"user"`
 	DurationSeconds int64  `json:"durationSeconds"`
 	Reason          string `json:"reason,omitempty"` // sent to the user's clients
 }
 
-// Ban describes a user who may neither join nor create the rooms of an app.
+// Ban names a user who may neither join nor create the rooms of an app, with the reason and the time at which the ban expires.
 type Ban struct {
 	User    string    `json:"user"`
 	Reason  string    `json:"reason,omitempty"`
 	Expires time.Time `json:"expires"`
 }
 
-// BanList is the response of GET /v1/apps/{app}/bans.
+// BanList is the response of GET /v1/apps/{app}/bans, which lists an app's active bans.
 type BanList struct {
 	Bans []Ban `json:"bans"`
 }
@@ -84,7 +86,7 @@ func (c *Client) Bans(ctx context.Context, app string) (l BanList, err error) {
 	return l, c.do(ctx, http.MethodGet, appPath(app)+"/bans", nil, nil, &l)
 }
 
-// BanUser makes every node disconnect and reject a user. The ban replaces the user's previous ban.
+// BanUser makes every node disconnect a user, and reject that user for the duration in req. The ban replaces the user's previous ban.
 func (c *Client) BanUser(ctx context.Context, app string, req BanRequest) (b Ban, err error) {
 	return b, c.do(ctx, http.MethodPost, appPath(app)+"/bans", nil, req, &b)
 }
