@@ -30,7 +30,8 @@ func isStale(err error) bool {
 	return recovered || errors.Is(err, consensus.ErrStaleLog)
 }
 
-// compareCluster returns an error if the node at addr is in another cluster or generation.
+// compareCluster returns an error if the node at addr is in another cluster or generation, and a recoveredError if its generation is newer.
+// It logs advice if the cluster differs, or if both nodes were recovered separately. It returns nil if either node has no cluster yet.
 func (n *Node) compareCluster(addr string, other clusterInfo) error {
 	switch own := n.state.get().Cluster; {
 	case !own.exists() || !other.exists() || other.Incarnation == own.Incarnation:
@@ -86,8 +87,8 @@ func (g *staleGuard) hasCompared(node string) bool {
 	return done
 }
 
-// compareLog checks the local log against other, the position of a peer's last entry. It returns an error if this node
-// started as the only voter and lacks entries that the peer has.
+// compareLog checks the local log against other, the position of a peer's last entry. It returns an error if this node started as the only
+// voter and lacks entries that the peer has. A peer that passes is remembered, and not checked again.
 func (g *staleGuard) compareLog(node string, other logPosition) error {
 	start := g.start.Load() // read once, because the guard may be disarmed at any time
 	switch {
@@ -104,15 +105,15 @@ func (g *staleGuard) compareLog(node string, other logPosition) error {
 	return nil
 }
 
-// stopIfStale shuts the node down if err shows that the node's data is stale.
+// stopIfStale makes the replica fail with err, which shuts the node down, if err shows that the node's data is stale.
 func (g *staleGuard) stopIfStale(err error) {
 	if isStale(err) {
 		g.roster.replica().Fail(err)
 	}
 }
 
-// dialReplica opens a Raft connection. A node that started as the only voter first checks that the peer has no newer
-// entries.
+// dialReplica opens a Raft connection to a server's node. A node that started as the only voter first checks with a join call that the
+// peer has no newer entries. It fails the dial unless that check passes, and also stops itself if its data proves stale.
 func (n *Node) dialReplica(ctx context.Context, server string) (net.Conn, error) {
 	node := nodeOf(server)
 	addr := n.roster.addrOf(node)

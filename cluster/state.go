@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// nodeState is the content of the state file. Together with the replica, it lets a node restart without any join address.
+// nodeState is the content of the state file: the IDs of the node, its cluster and its replica, flags for the state of its membership, and
+// its peers' addresses and keys. Together with the replica, it lets a node restart without any join address.
 type nodeState struct {
 	Node     string      `json:"node"`
 	Cluster  clusterInfo `json:"cluster"`
@@ -34,7 +35,7 @@ type nodeState struct {
 	Peers map[string]peerState `json:"peers,omitempty"` // by node ID
 }
 
-// clusterInfo identifies a cluster. Before a node's first join, only Name is set.
+// clusterInfo holds a cluster's name, ID, incarnation, generation and profile. Before a node's first join, only Name is set.
 type clusterInfo struct {
 	Name        string `json:"name"`
 	ID          id128  `json:"id"`          // the cluster's first incarnation; a recovery does not change it
@@ -45,14 +46,15 @@ type clusterInfo struct {
 
 func (c clusterInfo) exists() bool { return c.ID != id128{} }
 
-// peerState lets a restarted node reach and authenticate a peer before gossip and the table are available.
+// peerState holds a peer's address and key hash in the state file, so that a restarted node can reach and authenticate the peer before
+// gossip and the table are available.
 type peerState struct {
 	Addr  string `json:"addr"`          // address of the node port
 	Index uint64 `json:"index"`         // the log index at which Addr was learned
 	Key   []byte `json:"key,omitempty"` // hash of the pinned key
 }
 
-// setPeerAddr records the address of another node as of a log index, unless the stored address is at least as recent.
+// setPeerAddr stores a changed address of another node with the log index at which it was learned, unless the stored one is as recent.
 func (s *nodeState) setPeerAddr(node, addr string, index uint64) {
 	old := s.Peers[node]
 	isNewAddr := addr != "" && addr != old.Addr
@@ -82,10 +84,10 @@ type stateStore struct {
 	current atomic.Pointer[nodeState]
 }
 
-// get returns the content of the file. The caller must not modify the result.
+// get returns the in-memory copy of the state file. The caller must not modify the result.
 func (st *stateStore) get() *nodeState { return st.current.Load() }
 
-// update applies change to a copy of the state, writes the copy to disk and then publishes it.
+// update applies change to a copy of the state. If the copy then differs, update writes it to the state file and makes it current.
 func (st *stateStore) update(change func(*nodeState)) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -106,10 +108,10 @@ func (st *stateStore) update(change func(*nodeState)) error {
 // times returns the lease timing of the cluster's profile and feature level.
 func (st *stateStore) times() Times { return timesAt(st.get().Cluster.Profile, st.level()) }
 
-// serverID returns the Raft server ID for a replica of node. index is the log index at which the replica is added.
+// serverID returns the Raft server ID for a replica of node, as NODE.INDEX. index is the log index at which the replica is added.
 func serverID(node string, index uint64) string { return fmt.Sprintf("%s.%d", node, index) }
 
-// nodeOf returns the node ID in a server ID.
+// nodeOf returns the node ID in a Raft server ID, which is the part before the last dot.
 func nodeOf(server string) string {
 	if i := strings.LastIndexByte(server, '.'); i >= 0 {
 		return server[:i]

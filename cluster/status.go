@@ -22,7 +22,7 @@ import (
 
 const statusTimeout = 2 * time.Second
 
-// NodeStatus is a node's report of its own state.
+// NodeStatus is a node's report of its own state: its version, lease, Raft role and log positions, the IDs of its secrets, and more.
 type NodeStatus struct {
 	Node    string       `json:"node"`
 	Lease   wire.LeaseID `json:"lease"`
@@ -56,7 +56,7 @@ type NodeStatus struct {
 	Extra json.RawMessage `json:"extra,omitempty"`
 }
 
-// OwnStatus returns the status of this node.
+// OwnStatus returns this node's current NodeStatus, with its lease, Raft state and secret IDs, and the result of Config.ExtraStatus.
 func (n *Node) OwnStatus() NodeStatus {
 	now := n.cfg.Now()
 	until, _ := n.LeaseUntil()
@@ -90,7 +90,8 @@ func (n *Node) Status(ctx context.Context) []NodeStatus {
 	return n.statusOfAll(ctx, slices.SortedFunc(maps.Values(n.peers.Leases()), byID))
 }
 
-// statusOfAll asks the nodes of all leases for their status concurrently, so that a silent node does not delay the others.
+// statusOfAll returns the status of each lease's node, in the order of leases. It asks the nodes concurrently, so that a silent node does
+// not delay the others.
 func (n *Node) statusOfAll(ctx context.Context, leases []placement.Lease) []NodeStatus {
 	out := make([]NodeStatus, len(leases))
 	var calls sync.WaitGroup
@@ -117,7 +118,7 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	return st
 }
 
-// WaitReplicated waits until every reachable node has applied the entries in the local table.
+// WaitReplicated polls the nodes' status until every reachable node has applied the entries that the local table had at the call.
 func (n *Node) WaitReplicated(ctx context.Context) error {
 	index := n.table.Index()
 	behind := func(st NodeStatus) bool { return st.Error == "" && st.AppliedIndex < index }
@@ -171,7 +172,7 @@ func (n *Node) WaitingFor() string {
 	return fmt.Sprintf("waiting for %d more of %s; nothing is lost", more, strings.Join(others, ", "))
 }
 
-// Peer is a server in the Raft configuration.
+// Peer describes a server in the Raft configuration: its node and address, whether it votes or leads, and its last contact.
 type Peer struct {
 	Server string `json:"server"`
 	Node   string `json:"node"`

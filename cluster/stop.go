@@ -97,7 +97,8 @@ func (j *joiner) rejectionPersists(code rpc.Code, limit time.Duration) bool {
 	return time.Since(j.rejectedSince[code]) >= limit
 }
 
-// checkLease returns an error if the table shows that this node's lease has ended.
+// checkLease gives up this node's lease if the table shows that the lease has ended or the node is revoked, and then returns ErrLeaseOver
+// or ErrRevoked. It returns nil if the node has no lease yet or is leaving.
 func (n *Node) checkLease() error {
 	id := n.LeaseID()
 	_, open := n.table.Lease(id)
@@ -122,8 +123,9 @@ func (n *Node) ignoreWhileLeaving(err error) error {
 	return err
 }
 
-// prepareNextRun converts cause, the error that stopped the node's tasks, into the result of Run. If the node needs a new
-// replica, it records that in the state file and returns ErrLeaseOver.
+// prepareNextRun converts cause, the error that stopped the node's tasks, into the result of Run: nil for a context's error, and otherwise
+// usually cause. If the replica is stale or was removed, it drops the replica from the state file and returns ErrLeaseOver. If the leader
+// has rejected the node as a duplicate, it marks the data directory as a copy.
 func (n *Node) prepareNextRun(cause error) error {
 	update := (*nodeState).dropReplica
 	switch recovered, ok := errors.AsType[*recoveredError](cause); {

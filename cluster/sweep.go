@@ -47,8 +47,8 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	return nil
 }
 
-// sweepRows removes the rows of deleted apps, and rows that have been free or orphaned for Config.FreeRowTTL. A pending or
-// tentative row is orphaned if it predates every open lease.
+// sweepRows removes the free rows of apps that are being deleted, and rows that have been free or orphaned for Config.FreeRowTTL. A pending
+// or tentative row is orphaned if it predates every open lease.
 func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	goneSince := map[wire.BackendID]time.Time{}
 	expired := map[wire.BackendID]bool{}
@@ -106,7 +106,8 @@ func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// raiseLevel raises the feature level once every node has supported a higher level for Config.RaiseLevelAfter.
+// raiseLevel raises the feature level to the highest that all nodes support, once they have done so for Config.RaiseLevelAfter. It does
+// not raise the level while any node with a replica has no lease.
 func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	if err := s.serversLock.Acquire(ctx, 1); err != nil { // keeps nodes from joining between the check and the commit
 		return err
@@ -148,9 +149,9 @@ func (l *Leader) raiseLevelIfAlone(ctx context.Context, term uint64) error {
 	return nil
 }
 
-// forgetNodes removes the nodes that have had no lease for Config.ForgetAfter. It keeps revoked nodes, and keeps dead voters
-// while fewer than minLiveVoters voters are live.
-// The table records when a lease ended, so a new leader does not start counting from zero.
+// forgetNodes removes by force the nodes that have had no lease for Config.ForgetAfter, unless that is 0. It keeps revoked nodes, and keeps
+// dead voters while fewer than minLiveVoters voters are live. The table records when a lease ended, so a new leader does not start counting
+// from zero, but waits only for minAbsentSweeps sweeps.
 func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	if s.cfg.ForgetAfter == 0 {
 		return nil

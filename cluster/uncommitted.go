@@ -56,7 +56,8 @@ func (u *uncommitted) merge(changes map[wire.BackendID]backendChange, sign int) 
 	}
 }
 
-// candidates returns the backends of an app as they will be once all batches are committed.
+// candidates returns the live backends of an app as they will be once all batches are committed: their uncommitted rooms count as pending,
+// and an uncommitted drain marks them as draining.
 func (u *uncommitted) candidates(loads *Loads, app wire.AppID) Candidates {
 	u.mu.Lock() // held while the table is read, so that a batch that ends meanwhile shows in the table or in u.changes
 	defer u.mu.Unlock()

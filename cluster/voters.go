@@ -24,7 +24,7 @@ const (
 	contactTimeout = 2 * time.Second
 )
 
-// reconcileVoters removes the replicas of revoked nodes, and then adjusts the voters.
+// reconcileVoters removes the replicas of revoked nodes other than this one, and then promotes and demotes replicas as needed.
 func (l *Leader) reconcileVoters(ctx context.Context) error {
 	for _, info := range l.table.NodeInfos() {
 		if info.Revoked && info.Node != l.cfg.NodeID {
@@ -55,7 +55,8 @@ func (l *Leader) voterRegion() string {
 	return l.table.Cluster().Region
 }
 
-// changeVoters commits promotions and demotions of replicas, in order. The caller holds serversLock.
+// changeVoters commits and logs promotions and demotions of replicas, in order, and stops at the first error. Before a promotion, it clears
+// OnlyVoter in the state file. The caller holds serversLock.
 func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) error {
 	for _, step := range steps {
 		if !step.Promote {
@@ -136,8 +137,8 @@ func (l *Leader) probeVoters(ctx context.Context) error {
 	return nil
 }
 
-// transferLeadership hands the leadership to another voter, if this node leads and another voter exists. Raft chooses the
-// voter, unless it could choose a draining one.
+// transferLeadership hands the leadership to another voter, if this node leads and another voter exists. It first waits to see which voters
+// still respond. Raft chooses the successor, unless a voter is draining: then this leader picks a responsive one that is not, if any.
 func (l *Leader) transferLeadership(ctx context.Context) error {
 	if !l.isLeader() || len(l.otherVoters()) == 0 {
 		return nil
@@ -160,7 +161,7 @@ func (l *Leader) transferLeadership(ctx context.Context) error {
 	return l.replica().TransferLeadership(ctx, to)
 }
 
-// promoteSuccessor promotes another node if this leader is the only voter.
+// promoteSuccessor makes another node a voter if this leader is the only one, so that this node can leave.
 func (l *Leader) promoteSuccessor(ctx context.Context) error {
 	if !l.isLeader() || len(l.otherVoters()) > 0 {
 		return nil
@@ -168,7 +169,7 @@ func (l *Leader) promoteSuccessor(ctx context.Context) error {
 	return l.adjustVoters(ctx, l.cfg.NodeID)
 }
 
-// removeRequest asks the leader to remove a node. It is safe to retry.
+// removeRequest asks the leader to remove a node that leaves, is removed by force, or is revoked. It is safe to retry.
 type removeRequest struct {
 	Mode  removeMode   `json:"mode"`
 	Node  string       `json:"node"`
@@ -183,7 +184,8 @@ const (
 	removeRevoke
 )
 
-// handleRemove removes a node. It returns ErrNoLeader if the caller should retry at the next leader.
+// handleRemove serves a call to remove or revoke a node. It rejects an invalid request, and one that makes a node other than the caller
+// leave. It returns ErrNoLeader if the caller should retry at the next leader.
 func (l *Leader) handleRemove(ctx context.Context, from nodeport.Peer, req removeRequest) (_ struct{}, err error) {
 	switch {
 	case req.Node == "" || req.Mode < removeLeave || req.Mode > removeRevoke:
@@ -224,8 +226,9 @@ func (l *Leader) removeNode(ctx context.Context, req removeRequest) error {
 	return err
 }
 
-// unbindAfterLeases frees a node's name once its leases have expired. Until then, the node may be cut off and still serve its
-// rooms. The caller has removed the node's replicas, so the node cannot renew.
+// unbindAfterLeases waits until a node's leases have expired, and then frees its name, unless the node has joined again. It also removes
+// the token keys of a revoked node. Until the expiry, the node may be cut off and still serve its rooms. The caller has removed the node's
+// replicas, so the node cannot renew.
 func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 	for _, lease := range l.table.Leases() {
 		if lease.Node != node {
@@ -275,7 +278,8 @@ func (l *Leader) removeRevokedKeys(ctx context.Context, node string) error {
 	return nil
 }
 
-// revoke bans a node. Its leases then expire as usual, except at a feature level that lacks placement.Exclude.
+// revoke bans a node and cancels all invites, or returns ErrNoNode if the node is unknown. The node's leases then expire as usual, except
+// at a feature level that lacks placement.Exclude.
 func (l *Leader) revoke(ctx context.Context, node string) error {
 	var cmd placement.Command = &placement.Exclude{NodeID: node}
 	if l.table.Level() < placement.ExcludeLevel {

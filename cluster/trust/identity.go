@@ -19,8 +19,8 @@ import (
 // public key.
 type Identity struct{ cert tls.Certificate }
 
-// OpenIdentity reads the private key at path, and creates the file if it is missing. If path is empty, it generates a key
-// that exists only in memory.
+// OpenIdentity reads the node's private key at path, or generates and saves one if the file is missing, and returns it with a new
+// self-signed certificate. If path is empty, it generates a key that exists only in memory.
 func OpenIdentity(path string) (*Identity, error) {
 	key, err := readKey(path)
 	if path == "" || errors.Is(err, fs.ErrNotExist) {
@@ -71,8 +71,8 @@ func KeyHash(cert *x509.Certificate) [32]byte { return sha256.Sum256(cert.RawSub
 // KeyHash returns the hash of this node's public key.
 func (i *Identity) KeyHash() [32]byte { return KeyHash(i.cert.Leaf) }
 
-// TLS returns the configuration for both ends of a connection between nodes. The handshake only proves that the peer owns its key.
-// The caller must decide whether to trust that key.
+// TLS returns the TLS 1.3 configuration for both ends of a connection between nodes, in which each end must present one Ed25519
+// certificate. The handshake only proves that the peer owns its key. The caller must decide whether to trust that key.
 func (i *Identity) TLS() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,

@@ -25,7 +25,8 @@ const (
 
 var errDamagedInvite = errors.New("the invite is incomplete or corrupt; copy the whole output of 'trunkline invite', without quotes or spaces")
 
-// Invite lets one new node join a cluster. The node proves that it knows the invite's secret, and receives the key file.
+// Invite holds what one new node needs to join a cluster: the cluster's name and ID, a secret, and addresses of members. The node proves
+// that it knows the invite's secret, and receives the key file.
 type Invite struct {
 	Cluster   string
 	ClusterID [16]byte // distinguishes clusters with the same name
@@ -33,7 +34,7 @@ type Invite struct {
 	Addrs     []string // addresses of cluster members, as host:port
 }
 
-// IsInvite reports whether text looks like an invite. Use ParseInvite to validate it.
+// IsInvite reports whether text contains the prefix of an invite, "trunkline-invite-". Use ParseInvite to validate it.
 func IsInvite(text string) bool { return strings.Contains(text, invitePrefix) }
 
 // Reveal encodes the invite, including its secret, as a string without spaces. The string is "trunkline-invite-" followed by
@@ -47,7 +48,8 @@ func (i *Invite) Reveal() string {
 	return invitePrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:inviteChecksumSize]...))
 }
 
-// ParseInvite decodes the result of Reveal. Its errors never quote the input.
+// ParseInvite decodes an invite from the string that Reveal returns. It fails if the string is damaged or has another version. Its errors
+// never quote the input.
 func ParseInvite(word string) (*Invite, error) {
 	text, ok := strings.CutPrefix(word, invitePrefix)
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)

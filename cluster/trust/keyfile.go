@@ -21,7 +21,7 @@ const (
 	MaxSecrets = 8
 )
 
-// keyring is the immutable content of a key file.
+// keyring is the immutable content of a key file: the cluster's name, its secrets, and which of them is primary.
 type keyring struct {
 	name    string
 	secrets []Secret // unique, in file order
@@ -67,7 +67,8 @@ func (r *keyring) encode() []byte {
 	return b.Bytes()
 }
 
-// parseKeyring parses a key file. Its errors never quote a line that may hold a secret.
+// parseKeyring parses the text of a key file. It fails unless the header is valid and there are up to MaxSecrets distinct secrets, of which
+// exactly one is primary. Its errors never quote a line that may hold a secret.
 func parseKeyring(text []byte) (*keyring, error) {
 	if len(text) > maxKeyFileSize {
 		return nil, fmt.Errorf("file has more than %d bytes; check that it is a key file from 'trunkline keygen'", maxKeyFileSize)
@@ -102,8 +103,8 @@ func parseKeyring(text []byte) (*keyring, error) {
 	return r, nil
 }
 
-// ParseOneKey parses a key file with exactly one secret, or the single line `SECRET primary`. It requires the word
-// "primary", because a bare secret could be an app's secret pasted by mistake.
+// ParseOneKey returns the secret in the text of a key file with exactly one secret, or in the single line `SECRET primary`. It requires the
+// word "primary", because a bare secret could be an app's secret pasted by mistake.
 func ParseOneKey(text string) (Secret, error) {
 	if !strings.HasPrefix(text, keyFileMagic) {
 		text = keyFileMagic + " " + keyFileVersion + " any\n" + text

@@ -20,7 +20,7 @@ var (
 	ErrTooManyKeys = errors.New("too many secrets")
 )
 
-// KeyInfo is the public information about a secret.
+// KeyInfo is the public information about a secret: its ID, and whether it is the primary one.
 type KeyInfo struct {
 	ID      KeyID `json:"id"`
 	Primary bool  `json:"primary"`
@@ -82,7 +82,7 @@ func (k *Keys) currentKeyring() *keyring {
 // Name returns the name of the cluster that the keys belong to.
 func (k *Keys) Name() string { return k.currentKeyring().name }
 
-// List returns the public information about each secret, in file order.
+// List returns the ID of each secret and whether it is the primary one, in file order.
 func (k *Keys) List() []KeyInfo {
 	r := k.currentKeyring()
 	list := make([]KeyInfo, len(r.secrets))
@@ -128,13 +128,13 @@ func (k *Keys) TicketKeys() (all [][32]byte) {
 // CookieKeys returns the keys for the console's login cookies. The first key signs, and all keys verify.
 func (k *Keys) CookieKeys() [][]byte { return k.derive(labelCookies) }
 
-// QUICKeys returns the keys for QUIC address validation tokens and for stateless resets.
+// QUICKeys derives from the primary secret one key for QUIC address validation tokens, and one for stateless resets.
 func (k *Keys) QUICKeys() (token, reset [32]byte) {
 	primary := k.Primary()
 	return [32]byte(primary.derive(labelQUICToken, 32)), [32]byte(primary.derive(labelQUICReset, 32))
 }
 
-// derive returns one 32-byte key per secret, starting with the primary secret.
+// derive derives from each secret a 32-byte key for the purpose that label names, and returns the keys with the primary secret's first.
 func (k *Keys) derive(label string) [][]byte {
 	r := k.currentKeyring()
 	all := [][]byte{r.secrets[r.primary].derive(label, 32)}
@@ -146,7 +146,8 @@ func (k *Keys) derive(label string) [][]byte {
 	return all
 }
 
-// Add adds s to the accepted secrets and returns its ID. Adding a known secret has no effect.
+// Add adds s to the accepted secrets, saves the key file, and returns the secret's ID. Adding a known secret has no effect. It returns
+// ErrTooManyKeys if there are already MaxSecrets secrets.
 func (k *Keys) Add(s Secret) (KeyID, error) {
 	id := s.ID()
 	return id, k.update(func(r *keyring) (*keyring, error) {
@@ -160,7 +161,7 @@ func (k *Keys) Add(s Secret) (KeyID, error) {
 	})
 }
 
-// Use makes the secret with the given ID the primary secret.
+// Use makes the secret with the given ID the primary secret and saves the key file. It returns ErrNoKey if there is no such secret.
 func (k *Keys) Use(id KeyID) error {
 	return k.update(func(r *keyring) (*keyring, error) {
 		i := r.index(id)
@@ -174,7 +175,7 @@ func (k *Keys) Use(id KeyID) error {
 	})
 }
 
-// Drop removes a secret other than the primary one. Dropping an unknown secret has no effect.
+// Drop removes a secret and saves the key file. It returns ErrPrimaryKey for the primary secret, and ignores an unknown one.
 func (k *Keys) Drop(id KeyID) error {
 	return k.update(func(r *keyring) (*keyring, error) {
 		i := r.index(id)
@@ -192,7 +193,8 @@ func (k *Keys) Drop(id KeyID) error {
 	})
 }
 
-// update replaces the keyring with the result of step. It writes the key file first, so that k never uses an unsaved secret.
+// update replaces the keyring with the result of step and, if that is a change, wakes the waiters on Changed. It writes the key file first,
+// so that k never uses an unsaved secret.
 func (k *Keys) update(step func(*keyring) (*keyring, error)) error {
 	k.updateMu.Lock()
 	defer k.updateMu.Unlock()
@@ -219,8 +221,8 @@ func (k *Keys) setKeyring(next *keyring) {
 	k.changed.Broadcast()
 }
 
-// writeFile stores the new keyring in the key file, unless another node on this machine that shares the file has done so already. To
-// preserve manual edits, writeFile fails if the file has a secret that is in neither the old nor the new keyring.
+// writeFile stores the new keyring in the key file, if k has one, unless another node on this machine that shares the file has done so
+// already. To preserve manual edits, it fails if the file names another cluster, or has a secret that is in neither keyring.
 func (k *Keys) writeFile(old, next *keyring) error {
 	if k.path == "" {
 		return nil

@@ -5,14 +5,14 @@ import (
 	"crypto/sha256"
 )
 
-// Proof shows that its sender knows a secret, without revealing the secret.
+// Proof shows that its sender knows a secret, without revealing it. It holds the secret's ID and a MAC of a challenge.
 type Proof struct {
 	ID  KeyID  `json:"id"`
 	MAC []byte `json:"mac"`
 }
 
-// Prove returns a proof that the caller knows s. The challenge must be unique to one direction of one connection, so that
-// the proof cannot be replayed.
+// Prove returns a proof that the caller knows s: the secret's ID and an HMAC-SHA256 of the challenge under a key derived from s. The
+// challenge must be unique to one direction of one connection, so that the proof cannot be replayed.
 func (s Secret) Prove(challenge []byte) Proof {
 	mac := hmac.New(sha256.New, s.derive(labelProof, 32))
 	mac.Write(challenge)

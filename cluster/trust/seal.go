@@ -17,8 +17,8 @@ const keyIDSize = 8
 // SealOverhead is the number of bytes that Seal adds: the secret's ID, a nonce and a tag.
 const SealOverhead = keyIDSize + 12 + 16
 
-// Seal encrypts data with AES-256-GCM, using a key derived from the primary secret. The name is authenticated too, so Open
-// must be called with the same name.
+// Seal encrypts data with AES-256-GCM, using a key derived from the primary secret, and returns the result prefixed with that secret's ID.
+// The name is authenticated too, so Open must be called with the same name.
 func (k *Keys) Seal(name string, data []byte) []byte {
 	s := k.Primary()
 	id, _ := hex.DecodeString(string(s.ID()))
@@ -39,7 +39,7 @@ func (k *Keys) Open(name string, sealed []byte) ([]byte, error) {
 	return data, nil
 }
 
-// SealingKeyID returns the ID of the secret that encrypted the data.
+// SealingKeyID returns the ID of the secret that encrypted the data, which Seal has put in the first 8 bytes.
 func SealingKeyID(sealed []byte) KeyID {
 	return KeyID(hex.EncodeToString(sealed[:min(keyIDSize, len(sealed))]))
 }

@@ -38,7 +38,7 @@ func NewSecret() Secret {
 	return s
 }
 
-// ParseSecret decodes the result of Reveal.
+// ParseSecret decodes a secret from base64url, as Reveal returns it. It fails unless the text encodes exactly 32 bytes.
 func ParseSecret(text string) (Secret, error) {
 	var s Secret
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
@@ -63,17 +63,17 @@ func (s Secret) derive(label string, size int) []byte {
 	return key
 }
 
-// String implements fmt.Stringer. It redacts the secret.
+// String implements fmt.Stringer. It returns "***" in place of the secret.
 func (Secret) String() string { return "***" }
 
-// GoString implements fmt.GoStringer. It redacts the secret.
+// GoString implements fmt.GoStringer. It returns "***" in place of the secret.
 func (Secret) GoString() string { return "***" }
 
-// LogValue implements slog.LogValuer. It redacts the secret.
+// LogValue implements slog.LogValuer. It returns "***" in place of the secret.
 func (Secret) LogValue() slog.Value { return slog.StringValue("***") }
 
-// MarshalText implements encoding.TextMarshaler. It redacts the secret.
+// MarshalText implements encoding.TextMarshaler. It returns "***" in place of the secret.
 func (Secret) MarshalText() ([]byte, error) { return []byte("***"), nil }
 
-// Format implements fmt.Formatter. It redacts the secret for every verb, including %x and %q.
+// Format implements fmt.Formatter. It prints "***" in place of the secret for every verb, including %x and %q.
 func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("***")) }
