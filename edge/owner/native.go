@@ -94,11 +94,12 @@ func (nativeRoom) Sending()                      {}
 func (nativeRoom) Heard(bool)                    {}
 func (nativeRoom) Answered()                     {}
 
-// Stop does nothing: the room's downlink stays open, because it must keep its flow-control credit while the backend has the room.
+// Stop does nothing when a native room stops using its tunnel. The room's downlink stays open, because it must keep its flow-control
+// credit while the backend has the room.
 func (nativeRoom) Stop() {}
 
-// CloseLate ends a session that was open on an earlier connection. It reopens the session first, because a CLOSE frame
-// must refer to an open channel.
+// CloseLate tells the backend that a session which was open on an earlier connection has ended, with wire.CodeGoingAway. It first reopens
+// the session as a resumed one on the given channel, because a CLOSE frame must refer to an open channel.
 func CloseLate(downlink tunnel.Downlink, gen wire.Gen, channel uint32, s *tunnel.Session) {
 	s.Gen = gen
 	s.Channel = channel

@@ -153,7 +153,7 @@ type Owner struct {
 	lastSerial atomic.Uint64  // the serial of the newest HostedSession, or 0 before the first; it only rises
 }
 
-// New returns an Owner with no backends.
+// New returns an Owner whose parts are built and connected. It has no backends yet.
 func New(e *env.Env, rooms *room.Registry) *Owner {
 	o := &Owner{env: e, rooms: rooms}
 	deps := &o.Deps
@@ -192,7 +192,7 @@ func (o *Owner) newBackend(entry *placement.Backend) *backend {
 	return b
 }
 
-// newTunnel returns a tunnel that has no backend until Tunnel.bind.
+// newTunnel builds the Tunnel of a registering connection, with its parts. The tunnel has no backend until Tunnel.bind.
 func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) *Tunnel {
 	t := &Tunnel{
 		RemoteAddr: remote.String(), owner: o, named: reg.Named, maxMessage: reg.MaxMessage,
@@ -223,8 +223,9 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	return t
 }
 
-// Sweep expires unused tentative rows, retries pending leave notifications and starts missing grace periods. It also
-// lets rooms follow their players. The router calls it once per second.
+// Sweep does the periodic work of the Owner's parts and tunnels. It expires unused tentative rows, starts missing grace periods, lets rooms
+// follow their players, retries pending leave notifications and frees stale state. If the node holds no lease, it also records that outage
+// for the grace periods. The router calls it once per second.
 func (o *Owner) Sweep() {
 	if !o.env.Lease.Held() {
 		o.graceKeeper.noteOutage(time.Now())
@@ -247,8 +248,9 @@ func (o *Owner) Sweep() {
 	}
 }
 
-// Reconcile updates a backend's tunnel and rooms to match the table. It returns false while a superseded tunnel is still
-// closing. The router calls Reconcile again when that tunnel has ended.
+// Reconcile updates a backend of this node to match the table. It removes a backend that is gone, closes a tunnel that one on another node
+// has superseded, and updates the rooms. It returns false while a superseded tunnel is still closing. The router calls Reconcile again when
+// that tunnel has ended.
 func (o *Owner) Reconcile(id wire.BackendID) bool {
 	entry, live := o.env.LiveBackend(id)
 	if live {
@@ -278,8 +280,8 @@ func (o *Owner) removeBackend(b *backend) {
 	o.LogGone(b.Process, b.id, len(b.allRooms()), b.shuttingDown.Load())
 }
 
-// LogGone logs that a backend is gone, and whether its rooms can move. The rooms argument counts the backend's rooms in use
-// on this node.
+// LogGone logs that a backend is gone or has shut down, and whether its rooms move or wait because the app has no other backend. The rooms
+// argument counts the backend's rooms in use on this node.
 func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int, hasShutDown bool) {
 	end := "backend is gone"
 	if hasShutDown {
@@ -293,7 +295,7 @@ func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int, hasShutDown boo
 	o.env.Log.Info(end+", "+result, "app", p.App.String(), "backend", uint64(id), "name", p.Name, "rooms", rooms)
 }
 
-// ProtocolOf returns the protocol of a backend process.
+// ProtocolOf returns the Protocol that serves a backend process: the native one, or else Deps.Legacy.
 func (o *Owner) ProtocolOf(p Process) Protocol {
 	if p.Native {
 		return &o.native
@@ -306,7 +308,7 @@ func (o *Owner) TraitsOf(entry *placement.Backend) Traits {
 	return o.ProtocolOf(ProcessOf(entry)).Traits()
 }
 
-// ReportedAlarm returns the time of a room's last AlarmReport to this node, or nil.
+// ReportedAlarm returns the alarm time that a room's backend has last reported to this node in the room's current epoch, or nil.
 func (o *Owner) ReportedAlarm(key room.Key) *int64 {
 	row := o.rooms.Row(key)
 	if t := o.Tunnel(row.Backend); t != nil {

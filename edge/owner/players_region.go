@@ -29,7 +29,7 @@ func (p *playerRegions) noteSession(s *HostedSession) {
 	}
 }
 
-// noteChange marks the room, so that the next sweep counts its players.
+// noteChange marks the room, so that the next sweep counts its players. It does nothing unless the cluster records the rooms' homes.
 func (p *playerRegions) noteChange(h *HostedRoom) {
 	if !p.isOn.Load() {
 		return
@@ -81,7 +81,8 @@ func (p *playerRegions) noteAll() {
 	}
 }
 
-// count returns the changed rooms in which another region has more players than the recorded home, and their new homes.
+// count takes the rooms that are marked as changed, and counts the players of those whose home follows their players. It returns the
+// rooms in which another region has more players than the recorded home, and their new homes.
 func (p *playerRegions) count() (rooms []*HostedRoom, changes []placement.SetHome) {
 	p.mu.Lock()
 	changed := p.changed
@@ -115,8 +116,8 @@ func regionWithMost(counts map[string]int) (most string) {
 	return most
 }
 
-// usersByRegion counts a room's users. A user counts once, with the newest session. A session without a user counts as a user of its
-// own. The caller must hold the room's lock.
+// usersByRegion counts a room's users in each region and in total, ignoring requests. A user counts once, in the region of the newest
+// session. A session without a user counts as a user of its own. The caller must hold the room's lock.
 func usersByRegion(sessions map[sessionKey]*HostedSession) (counts map[string]int, total int) {
 	type player struct {
 		user   string

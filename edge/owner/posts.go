@@ -43,7 +43,8 @@ func (p *postRelay) init(conn *backendConn, rooms *room.Registry, deps *Deps) {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 }
 
-// Post starts to deliver one batch of posts in the background, or refuses the batch.
+// Post delivers one batch of posts in the background, and then sends the result to the backend. It refuses the batch at once if the
+// backend does not have the sending room, if too many bytes of its posts are open, or if the target is invalid.
 func (p *postRelay) Post(try tunnel.PostTry, q wire.PostRequest) {
 	c := p.conn
 	if !c.isAssigned(try.Room, try.Epoch) {
@@ -71,7 +72,8 @@ func (p *postRelay) Post(try tunnel.PostTry, q wire.PostRequest) {
 	})
 }
 
-// deliver sends a post to its target room and returns the result. Meanwhile the post counts against its app's limits as a request.
+// deliver sends a post to its target room, and returns the result within postTimeout. Meanwhile the post counts against its app's limits
+// as a request, and it is refused if those are reached.
 func (p *postRelay) deliver(post *room.Post) wire.PostResult {
 	apps := p.deps.Apps
 	app := p.conn.process.App

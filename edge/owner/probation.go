@@ -31,7 +31,7 @@ func (p *probation) start(tryAt time.Time, update func(func()), end func()) {
 	p.timer = timer
 }
 
-// stop cancels the timer. It must be called when the hosted room leaves its tunnel.
+// stop cancels the timer that delays a suspect handler call. It must be called when the hosted room leaves its tunnel.
 func (p *probation) stop() {
 	if p.timer != nil {
 		p.timer.Stop()
@@ -64,8 +64,8 @@ func (h *HostedRoom) startProbation(tryAt time.Time) {
 	h.probation.start(tryAt, update, h.endProbation)
 }
 
-// endProbation opens the sessions that have waited, and resumes the messages of the sessions that were already open. During a move,
-// the waiting sessions are not opened until the move ends.
+// endProbation continues a room when its suspect handler call may run again. It opens the sessions that have waited, unless the room is
+// moving, and resumes the held messages of the open sessions that now pass the crash check.
 func (h *HostedRoom) endProbation() {
 	for _, s := range h.Sessions() {
 		switch {

@@ -22,7 +22,8 @@ type ProcessReport struct {
 	StartedElsewhere bool
 }
 
-// passProcessReport hands an agent's report to onProcess, which may be nil.
+// passProcessReport adds the backend's app and name to an agent's report about a room's process, and calls onProcess with it. It does
+// nothing if onProcess is nil, or the tunnel does not support processes.
 func (c *backendConn) passProcessReport(n tunnel.ProcessReport, onProcess func(ProcessReport)) {
 	if onProcess == nil || !tunnel.SupportsProcesses(c.Conn) {
 		return

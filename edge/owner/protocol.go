@@ -18,7 +18,8 @@ type Protocol interface {
 	// RefusesTakeover reports whether a process's previous tunnel must stay, although a new one registers under its name. It
 	// may block, and so may isAlive, which probes the previous tunnel.
 	RefusesTakeover(ctx context.Context, p Process, isAlive func() bool) bool
-	// Drive returns the driver of a tunnel that has registered. moved reports whether the backend comes from another node.
+	// Drive returns the Driver that handles the events of a tunnel that has registered. moved reports whether the backend comes from another
+	// node.
 	Drive(t *Tunnel, p Process, moved bool) Driver
 	// NewFilter returns the filter for a new session's messages, or nil if the backend detects duplicates itself.
 	NewFilter(backend wire.BackendID, s *tunnel.Session) Filter
@@ -64,7 +65,7 @@ type Driver interface {
 	Attached()
 	// Creating is called before the backend is asked to create a room.
 	Creating(id wire.RoomID)
-	// SendLeave queues the frames of a notification from Leaves, which is locked.
+	// SendLeave queues the frames that tell the backend of a session that ended while it was unreachable. Leaves is locked during the call.
 	SendLeave(s *tunnel.Session)
 	// DriveRoom returns the driver of a room that starts to use the tunnel. The caller holds r's lock.
 	DriveRoom(h *HostedRoom, r *room.Room, epoch wire.Epoch, downlink tunnel.Downlink) RoomDriver

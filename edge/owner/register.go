@@ -44,7 +44,8 @@ type registrar struct {
 	conns map[tunnel.Tunnel]struct{} // guarded by mu; the connections within the limits, until their tunnel ends
 }
 
-// ServeTunnel registers a backend and serves its tunnel until the tunnel ends.
+// ServeTunnel authenticates and registers a backend, and serves its tunnel until the tunnel ends. It closes the connection and logs the
+// reason if the secret is rejected, the node is draining, a limit is reached or the registration fails.
 func (r *registrar) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) {
 	app, refusal := r.authenticate(reg)
 	switch {
@@ -140,14 +141,15 @@ func (r *registrar) trackConn(conn tunnel.Tunnel) (untrack func()) {
 	}
 }
 
-// Conns returns the tunnel connections that have sent a valid registration.
+// Conns returns the open tunnel connections that have passed the checks of their secret and limits, including those still registering.
 func (r *registrar) Conns() []tunnel.Tunnel {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Collect(maps.Keys(r.conns))
 }
 
-// register commits the backend to the table, and binds t to it. On failure it returns the reason to reject the tunnel.
+// register commits the backend to the table, and binds t to it. It replaces a previous tunnel of the same process, and tries up to
+// registerTries times while the table has another tunnel under the name. On failure it returns the reason to reject the tunnel.
 func (r *registrar) register(ctx context.Context, p Process, reg *tunnel.Registration, t *Tunnel) (refusal string) {
 	q := r.requestFor(p, reg)
 	for range registerTries {

@@ -27,8 +27,9 @@ type releaser struct {
 	deleted roomStates[struct{}] // the rooms that the backend has deleted, until their release
 }
 
-// RoomReleased removes the row of a room that the backend has unloaded. If the room still has sessions, it is placed again.
-// During a move, the mover reassigns the row instead, and the room's reminder stays as it is.
+// RoomReleased starts to remove the row of a room that the backend has unloaded, and reports the failure of its load handler, if any. If
+// the room still has sessions, it is placed again. During a move, the mover reassigns the row instead, and the room's reminder stays as it
+// is. If the row names another backend or a newer epoch, the backend is only told that the room is not its own.
 func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	load := t.loads.end(id, epoch)
 	if load.failed {
@@ -60,7 +61,8 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// startOnceConfirmed releases a new room once its pending row is confirmed. An earlier release would make the room's creation fail.
+// startOnceConfirmed waits in the background until a new room's pending row is confirmed, and then releases the room. An earlier release
+// would make the room's creation fail. If the row stops naming this backend and epoch, it tells the backend to drop the room instead.
 func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	c := rl.conn
 	rl.rows.proposeOnce(proposal{command: "release", key: c.key(id), epoch: epoch}, func(ctx context.Context) error {
@@ -86,8 +88,9 @@ func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *p
 	})
 }
 
-// start freezes the room, and commits its release in the background. rest has the times of the AlarmRest that preceded the release, or is
-// nil. The caller must not hold the room's lock.
+// start closes an unloaded room's open requests as unhandled, freezes the room, and commits its release in the background. Before that
+// commit, it reserves the backend's version for remaining sessions, and clears the home of a deleted room. rest has the times of the
+// AlarmRest that preceded the release, which set the room's reminder, or is nil. The caller must not hold the room's lock.
 func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	rl.rooms.Update(rl.conn.key(id), func(r *room.Room) {
 		hasSessions := false
@@ -175,9 +178,9 @@ func (rl *releaser) answer(id wire.RoomID, epoch wire.Epoch, err error) {
 	c.Conn.Flush()
 }
 
-// reserveVersion keeps the backend's version for a room that is released although it has sessions, as after an exception. Those sessions
-// may require the version, and the node that places the room next may not be their node. If the reservation fails, the version is only
-// a preference.
+// reserveVersion proposes to reserve the backend's version for Config.Hold, for a room that is released although it has sessions, as after
+// an exception. Those sessions may require the version, and the node that places the room next may not be their node. If the reservation
+// fails, the version is only a preference.
 func (rl *releaser) reserveVersion(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	c := rl.conn
 	if c.Version == "" || c.env.Table.Level() < placement.MemosLevel {

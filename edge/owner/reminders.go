@@ -66,7 +66,8 @@ func (a *alarmState) endPin(committed bool) {
 }
 
 // PinReminder handles a backend's request to pin a room's reminder: it commits the pin, unless the table has it, and then echoes the frame.
-// If the room is not assigned to the backend, it tells the backend to drop the room.
+// If the room is not assigned to the backend, it tells the backend to drop the room. If the cluster's feature level is too low for
+// reminders, it answers with a refusal.
 func (r *reminders) PinReminder(id wire.RoomID, epoch wire.Epoch) {
 	c := r.conn
 	switch row := c.row(id); {
@@ -147,7 +148,8 @@ func (r *reminders) reportedAlarm(id wire.RoomID, epoch wire.Epoch) (at *int64) 
 	return at
 }
 
-// takeRest returns the times of the AlarmRest that preceded a release, or nil. It clears them, so that no later release uses them.
+// takeRest returns the times of the AlarmRest that preceded a release, and clears them, so that no later release uses them. It returns nil
+// if there was none, or if the cluster's feature level is too low for reminders.
 func (r *reminders) takeRest(id wire.RoomID, epoch wire.Epoch) (times *placement.RestTimes) {
 	r.alarms.ifKnown(id, epoch, func(a *alarmState) {
 		times = a.rest

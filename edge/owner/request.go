@@ -11,7 +11,8 @@ import (
 // This file is the owner node's part in a request. It opens each attempt on at most one tunnel, and reports with a close code how far
 // the attempt has progressed. The client's node decides what follows.
 
-// requestClient is the Client of a request on this node. It ignores the frames that concern only sessions.
+// requestClient adapts the endpoint of a request on this node to Client. It reports a pause as an interruption and a resume as a ready
+// channel, and ignores the frames that concern only sessions.
 type requestClient struct{ room.Endpoint }
 
 func (c requestClient) Pause()                 { c.Interrupted() }
@@ -60,8 +61,8 @@ func (h *HostedRoom) openWaitingRequests() {
 	}
 }
 
-// AwaitBody reports whether s is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
-// the room's backlog, where it would delay a move.
+// AwaitBody reports whether s is a request that has yet to be opened. If so, it marks the request, so that Open sends its empty body. The
+// body thus stays out of the room's backlog, where it would delay a move.
 func (s *HostedSession) AwaitBody() bool {
 	s.bodyPending = s.info.Kind.IsRequest() && s.state == sessionWaiting
 	return s.bodyPending

@@ -25,10 +25,10 @@ type requestWaiter struct {
 	isLastBackend func(*HostedRoom) bool // reports whether no backend could repeat a request; nil unless the backend stops
 }
 
-// pause makes new requests wait until the matching call of resume.
+// pause makes new requests to the waiter's rooms wait until the matching call of resume. Pauses can overlap.
 func (w requestWaiter) pause() { w.pauses.Add(1) }
 
-// resume ends one pause, and opens the requests that have waited.
+// resume ends one pause, and opens the requests that have waited, unless another pause lasts.
 func (w requestWaiter) resume() {
 	w.pauses.Add(-1)
 	for _, h := range w.rooms() {
@@ -36,7 +36,7 @@ func (w requestWaiter) resume() {
 	}
 }
 
-// find returns the sessions that match. It calls matches with their room locked.
+// find returns the sessions and requests of the waiter's rooms for which matches is true. It calls matches with their room locked.
 func (w requestWaiter) find(matches func(*HostedSession) bool) (found []*HostedSession) {
 	for _, h := range w.rooms() {
 		found = append(found, h.findSessions(matches)...)
@@ -83,7 +83,7 @@ func (w requestWaiter) awaitChange(ctx context.Context, stop StopTime, seen map[
 	}
 }
 
-// noteRequests adds each new open request to seen, with the current time.
+// noteRequests adds each open request that seen lacks to that map, with the current time. It skips endless streams and wake-up requests.
 func (w requestWaiter) noteRequests(seen map[*HostedSession]time.Time) {
 	for _, s := range w.find((*HostedSession).isFiniteRequest) {
 		if _, known := seen[s]; !known {
@@ -130,7 +130,7 @@ func (w requestWaiter) hasSlowRequest(h *HostedRoom, newest uint64) bool {
 	})
 }
 
-// awaitAll reports whether the requests that are open now end within the timeout. Endless streams count too.
+// awaitAll waits for the requests that are open now, including endless streams, and reports whether all have ended within the timeout.
 func (w requestWaiter) awaitAll(ctx context.Context, timeout time.Duration) bool {
 	requests := w.find(func(s *HostedSession) bool { return s.info.Kind.IsRequest() })
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -147,8 +147,8 @@ func (w requestWaiter) awaitAll(ctx context.Context, timeout time.Duration) bool
 	return true
 }
 
-// awaitQuick reports whether the requests that a move would interrupt now end within quickRequests. It returns false at once if one of
-// them is an endless stream.
+// awaitQuick waits up to quickRequests for the requests that a move would interrupt now, and reports whether they have ended. It returns
+// false at once if one of them is an endless stream.
 func (w requestWaiter) awaitQuick(ctx context.Context) bool {
 	early := w.cutByMove()
 	isEarly := func(s *HostedSession) bool { return slices.Contains(early, s) }
@@ -167,7 +167,8 @@ func (w requestWaiter) awaitQuick(ctx context.Context) bool {
 	return true
 }
 
-// cutByMove returns the open requests that the next backend could not repeat.
+// cutByMove returns the open requests that a move would interrupt, because the next backend could not repeat them: those with an unsafe
+// method, or whose response has begun. The node's own requests do not count.
 func (w requestWaiter) cutByMove() []*HostedSession {
 	return w.find(func(s *HostedSession) bool {
 		isRequest := s.info.Kind.IsRequest() && !s.info.Kind.IsFromNode()
@@ -176,7 +177,7 @@ func (w requestWaiter) cutByMove() []*HostedSession {
 	})
 }
 
-// checkLocked calls check with the session's room locked.
+// checkLocked calls check with the session's room locked, and returns its result.
 func checkLocked(s *HostedSession, check func(*HostedSession) bool) bool {
 	s.hosted.room.Lock()
 	defer s.hosted.room.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sweptStates is how many entries of a roomStates one sweep checks.
+// sweptStates is the number of entries still in use after which one sweep of a roomStates stops.
 const sweptStates = 1000
 
 // roomStates keeps an S for rooms of one tunnel, each for its latest epoch. Callers add only a room whose row names the backend, so
@@ -22,6 +22,7 @@ type roomState[S any] struct {
 }
 
 // update calls change with a room's state for an epoch, under the lock. It first creates the state, or replaces one of an older epoch.
+// If the state belongs to a newer epoch, it does nothing.
 func (s *roomStates[S]) update(id wire.RoomID, epoch wire.Epoch, change func(*S)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +50,8 @@ func (s *roomStates[S]) forget(id wire.RoomID, epoch wire.Epoch) {
 	s.ifKnown(id, epoch, func(*S) { delete(s.rooms, id) })
 }
 
-// sweep checks a random sample, and frees the states of rooms that have left without a release.
+// sweep deletes the states of rooms that have left the backend without a release. It visits the states in random order, and stops once it
+// has kept sweptStates of them.
 func (s *roomStates[S]) sweep(isAssigned func(wire.RoomID, wire.Epoch) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,7 +49,8 @@ func (k *rowKeeper) proposeOnce(p proposal, commit func(ctx context.Context) err
 	})
 }
 
-// ConfirmRow records in the table that the backend has the room. The commit runs in the background.
+// ConfirmRow cancels the expiry of a tentative row, and records in the table that the backend has the room. The commit runs in the
+// background.
 func (k *rowKeeper) ConfirmRow(key room.Key, epoch wire.Epoch) {
 	k.mu.Lock()
 	delete(k.tentative, key)

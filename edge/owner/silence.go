@@ -36,8 +36,8 @@ type replacementSearch struct {
 	traitsOf func(*placement.Backend) Traits
 }
 
-// await blocks while a silent backend has rooms that no other backend can run. It returns at the end of the hold, or
-// once the backend has reattached.
+// await blocks while a silent backend has rooms that no other backend can run, and keeps new rooms away from that backend meanwhile. It
+// also returns once the silence has lasted for Config.Hold, or the backend has reattached or is gone.
 func (r *replacementSearch) await(ctx context.Context, b *backend, gen wire.Gen) {
 	e := r.env
 	since := b.silentSince.Load()
@@ -72,7 +72,8 @@ func (r *replacementSearch) await(ctx context.Context, b *backend, gen wire.Gen)
 	}
 }
 
-// probeSome reports whether one of up to maxProbes random candidates responds.
+// probeSome probes up to maxProbes random backends that could take b's rooms, and reports whether one responds. It returns false at once
+// if the app's rooms end with their backend.
 func (r *replacementSearch) probeSome(ctx context.Context, b *backend) bool {
 	if r.deps.RoomsEnd(b.App) {
 		return false
@@ -89,7 +90,8 @@ func (r *replacementSearch) probeSome(ctx context.Context, b *backend) bool {
 	return false
 }
 
-// candidates returns the other backends that the table allows to take b's rooms.
+// candidates returns the app's other backends that could take b's rooms: those that are not draining, and have the version that all of
+// b's rooms require, if there is one.
 func (r *replacementSearch) candidates(b *backend) []placement.Candidate {
 	all := slices.DeleteFunc(r.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || c.Draining })
 	if len(all) == 0 {

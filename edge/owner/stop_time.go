@@ -39,7 +39,7 @@ const (
 	longPoll                          // has no response yet, and a target that wire.IsLongPoll knows
 )
 
-// openRequest is what a stop knows of a request.
+// openRequest is what a planned stop knows of an open request: its kind, whether it began before the stop, and when it was first seen.
 type openRequest struct {
 	kind    requestKind
 	isEarly bool      // the request began before the stop

@@ -71,7 +71,8 @@ func (s *stopper) stopTime() StopTime {
 	return StopWithin(cmp.Or(time.Duration(s.finishTime.Load()), tunnel.DefaultFinishTime))
 }
 
-// PrepareStop lets the backend's requests finish, and then calls done. Later requests wait for their room's next backend.
+// PrepareStop returns at once. In the background, it lets the backend's requests finish, moves idle rooms away meanwhile, and then calls
+// done. Later requests wait for their room's next backend. A second call does nothing.
 func (s *stopper) PrepareStop(done func()) {
 	wasStopping := s.stopping.Swap(true)
 	if wasStopping {
@@ -110,8 +111,9 @@ func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 	s.awaitTails(ctx)
 }
 
-// moveIdleRooms moves the rooms whose requests with a serial up to newest have finished, so that they need not wait for other rooms.
-// A room that is not moved here leaves when the backend exits.
+// moveIdleRooms moves a stopping backend's rooms to healthy backends if they have no slow request with a serial up to newest, so that they
+// need not wait for other rooms. It tries each room once, records that in tried, and waits for the moves. A room that is not moved here
+// leaves when the backend exits.
 func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, newest uint64, tried map[*HostedRoom]bool) {
 	c := s.conn
 	if s.deps.RoomsEnd(c.process.App) || c.env.Table.Level() < placement.TransferLevel {
@@ -148,8 +150,9 @@ func (s *stopper) successor(h *HostedRoom) wire.BackendID {
 	return s.deps.Targets.HealthyTarget(h.room.Key, nil)
 }
 
-// PauseRequests finds a moment at which the backend can change its tunnel: once the open requests have ended, it makes new ones wait.
-// It aborts no request, and gives up if one takes too long.
+// PauseRequests finds a moment at which the backend can change its tunnel. In the background, it waits for the open requests to end, calls
+// answer with true, and makes new requests wait for pauseLength. It aborts no request: it answers false if one takes too long, if a pause
+// is under way, or if a recent one has failed.
 func (s *stopper) PauseRequests(answer func(paused bool)) {
 	wasPausing := s.pausing.Swap(true)
 	if wasPausing {
@@ -172,7 +175,8 @@ func (s *stopper) PauseRequests(answer func(paused bool)) {
 	})
 }
 
-// pauseWhenIdle waits for the open requests to end, and pauses new ones. If it returns true, the caller must resume the requests.
+// pauseWhenIdle waits for the open requests to end, pauses new ones, and waits for those that opened meanwhile. If it returns true, the
+// caller must resume the requests. It returns false if a wait exceeds pauseWait, or during the gap after a failed pause.
 func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) bool {
 	if !s.gap.IsOver(time.Now()) {
 		return false
@@ -198,7 +202,7 @@ func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) boo
 // widenGap makes PauseRequests fail for a while, which doubles with each call from minPauseGap up to maxPauseGap.
 func (s *stopper) widenGap(now time.Time) { s.gap.StartNext(now, minPauseGap, maxPauseGap) }
 
-// Redirection says how a backend is sent to another node.
+// Redirection says how a backend is sent to another node: how long its requests and its departure may take, and whether by force.
 type Redirection struct {
 	Requests StopTime      // for the requests on the tunnel
 	Wait     time.Duration // how long the backend may take to leave after that
@@ -209,8 +213,8 @@ type Redirection struct {
 // their tunnel first.
 func (s *stopper) CanRedirect() bool { return tunnel.SupportsMoves(s.conn.Conn) }
 
-// Redirect sends the backend to another node, and waits until the tunnel has ended or ctx is done. Without how.Force, it does nothing
-// unless CanRedirect is true.
+// Redirect sends the backend to another node. It lets the requests finish, and then repeats GoAway until the tunnel has ended, how.Wait has
+// passed or ctx is done. With how.Force, it closes the tunnel at once. Without it, Redirect does nothing unless CanRedirect is true.
 func (s *stopper) Redirect(ctx context.Context, how Redirection) {
 	switch {
 	case how.Force:
@@ -253,7 +257,8 @@ func (s *stopper) FinishRequests(ctx context.Context, stop StopTime) bool {
 	return true
 }
 
-// GoAway asks the backend to reconnect to another node. New requests wait meanwhile, so that few end with the tunnel.
+// GoAway calls send, which asks the backend to reconnect to another node. The first call also makes new requests wait for goAwayPause, so
+// that few end with the tunnel.
 func (s *stopper) GoAway(send func(tunnel.Tunnel)) {
 	wasAsked := s.askedToLeave.Swap(true)
 	if !wasAsked { // a backend that stays is asked again, and must serve requests meanwhile

@@ -65,7 +65,8 @@ func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool)
 	t.driver = b.protocol.Drive(t, t.process, moved)
 }
 
-// run confirms the registration to the backend, and then reads frames until the tunnel ends.
+// run confirms the registration to the backend, and tells it to drop each kept room that the table no longer assigns to it. It then
+// attaches the backend's rooms to the tunnel, reads frames until the tunnel ends, and detaches the rooms.
 func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 	b := t.backend
 	reason := tunnel.ReasonPanic
@@ -140,7 +141,7 @@ func (t *Tunnel) closeForTakeover(ctx context.Context) bool {
 	}
 }
 
-// updateSession calls change inside Room.Update, unless the channel has closed.
+// updateSession calls change with a channel's session, inside Room.Update. It does nothing if the channel has closed.
 func (t *Tunnel) updateSession(channel uint32, change func(s *HostedSession)) {
 	if s := t.channels.Get(channel); s != nil {
 		s.hosted.room.Update(func() {
@@ -173,7 +174,8 @@ func (t *Tunnel) inFlight() (open []room.InFlight) {
 	return open
 }
 
-// SessionAccepted subscribes a session to the room's broadcasts.
+// SessionAccepted handles the backend's acceptance of a session. It subscribes the session to the room's broadcasts, confirms the room's
+// row if that is tentative, and tells the client's node.
 func (t *Tunnel) SessionAccepted(channel uint32) {
 	t.updateSession(channel, func(s *HostedSession) {
 		s.accepted = true
@@ -250,7 +252,8 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	}
 }
 
-// Load publishes the backend's reported utilization and session count as a hint for placement.
+// Load publishes the backend's reported utilization and session count as a hint for placement, and logs a change of its health. The report
+// also counts as a sign of life, for the wait for a debugger and for the tracing of crashes.
 func (t *Tunnel) Load(load tunnel.Load) {
 	if t.debug != nil {
 		t.debug.heard(t.env.Table.Index())
@@ -282,7 +285,7 @@ func (t *Tunnel) logHealth(permille uint32) {
 	}
 }
 
-// Leaving records that the backend is shutting down, so its rooms move without a grace period.
+// Leaving records that the backend is shutting down, so its rooms move without a grace period. The first call also tells the other nodes.
 func (t *Tunnel) Leaving() {
 	wasKnown := t.backend.shuttingDown.Swap(true)
 	if !wasKnown {
@@ -351,7 +354,7 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 }
 
 // Noticed passes a backend's notice to the part of the tunnel that handles it: a measurement of activity, the answer to a rollout's check,
-// or an agent's report about a room's process or its start.
+// or an agent's report about a room's process or its start. A report that the process is ready also confirms the room's tentative row.
 func (t *Tunnel) Noticed(n tunnel.Notice) {
 	if !t.byTrace.hasFeature() {
 		return

@@ -33,7 +33,8 @@ func (w *waitReporter) ReportWaits(announce func(wire.BackendID, wire.WaitReason
 	}
 }
 
-// reasonOf returns why all rooms of the backend wait.
+// reasonOf returns why all rooms of the backend wait: the node lacks a quorum, or the backend is silent, has no tunnel or is congested.
+// Otherwise it returns wire.NotWaiting.
 func (w *waitReporter) reasonOf(b *backend) wire.WaitReason {
 	switch t := b.tunnel.Load(); {
 	case !w.env.Permit(b.App).Held():
@@ -48,7 +49,7 @@ func (w *waitReporter) reasonOf(b *backend) wire.WaitReason {
 	return wire.NotWaiting
 }
 
-// Stalls returns the stalled rooms of a backend.
+// Stalls returns the stalls that a backend has reported for its rooms, or nil if the backend has no tunnel to this node.
 func (w *waitReporter) Stalls(id wire.BackendID) map[wire.RoomID]room.Stall {
 	t := w.backends.Tunnel(id)
 	if t == nil {
@@ -85,7 +86,8 @@ type stallReports struct {
 	rooms room.Stalls  // only rooms that were assigned to the backend at their report, which bounds the memory
 }
 
-// set records a report, and returns whether that changed the room's stall. It ignores a room that the backend does not have.
+// set records a backend's report that a room has stalled or recovered, and returns whether that changed the room's stall. It ignores a
+// room that the backend does not have.
 func (s *stallReports) set(id wire.RoomID, stall room.Stall) (changed bool) {
 	if !s.conn.isAssigned(id, stall.Epoch) {
 		return false
