@@ -73,7 +73,8 @@ func (h *handshakeLimiter) count() int {
 	return h.total
 }
 
-// needsRetry reports whether a client must validate its address with a Retry packet.
+// needsRetry reports whether a client must validate its address with a Retry packet, and counts each Retry. That is so if unvalidated
+// clients have used their share of the handshake slots, or arrive faster than Config.UnvalidatedPerSecond.
 func (p *Port) needsRetry(net.Addr) bool {
 	if !p.handshakes.atLimit(unvalidatedAddr, p.cfg.MaxHalfOpen) && p.rate.Allow() {
 		return false
@@ -82,7 +83,8 @@ func (p *Port) needsRetry(net.Addr) bool {
 	return true
 }
 
-// pendingConn tracks a connection until its client opens a stream. It is stored in the connection's context.
+// pendingConn holds a connection's handshake slot and timeout until its client opens a stream, and also the port's counters, panic handler
+// and wait group for the connection's Stream. It is stored in the connection's context.
 type pendingConn struct {
 	release  func()      // frees the connection's MaxHalfOpen slot
 	timeout  *time.Timer // closes the connection if the client opens no stream in time
@@ -97,8 +99,8 @@ func pendingConnOf(conn *quic.Conn) *pendingConn {
 	return conn.Context().Value(pendingConnKey{}).(*pendingConn)
 }
 
-// reserveHandshake reserves a handshake slot for a new connection, or returns an error if no slot is free. quic-go cancels ctx when the
-// connection ends, which frees the slot.
+// reserveHandshake reserves a handshake slot for a new connection, and returns a context with its pendingConn. It returns an error if the
+// client's address has used its share of the slots. quic-go cancels ctx when the connection ends, which frees the slot.
 func (p *Port) reserveHandshake(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
 	from := unvalidatedAddr
 	if info.AddrVerified {
@@ -134,7 +136,7 @@ func CompleteHandshake(conn *quic.Conn) bool {
 	return a.timeout.Stop()
 }
 
-// Collect emits the port's counters.
+// Collect emits the port's counters, and the current number of unfinished handshakes.
 func (p *Port) Collect(emit metrics.Emit) {
 	p.count.HalfOpen.Store(int64(p.handshakes.count()))
 	metrics.Collect(emit, &p.count)

@@ -92,7 +92,7 @@ type Port struct {
 	count      metrics.QUIC
 }
 
-// New validates cfg and d, and returns a Port.
+// New validates cfg and d, and returns a Port with its TLS and QUIC settings. The port accepts no client before Serve.
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
 	case d.TLS == nil || d.ServeNative == nil:
@@ -125,7 +125,8 @@ func New(cfg Config, d Deps) (*Port, error) {
 	return p, nil
 }
 
-// Serve accepts clients until ctx is done. It then closes the connections and the socket, and waits for the handlers.
+// Serve accepts QUIC connections on the socket and serves each in its own goroutine, until ctx is done or accepting fails. It then closes
+// the connections and the socket, and waits for the handlers.
 func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	defer func() { _ = socket.Close() }()
 

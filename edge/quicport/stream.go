@@ -68,7 +68,7 @@ func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 // RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
-// Stats returns the totals of the QUIC connection.
+// Stats returns the QUIC connection's smoothed round trip, its bytes in both directions, and its sent and lost packets.
 func (s *Stream) Stats() pipe.Stats {
 	c := s.conn.ConnectionStats()
 	return pipe.Stats{RTT: c.SmoothedRTT, BytesIn: c.BytesReceived, BytesOut: c.BytesSent, PacketsOut: c.PacketsSent, PacketsLost: c.PacketsLost}
@@ -112,8 +112,8 @@ func (s *Stream) SendDatagram(b []byte) {
 	}
 }
 
-// drainSendQueue sends the queued datagrams. It runs in its own goroutine, because quic-go blocks while the client's path is
-// congested.
+// drainSendQueue sends the queued datagrams, oldest first, and returns when none is left. It runs in its own goroutine, because quic-go
+// blocks while the client's path is congested.
 func (s *Stream) drainSendQueue() {
 	for {
 		s.mu.Lock()
