@@ -98,7 +98,8 @@ func (b *body) awaitPace(isWanted bool) {
 }
 
 // begin reads the whole body if its announced length fits into one message. If the length is unknown, it reads what arrives within
-// gatherTime, up to about one message. Whatever remains is streamed later.
+// gatherTime, up to about one message. Whatever remains is streamed later. It returns the error response if the body exceeds the app's
+// limit or cannot be read.
 func (b *body) begin() *gateway.Problem {
 	r := b.request
 	length := b.request.http.ContentLength
@@ -125,12 +126,13 @@ func (b *body) begin() *gateway.Problem {
 	return b.readWhole()
 }
 
-// isWhole reports whether one message can carry all that the client has sent.
+// isWhole reports whether the body has been read to its end, fits into one message and has no trailers, so that it need not be streamed.
 func (b *body) isWhole() bool {
 	return b.done.Load() && b.size <= int64(b.request.maxMessage) && len(b.request.http.Trailer) == 0
 }
 
-// framing returns the headers that describe the body to the backend.
+// framing returns the header that describes the body to the backend: Trailer for a streamed body that announces trailers, and otherwise
+// Content-Length. It returns nil if the length is unknown, or if the request has neither a body nor that header.
 func (b *body) framing(streams bool) (lines wire.Headers) {
 	req := b.request.http
 	length := b.size
@@ -199,7 +201,8 @@ func (b *body) gather() *gateway.Problem {
 	return nil
 }
 
-// readWhole reads the rest of the body. Each byte extends the deadline as minBodyRate allows, up to maxPause from now.
+// readWhole reads the rest of the body into the kept copy. It returns the error response if the body exceeds one message, lacks memory,
+// breaks off or is too slow. Each byte extends the deadline as minBodyRate allows, up to maxPause from now.
 func (b *body) readWhole() *gateway.Problem {
 	r := b.request
 	deadline := time.Now().Add(b.maxPause())
@@ -228,7 +231,8 @@ func (b *body) readWhole() *gateway.Problem {
 	}
 }
 
-// next returns the next bytes of the body, which are valid until the next call. After errReadCanceled, a later call loses no bytes.
+// next waits for the next bytes of the body, charges them to the rate limits, and returns them. They are valid until the next call. It
+// returns errBodyTooLarge above the app's limit, and errReadCanceled if ctx ends, after which a later call loses no bytes.
 func (b *body) next(ctx context.Context) ([]byte, error) {
 	b.releaseBacklog()
 	if b.reading == nil {
@@ -273,8 +277,8 @@ func (b *body) startRead() {
 	}()
 }
 
-// reserveBacklog reserves memory for the input that can pile up on the node until the next read. A request that is waiting for its client
-// holds no such reservation.
+// reserveBacklog reserves memory for the input that can pile up on the node until the next read, and stops the request if there is none.
+// A small backlog needs no reservation, and a request that is waiting for its client holds none.
 func (b *body) reserveBacklog() {
 	r := b.request
 	size := int64(cap(b.buffer))
@@ -311,7 +315,7 @@ func (b *body) problemOf(err error) *gateway.Problem {
 	return gateway.BadRequest("The request body is incomplete or malformed.")
 }
 
-// free returns the memory of a body that has been read and sent.
+// free releases the read buffer, the kept copy and the memory reservations of a body that is no longer needed.
 func (b *body) free() {
 	memory.ReturnBuffer(b.buffer)
 	b.buffer = nil
@@ -319,7 +323,7 @@ func (b *body) free() {
 	b.releaseBacklog()
 }
 
-// close ends a read in progress, and keeps net/http from waiting for the rest of the body.
+// close ends a read in progress, keeps net/http from waiting for the rest of the body, and frees the body's memory.
 func (b *body) close() {
 	if !b.done.Load() {
 		_ = http.NewResponseController(b.request.w).SetReadDeadline(time.Unix(1, 0))

@@ -50,7 +50,8 @@ func (c *call) init(ctx context.Context, s *Server, r *http.Request) {
 	c.ctx, c.cancel = context.WithCancel(ctx)
 }
 
-// admit finds the room, checks the token, and fills in c.join except for its head.
+// admit finds the room, checks the token, and fills in c.flags and all of c.join except for its head. It returns the node's own response
+// instead if it refuses the call, or redirects a browser that has followed a login link.
 func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.TokenCache) (p *gateway.Problem) {
 	c.Call, p = c.srv.deps.Sites.Parse(site, c.http, from)
 	if p != nil {
@@ -100,7 +101,8 @@ func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
 	return nil
 }
 
-// authorize returns the claims of the call's token. If the app's own server checks logins, the claims have only the app.
+// authorize verifies the call's token, and returns its claims. If the token is missing, invalid or for another app than the host's, it
+// counts the failure and returns the error response. If the app's own server checks logins, the claims have only the app.
 func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p *gateway.Problem) {
 	var err error
 	switch {
@@ -239,7 +241,8 @@ type Failure struct {
 // Message returns the text of the error response that the node sends for the failure. The caller must have checked that Answer is not nil.
 func (f *Failure) Message() string { return f.problem.Message }
 
-// Answer returns the node's response, or nil if the client has left or the backend has responded.
+// Answer returns the node's error response for the failure, which says so if a handler may have seen the request. It returns nil if the
+// client has left or the backend has responded.
 func (f *Failure) Answer() *gateway.Problem {
 	if f.problem != nil && f.verdict == delivery.Fail {
 		return f.problem.AfterHandler()
@@ -247,7 +250,8 @@ func (f *Failure) Answer() *gateway.Problem {
 	return f.problem
 }
 
-// forward calls attempt, with backoff, until an attempt succeeds or its verdict is not delivery.Repeat.
+// forward calls attempt, with backoff, until an attempt succeeds, its verdict is not delivery.Repeat, or the call's context ends. It
+// returns the last Failure, or nil after a success.
 func (c *call) forward(attempt func() *Failure) *Failure {
 	for pause := time.Duration(0); ; pause = backoff.Next(pause, minRepeatPause, maxRepeatPause) {
 		f := attempt()

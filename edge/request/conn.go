@@ -69,7 +69,7 @@ type Conn struct {
 	readAhead  atomic.Bool         // input has followed the current request, so net/http would not notice that the client leaves
 }
 
-// NewConn prepares a connection for Serve. ctx is the listener's context.
+// NewConn wraps an accepted connection in a Conn for Serve, and gives one in HTTP/2 its own server. ctx is the listener's context.
 func (s *Server) NewConn(ctx context.Context, a Accepted) *Conn {
 	c := &Conn{
 		Conn: a.Stream, srv: s, pc: a.Pipe, source: a.Source, lender: a.Lender, ctx: ctx, buffered: a.Buffered, drained: make(chan struct{}, 1),
@@ -115,7 +115,8 @@ func (c *Conn) becomeIdle() {
 	c.readAhead.Store(false)
 }
 
-// SetReadDeadline sets the read deadline. On a proxy's connection, it replaces net/http's idle timeout with ProxyIdleTimeout.
+// SetReadDeadline sets the read deadline, and advances the readPhase between two requests. On a proxy's connection, it replaces net/http's
+// idle timeout with ProxyIdleTimeout.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	switch c.phase {
 	case becomingIdle:
@@ -129,7 +130,8 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	return c.Conn.SetReadDeadline(t)
 }
 
-// Read skips the empty lines that old clients send between requests (RFC 9112 §2.2). net/http does so only after a POST.
+// Read returns the buffered input first, and then reads from the connection. It skips the empty lines that old clients send between
+// requests (RFC 9112 §2.2), which net/http does only after a POST. It also sets readAhead if input follows the current request.
 func (c *Conn) Read(p []byte) (n int, err error) {
 	wasBuffered := len(c.buffered) > 0
 	if wasBuffered {
@@ -153,7 +155,7 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// Write returns when the kernel has taken p. It fails after Config.RequestTimeout without progress.
+// Write writes p to the connection, and blocks until the kernel has taken it. It fails after Config.RequestTimeout without progress.
 func (c *Conn) Write(p []byte) (n int, err error) {
 	pc := c.pc
 	if c.tlsState != nil {
@@ -193,7 +195,8 @@ func (c *Conn) CloseWrite() error {
 	return nil
 }
 
-// Close waits for the client to close its end, because unread input would reset the connection and discard the last response.
+// Close ends the output, discards input until the client closes its end or falls silent, closes the connection, and tells the lender. It
+// waits because unread input would reset the connection and discard the last response. Later calls do nothing.
 func (c *Conn) Close() error {
 	c.closeOnce.Do(func() {
 		c.activity.Store(connIdle)
@@ -205,7 +208,8 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// discardInput returns when the connection has ended, or the client has all output and has been silent for Config.Linger.
+// discardInput reads and drops the client's input until the connection has ended, or the client has all output and has been silent for
+// Config.Linger.
 func (c *Conn) discardInput() {
 	pc := c.pc
 	for {
@@ -225,7 +229,8 @@ func (c *Conn) reset() {
 	_ = c.pc.Close()
 }
 
-// OwesResponse reports whether closing the connection now could cut a response short.
+// OwesResponse reports whether closing the connection now could cut a response short, because a request for a room or a file is being
+// answered, or output has yet to reach the client.
 func (c *Conn) OwesResponse() bool {
 	return c.activity.Load() == connResponding || c.pc.Undelivered() > 0
 }

@@ -39,7 +39,8 @@ type download struct {
 	conn *Conn // in HTTP/2, other requests share it
 }
 
-// serveFile answers a request for Deps.Files, within the limits of its address and its connection.
+// serveFile answers a request through Deps.Files. It refuses the request at the limit of its client's address, and delays it by the
+// connection's rate limits. The connection closes afterwards if the request has a body, or the node is draining.
 func serveFile(c *Conn, w http.ResponseWriter, r *http.Request) {
 	s := c.srv
 	place, p := c.acquireAddr(s.deps.Addresses.Client(c.source, r.Header["X-Forwarded-For"], r.Header["Forwarded"]))
@@ -75,8 +76,8 @@ func (d download) Write(part []byte) (int, error) {
 	return d.ResponseWriter.Write(part)
 }
 
-// awaitTurn waits for one of Deps.Slots and yields the CPU. Fast downloads thus wait outside Go's run queue, where they would delay the
-// messages of players.
+// awaitTurn takes one of Deps.Slots, yields the CPU, and releases the slot again. Fast downloads thus wait outside Go's run queue, where
+// they would delay the messages of players.
 func (d download) awaitTurn() {
 	slots := d.conn.srv.deps.Slots
 	slot := slots.Take()

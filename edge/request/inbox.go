@@ -88,7 +88,8 @@ func (in *inbox) End(why *entrance.Refusal) {
 	in.Flush()
 }
 
-// take returns the queued messages, which the caller must recycle. If ended is not nil, they are the last ones.
+// take empties the inbox and returns its messages, which the caller must recycle. If ended is not nil, it says why the attempt has ended,
+// and the messages are the last ones.
 func (in *inbox) take() (queue messageQueue, ended *entrance.Refusal) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

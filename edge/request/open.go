@@ -56,7 +56,8 @@ func (o *openRequests) allLong() []*request {
 	return slices.Collect(maps.Keys(o.long))
 }
 
-// Sweep ends each long request whose login has ended, or whose client has disconnected while unread input hides that from net/http.
+// Sweep ends each upload, download or stream whose login has ended, or whose client has disconnected while unread input hides that from
+// net/http.
 func (s *Server) Sweep() {
 	now := time.Now()
 	for _, r := range s.requests.allLong() {
@@ -88,7 +89,7 @@ func (s Stream) SendAway() { s.request.sendAway() }
 // Room returns the room that sends the stream.
 func (s Stream) Room() (wire.AppID, wire.RoomID) { return s.request.join.App, s.request.join.Room }
 
-// Streams returns the open streams.
+// Streams returns the open requests whose response is endless.
 func (s *Server) Streams() (streams []Stream) {
 	for _, r := range s.requests.allLong() {
 		if r.endless.Load() {
@@ -117,7 +118,8 @@ func (s *Server) SendAllAway() {
 // RefuseNew answers each later request or upgrade for a room with status 503, until CancelDrain.
 func (s *Server) RefuseNew() { s.requests.refusing.Store(true) }
 
-// CancelDrain accepts requests again, and lifts the time limit of the open ones.
+// CancelDrain undoes RefuseNew, so that requests are accepted again, and lifts the limit of Config.FinishWithin from the open uploads and
+// downloads.
 func (s *Server) CancelDrain() {
 	s.requests.refusing.Store(false)
 	for _, r := range s.requests.allLong() {

@@ -39,7 +39,8 @@ type request struct {
 	sentAway atomic.Pointer[time.Timer] // ends the request after Config.FinishWithin; nil outside a drain
 }
 
-// serveRoom answers a request for a room.
+// serveRoom admits an HTTP request for a room, passes it on and relays the response, or else sends the node's error response. It answers a
+// preflight that asks for a region itself.
 func serveRoom(c *Conn, w http.ResponseWriter, req *http.Request, site gateway.Site) {
 	r := &request{conn: c, w: w, hasDefaultCORS: gateway.IsPreflight(req)}
 	r.init(req.Context(), c.srv, req)
@@ -62,7 +63,8 @@ func serveRoom(c *Conn, w http.ResponseWriter, req *http.Request, site gateway.S
 	r.delayReset()
 }
 
-// respond passes on the room's response, or else sends the node's own error response.
+// respond passes the request to its room and relays the response, or else sends the node's own error response. If the backend takes no
+// streamed request, it tries again with the whole body. It aborts the handler if a response has broken off, or the client has left.
 func (r *request) respond() {
 	f := r.run()
 	if f != nil && f.verdict == delivery.SendWhole && !r.hasDefaultCORS {
@@ -83,7 +85,8 @@ func (r *request) respond() {
 	}
 }
 
-// prepare checks the request, and reads its body unless that streams.
+// prepare admits the request, counts it against the limits, waits for the rate limit, and reads its body unless that streams. It marks a
+// long poll as endless. It returns the node's own response if the request is not to reach its room.
 func (r *request) prepare(site gateway.Site) *gateway.Problem {
 	p := r.admit(site, r.srv.deps.Addresses.Peer(r.conn.Conn, r.conn.source, r.http.Header), &r.conn.tokens)
 	if p == nil {
@@ -152,7 +155,8 @@ func (r *request) expire() {
 	}
 }
 
-// attempt sends the request to the room's backend once, and passes the response on.
+// attempt sends the request to the room's backend once, and passes the response on. It returns nil if the response is complete, and
+// otherwise a Failure that says whether to repeat the request.
 func (r *request) attempt() *Failure {
 	r.sent.Store(false)
 	if r.body.kept.isEvicted() {
@@ -200,8 +204,8 @@ func (r *request) head(streams bool) []byte {
 	return r.encodeHead(flags, r.body.framing(streams))
 }
 
-// exchange sends the request's body to the backend, writes the backend's response to the client, and then closes the attempt's channel.
-// Afterwards, no other goroutine uses the body or the state machine.
+// exchange sends the request's body to the backend, writes the backend's response to the client, and then closes the attempt's channel. It
+// reports whether the response is complete, and if not, why. Afterwards, no other goroutine uses the body or the state machine.
 func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, why *entrance.Refusal) {
 	defer func() {
 		if p := r.stopped.Load(); p != nil && p.Status == http.StatusRequestEntityTooLarge {
@@ -227,7 +231,8 @@ func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, 
 	return response.relay()
 }
 
-// reportToAgent lets the room's agent log a body that the node has refused. It sends the report in the background.
+// reportToAgent lets the room's agent log a body that the node has refused as too large. In the background, it opens a request to the room
+// and cancels it with wire.CodeTooBig and the reason. It does so at most once per second for each app.
 func (r *request) reportToAgent(reason string) {
 	s := r.srv
 	join := r.join
@@ -251,7 +256,8 @@ func (r *request) reportToAgent(reason string) {
 	})
 }
 
-// fail answers with an error of the node. A preflight that no server has answered gets the node's own answer instead.
+// fail releases the request's share of the limits, counts the failure, and answers with the node's error p. A preflight gets the node's
+// own permission instead. For a temporary error, an EventSource is aborted without a status, so that it reconnects.
 func (r *request) fail(p *gateway.Problem) {
 	r.release()
 	if r.hasDefaultCORS {
@@ -281,8 +287,8 @@ func (r *request) allowPreflight(credentials bool) {
 	r.w.WriteHeader(http.StatusNoContent)
 }
 
-// decideOnConnection makes this response the connection's last if the client should go to another node, or if the rest of the
-// body would precede the next request. In HTTP/2, net/http sends GOAWAY instead of the header.
+// decideOnConnection sets "Connection: close" if the client should go to another node, if the rest of the body would precede the next
+// request, or if a proxy could disagree about where the body ends. In HTTP/2, net/http sends GOAWAY instead of the header.
 func (r *request) decideOnConnection(nodeLeaves bool) {
 	isUnread := r.http.ProtoMajor == 1 && !r.body.done.Load()
 	// Also close the connection after a proxy's request that is chunked or in HTTP/1.0. net/http hides a Content-Length that accompanies
@@ -293,8 +299,8 @@ func (r *request) decideOnConnection(nodeLeaves bool) {
 	}
 }
 
-// delayReset sends the response ahead of the reset with which net/http ends an unfinished upload in HTTP/2. curl 7.88 drops the
-// data that it reads together with that reset.
+// delayReset flushes the response and waits for resetDelay if an upload in HTTP/2 is unfinished. The response thus arrives ahead of the
+// reset with which net/http ends that upload. curl 7.88 drops the data that it reads together with that reset.
 func (r *request) delayReset() {
 	if r.http.ProtoMajor == 2 && !r.body.done.Load() {
 		_ = r.http.Body.Close() // frees the stream's window
@@ -303,7 +309,8 @@ func (r *request) delayReset() {
 	}
 }
 
-// abort ends the handler with a panic, so that the client cannot mistake the response for a complete one.
+// abort ends the handler with a panic, so that the client cannot mistake the response for a complete one. In HTTP/1.0, it first resets the
+// connection if the response has begun.
 func (r *request) abort() {
 	if r.answered.Load() && !r.http.ProtoAtLeast(1, 1) { // an orderly close would end the body
 		r.conn.reset()
@@ -330,7 +337,7 @@ func (r *request) close() {
 	r.body.close()
 }
 
-// acquire counts a request against the limits of its address, its app and its room.
+// acquire counts a request against the limits of its address, its app and its room. It returns the error response if one is reached.
 func (r *request) acquire() (p *gateway.Problem) {
 	r.places.addr, p = r.conn.acquireAddr(r.join.Addr)
 	if p != nil {
@@ -345,8 +352,9 @@ func (r *request) acquire() (p *gateway.Problem) {
 	return r.acquireRoom()
 }
 
-// responseAccount returns the memory account for the part of a response that the client has not read. An HTTP/2 stream has its own
-// account, because its connection may carry the requests of other users.
+// responseAccount returns the memory account for the part of a response that the client has not read, and a function that closes it. In
+// HTTP/1.1, that is the connection's account. An HTTP/2 stream has its own, whose eviction ends only that request, because its connection
+// may carry the requests of other users.
 func (r *request) responseAccount() (_ memory.Charger, closeAccount func()) {
 	if r.http.ProtoMajor == 1 {
 		r.conn.pc.SetConsumer(r.consumer)
@@ -387,7 +395,8 @@ func (r *request) letStay() {
 
 var statusClasses = [...]string{"none", "1xx", "2xx", "3xx", "4xx", "5xx", "6xx", "7xx", "8xx", "9xx"}
 
-// count records an HTTP request when its response begins, or with status 0 when its client has left first. Upgrades count as joins.
+// count adds an HTTP request to the metrics by its status class. If the app is known, it also records the time since the admission, and
+// calls Deps.OnRequest. It is called when the response begins, or with status 0 when the client has left first. Upgrades count as joins.
 func (r *request) count(status int) {
 	s := r.srv
 	class := statusClasses[status/100]

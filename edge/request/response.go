@@ -14,7 +14,7 @@ import (
 // messageCost is what each response message adds to the unacknowledged bytes besides its size, so that tiny ones are acknowledged too.
 const messageCost = 64
 
-// responsePart says what the backend's next message is.
+// responsePart says which part of a response the backend's next message is: the head, some of the body, the trailers, or none.
 type responsePart uint8
 
 const (
@@ -37,8 +37,8 @@ type response struct {
 	unacked         int          // the cost of the messages that have not yet been confirmed to the backend
 }
 
-// relay writes the backend's messages to the client until the response is complete or the attempt ends. why is the cause of that end, or
-// nil if the request has ended first.
+// relay writes the backend's messages to the client, and acknowledges them for flow control, until the response is complete or the attempt
+// ends. why is the cause of that end, or nil if the request has ended first.
 func (s *response) relay() (complete bool, why *entrance.Refusal) {
 	r := s.request
 	for {
@@ -79,7 +79,8 @@ func (s *response) relay() (complete bool, why *entrance.Refusal) {
 	}
 }
 
-// write sends the queued messages to the client. It returns false if a message is invalid, or if a write fails.
+// write passes each queued message of the backend to the client, as the head, a part of the body or the trailers, and counts it for the
+// next acknowledgement. It returns false if a message is invalid, or if a write fails.
 func (s *response) write(queue messageQueue) (ok bool) {
 	ok = true
 	for message := range queue.all {
@@ -103,14 +104,16 @@ func (s *response) write(queue messageQueue) (ok bool) {
 	return ok
 }
 
-// setDeadline limits a write to an HTTP/2 stream whose client does not read. The connection has its own limit.
+// setDeadline sets the write deadline of an HTTP/2 stream, whose client may stop reading. In HTTP/1.1 it does nothing, because the
+// connection has its own limit.
 func (s *response) setDeadline(t time.Time) {
 	if r := s.request; r.http.ProtoMajor == 2 {
 		_ = http.NewResponseController(r.w).SetWriteDeadline(t)
 	}
 }
 
-// flush sends what has been written of an unfinished response.
+// flush sends what has been written of an unfinished response, registers the request as a long one, and clears the write deadline. It
+// sends nothing before the head, and returns false if the write fails.
 func (s *response) flush() (ok bool) {
 	defer s.setDeadline(time.Time{})
 	r := s.request
@@ -166,7 +169,8 @@ func (s *response) writeInterim(head *wire.ResponseHead) {
 	}
 }
 
-// setFraming sets the headers that tell where the body ends. first is the number of body bytes in the same message as the head.
+// setFraming works out from a response's head how long the body is, whether trailers may follow and whether the response is endless. It
+// records that, and sets the matching headers for the client. first is the number of body bytes in the same message as the head.
 func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first int) {
 	r := s.request
 	isWhole := head.Flags&wire.ResponseWhole != 0
@@ -200,8 +204,8 @@ func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first
 	}
 }
 
-// writeBody writes part of the body to the client. If part exceeds the announced length, it writes nothing and returns false, so that the
-// client cannot take a truncated body for a complete one.
+// writeBody writes part of the body to the client, and marks the response as complete at its announced length. If part exceeds that length,
+// it writes nothing and returns false, so that the client cannot take a truncated body for a complete one.
 func (s *response) writeBody(part []byte) (ok bool) {
 	if s.left != gateway.UnknownLength {
 		if int64(len(part)) > s.left {

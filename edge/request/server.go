@@ -84,7 +84,8 @@ type Deps struct {
 	OnRequest func(app wire.AppID, statusClass string, waited time.Duration)
 }
 
-// Server serves the requests of many connections.
+// Server serves HTTP on the connections that it is handed. It passes each request to a room, the static files or the API, and gives a
+// connection back for a WebSocket upgrade.
 type Server struct {
 	cfg        Config           // never changes
 	deps       Deps             // never changes
@@ -222,7 +223,8 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// abortOnPanic counts and logs a handler's panic. It must be deferred directly.
+// abortOnPanic recovers a handler's panic, counts and logs it unless it is a deliberate abort, and then aborts the response with
+// http.ErrAbortHandler. It must be deferred directly.
 func (s *Server) abortOnPanic() {
 	if p := recover(); p != nil {
 		if p != http.ErrAbortHandler { //nolint:errorlint // net/http also compares this sentinel directly
@@ -232,8 +234,8 @@ func (s *Server) abortOnPanic() {
 	}
 }
 
-// serveAPI calls Deps.Handler with Request.TLS, the client's real address and a proxy's forwarded.Origin filled in. It also sets a
-// deadline for reading the body.
+// serveAPI calls Deps.Handler with Request.TLS, the client's real address and a proxy's forwarded.Origin filled in, and with a deadline for
+// reading the body. It counts a direct client's request against the limit of its address, and refuses it at that limit.
 func (s *Server) serveAPI(c *Conn, w http.ResponseWriter, r *http.Request) {
 	r.TLS = c.tlsState
 	client := s.deps.Addresses.Client(c.source, r.Header["X-Forwarded-For"], r.Header["Forwarded"])
@@ -267,7 +269,7 @@ func limitAnswerTime(w http.ResponseWriter) {
 	_ = controller.SetWriteDeadline(time.Now().Add(IdleTimeout))
 }
 
-// writeProblem sends an error of the node.
+// writeProblem sends p as the node's own response, with its status, headers and body, under the deadlines of limitAnswerTime.
 func writeProblem(w http.ResponseWriter, r *http.Request, p *gateway.Problem) {
 	limitAnswerTime(w)
 	body := p.Encode(w.Header(), r.Header.Get("Origin"))

@@ -22,7 +22,7 @@ func (s *Server) NewUpgrade(ctx context.Context, r *http.Request) *Upgrade {
 	return u
 }
 
-// Header returns the headers of the client.
+// Header returns the HTTP headers of the client's upgrade request.
 func (u *Upgrade) Header() http.Header { return u.http.Header }
 
 // Admitted has what an upgrade needs to join its room after it has passed admission: its join request, size limit, head and login.
@@ -33,8 +33,8 @@ type Admitted struct {
 	Login      *Login               // nil unless a cookie has admitted the client
 }
 
-// Admit admits the upgrade like a request, and counts it against its room. The caller skips Admit if it has already admitted the client
-// in another way.
+// Admit admits the upgrade like a request, and counts it against its room. It returns what the join needs, or else the error response. The
+// caller skips Admit if it has already admitted the client in another way.
 func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gateway.Problem) {
 	p := u.admit(site, from, new(entrance.TokenCache))
 	if p == nil {
@@ -47,7 +47,8 @@ func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gatewa
 }
 
 // Run calls attempt, and repeats it while delivery.Request allows that, within Config.RequestTimeout. An attempt returns nil if the backend
-// has accepted the upgrade, and otherwise the result of NoChannel, Declined or Ended. watch must call cancel if the client leaves.
+// has accepted the upgrade, and otherwise the result of NoChannel, Declined or Ended. Run returns the last result, and stops counting the
+// upgrade against its room. watch must call cancel if the client leaves.
 func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(context.Context, *delivery.Request) *Failure) *Failure {
 	defer u.release()
 	timeout := time.AfterFunc(u.srv.cfg.RequestTimeout, u.timeOut)
