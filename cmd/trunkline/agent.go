@@ -39,7 +39,7 @@ type agentCommand struct {
 	processFlags
 }
 
-// sdkFieldsToFlags rewrites the hints in the SDK's errors, which name Go fields, for the command line.
+// sdkFieldsToFlags rewrites the hints in the SDK's errors and log messages, so that they name the agent's flags instead of Go fields.
 var sdkFieldsToFlags = strings.NewReplacer(
 	"BackendConfig.Secret", "--app-secret-file", "Plain: true", "--tls off", "unset Plain", "set --tls on", "RootCAs", "--ca",
 	"trim the secret, or set ExactSecret", "save --app-secret-file as plain UTF-8, or pass --raw-secret",
@@ -100,7 +100,8 @@ func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) er
 // passes it on.
 const duplicateSignalWindow = 200 * time.Millisecond
 
-// awaitStop returns the result of an agent that has begun to stop, or an error after a second signal.
+// awaitStop waits for an agent that has begun to stop, and returns its result. A second signal ends the wait with an error, unless it
+// arrives within duplicateSignalWindow.
 func awaitStop(ended <-chan error, signals <-chan os.Signal) error {
 	began := time.Now()
 	for {

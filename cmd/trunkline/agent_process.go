@@ -13,7 +13,8 @@ import (
 // commandLine holds a program's name and arguments. Unlike the values of list flags, they are neither split at commas nor trimmed.
 type commandLine []string
 
-// processFlags are the agent's settings for one process per room.
+// processFlags are the agent's flags for running one process per room: the command, the limits on rooms and memory, and how processes are
+// started and stopped.
 type processFlags struct {
 	Command            commandLine     `arg:"" optional:"" help:"Program to start for each room, with its arguments, after '--'. {port} stands for the port to listen on, and {room-id} for the room's ID in hexadecimal."`
 	MaxRooms           int             `group:"One process for each room" help:"Maximum number of processes. Required with a command." placeholder:"N" zero:"invalid"`
@@ -29,8 +30,8 @@ type processFlags struct {
 	StdinOpen          bool            `group:"One process for each room" help:"Whether a process's standard input stays open, for a server that reads commands from its console. By default, the input ends at once."`
 }
 
-// configureProcesses configures the agent to run one process for each room, if the command line names a program for that. Without a
-// program, it returns a usage error if any flag or the URL's {port} would need one.
+// configureProcesses configures the agent to run one process for each room, if the command line names a program for that. It returns a
+// usage error if --max-rooms is then missing or a limit is negative, or if a flag or the URL's {port} needs a program and there is none.
 func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Context) error {
 	var given []string
 	for _, step := range parsed.Path {

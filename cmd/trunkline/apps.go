@@ -155,7 +155,7 @@ func writeSecretRows(t io.Writer, label, generated string) {
 	}
 }
 
-// appFlags holds the flags and the argument of the commands for one app.
+// appFlags holds what the commands for one app share: the flags for the admin API and the output, and the argument that names the app.
 type appFlags struct {
 	adminFlags
 	outputFlags
@@ -236,7 +236,8 @@ type appKeyCommand struct {
 	rawSecretFlag
 }
 
-// findSecret returns the file's clean text, or its raw form if an app has that as its secret. It asks a node only if the two differ.
+// findSecret returns the secret that a file stands for: its cleaned text, or a raw form of its bytes if an existing app has that as its
+// secret. It asks a node only if the file has such a form.
 func (c *appKeyCommand) findSecret(ctx context.Context, w *cli, file secretFile) (string, error) {
 	if len(file.rawForms()) == 0 {
 		return file.Text, nil
@@ -251,8 +252,8 @@ func (c *appKeyCommand) findSecret(ctx context.Context, w *cli, file secretFile)
 	return file.ofExistingApp(ctx, w, client)
 }
 
-// Run derives the private key locally. It prints a JSON Web Key with --json, and PEM (PKCS #8) otherwise. It contacts a node
-// only to learn whether an app has the file's raw bytes as its secret.
+// Run derives an app's private key for signing tokens from the secret in --secret-file, and prints it as a JSON Web Key with --json, and
+// as PEM (PKCS #8) otherwise. It contacts a node only to learn whether an app has the file's raw bytes as its secret.
 func (c *appKeyCommand) Run(ctx context.Context, w *cli) error {
 	if c.SecretFile == "" {
 		return usageErrorf("--secret-file requires a value")

@@ -26,7 +26,7 @@ type adminFlags struct {
 	AdminCA        string   `name:"admin-ca" help:"PEM file with additional CA certificates to trust for the admin API." placeholder:"FILE"`
 }
 
-// queryFlags holds the flags of read-only commands, which can be forwarded to another node.
+// queryFlags holds the flags of read-only commands: those for the admin API and the output, and --node, which forwards the query to a node.
 type queryFlags struct {
 	adminFlags
 	outputFlags
@@ -38,7 +38,8 @@ func (f *queryFlags) targetNode() string { return f.Node }
 // appID is the full ID of the app selected on the command line. An empty ID means all apps.
 type appID = string
 
-// bindAdmin supplies the admin clients, the app ID and the names of apps as arguments for the Run method of the selected command.
+// bindAdmin prepares the selected command's access to the admin API, if it needs any. It creates authenticated clients, picks a reachable
+// node and resolves the selected app, and supplies the clients, the app ID and the names of apps as arguments for the command's Run method.
 func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	command := k.Selected().Target.Addr().Interface()
 	setDefaultAdmin(k, w.adminSocket)
@@ -123,7 +124,7 @@ func setDefaultAdmin(k *kong.Context, socket string) {
 	}
 }
 
-// authenticate replaces the clients with copies that send the token.
+// authenticate replaces each admin client in the slice with a copy that sends token as its bearer token.
 func authenticate(clients []*admin.Client, token string) {
 	for i, c := range clients {
 		clients[i] = c.WithToken(wire.Secret(token))
@@ -147,7 +148,8 @@ func loadCertPool(flag, path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// findDevApp returns the ID of the dev app. If no app has that ID but another one is named "dev", it returns that app's ID.
+// findDevApp returns the ID of the dev app, which is derived from the secret of `trunkline dev`. If the node has no app with that ID but
+// one that is named "dev", it returns that app's ID.
 func findDevApp(ctx context.Context, client *admin.Client) string {
 	id := wire.AppIDOf(server.DevSecret).String()
 	apps, _ := client.Apps(ctx) // the command's own request reports an unreachable node
@@ -158,8 +160,8 @@ func findDevApp(ctx context.Context, client *admin.Client) string {
 	return apps[named].ID
 }
 
-// findApp resolves an app's ID, ID prefix or name to its full ID. An empty text yields
-// an empty ID, which means all apps. Letter case and surrounding white space count only if an app matches exactly.
+// findApp resolves an app's ID, ID prefix or name to its full ID, and fails if no app or several apps match. An empty text yields an empty
+// ID, which means all apps, and "dev" yields the dev app. If no app matches exactly, letter case and surrounding white space are ignored.
 func findApp(ctx context.Context, client *admin.Client, text string) (string, error) {
 	switch {
 	case text == "":
@@ -199,14 +201,15 @@ func findApp(ctx context.Context, client *admin.Client, text string) (string, er
 	return "", fmt.Errorf("%d apps match %.64q; use the full ID from 'trunkline apps list'", len(found), text)
 }
 
-// appSecretFlag lets an app's developer run a command without the admin token.
+// appSecretFlag adds --app-secret-file, with which an app's developer runs a command with the app's secret instead of the admin token.
 type appSecretFlag struct {
 	AppSecretFile string `help:"File (mode 0600) with an app's secret or a share link. It selects the app, and replaces the admin token." placeholder:"FILE"`
 }
 
 func (f *appSecretFlag) appSecretFile() string { return f.AppSecretFile }
 
-// useAppSecret makes all clients authenticate with the secret in file. It returns a reachable client and the secret's app.
+// useAppSecret makes all clients authenticate with the app secret or share link in the file at path. It returns a reachable client and the
+// ID of the secret's app, or an error if no app has that secret.
 func useAppSecret(ctx context.Context, w *cli, clients []*admin.Client, path string) (*admin.Client, appID, error) {
 	file, err := readSecretFile("--app-secret-file", path)
 	if err != nil {

@@ -197,7 +197,8 @@ func (c *profileSetCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	})
 }
 
-// writeRestartRow names the nodes whose Raft and gossip still have the timeouts of an earlier profile.
+// writeRestartRow prints a row that tells the operator which nodes to restart, because their Raft and gossip still have the timeouts of an
+// earlier profile. It prints nothing if there are none.
 func writeRestartRow(t io.Writer, c *admin.ClusterStatus) {
 	var nodes []string
 	for _, n := range c.Nodes {

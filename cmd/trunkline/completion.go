@@ -17,14 +17,14 @@ func (c *completionCommand) Run(w *cli, k *kong.Kong) error {
 	return scripts.ExecuteTemplate(w.stdout, c.Shell, completions(k.Model.Node))
 }
 
-// completion lists the words and flags that can follow one command.
+// completion lists, for the shell's completion script, the subcommands, argument values and flags that can follow one command.
 type completion struct {
 	Path  string   // command path, such as "apps secret"
 	Words []string // subcommands and argument values
 	Flags []*kong.Flag
 }
 
-// completions returns an entry for n, followed by entries for all of its subcommands.
+// completions returns the shell completion entry of the command n, followed by those of all its subcommands that are not hidden.
 func completions(n *kong.Node) []completion {
 	out := []completion{{Path: n.Path(), Flags: slices.Concat(n.AllFlags(true)...)}}
 	for _, arg := range n.Positional {

@@ -77,8 +77,8 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	return c.relayInput(ctx, cancel, client, w.stdin, ended)
 }
 
-// relayInput sends lines from in until the input ends or the client stops. After the last line, it keeps the client running
-// for c.Wait so that replies can arrive. ended delivers the result of client.Run.
+// relayInput sends each line from in to the room until the input ends or the client stops. After the last line, it keeps the client running
+// for c.Wait so that replies can arrive, and then stops it. It returns the error of the input or of client.Run, which ended delivers.
 func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFunc, client *sdk.Client, in io.Reader, ended <-chan error) error {
 	typed := make(chan error, 1)
 	go func() { typed <- c.sendLines(ctx, client, in) }()
@@ -103,7 +103,7 @@ func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFu
 	}
 }
 
-// dropTimeAndLevel is a slog ReplaceAttr function that shortens log lines for interactive use.
+// dropTimeAndLevel is a slog ReplaceAttr function that removes the time and the level from log lines, for interactive use.
 func dropTimeAndLevel(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
 		return slog.Attr{}
@@ -120,7 +120,7 @@ func (c *connectCommand) wrapClientError(ctx context.Context, err error) error {
 	return fmt.Errorf("connect to room %s: %w", c.Room, err)
 }
 
-// sendLines sends each input line as one message. It then waits until the backend has acknowledged all messages.
+// sendLines sends each input line as one message. It then waits, at most for --timeout, until the backend has acknowledged all messages.
 func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in io.Reader) error {
 	lines := bufio.NewScanner(usertext.NewReader(in))
 	lines.Buffer(make([]byte, 0, 4<<10), maxLineBytes)

@@ -17,8 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// clientConfig builds the SDK client's configuration. The node URLs and the user token come from the admin API, unless --url
-// and --token-file provide them.
+// clientConfig validates the flags of `trunkline connect`, and builds the SDK client's configuration with its room and TLS settings. The
+// node URLs and the user token come from the admin API, unless --url and --token-file provide them.
 func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admin.Client, app appID) (cfg sdk.ClientConfig, err error) {
 	cfg = sdk.ClientConfig{App: app, Room: c.Room, Addrs: c.URL, TLS: &tls.Config{MinVersion: tls.VersionTLS12}}
 	if err := checkRoom(c.Room); err != nil {
@@ -140,7 +140,7 @@ func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, s
 	return urls, statuses, nil
 }
 
-// tokenSource fetches test tokens for one user from the first reachable node.
+// tokenSource fetches test tokens for one user from the admin API of the first reachable node, and caches the latest one.
 type tokenSource struct {
 	nodes     []*admin.Client
 	app, user string
@@ -181,7 +181,8 @@ func sharedCertificateName(nodes []admin.Status) string {
 	return ""
 }
 
-// clientURL returns a node's WebSocket URL. It uses adminHost if the node listens on all interfaces.
+// clientURL returns the WebSocket URL of the client port in a node's status, with wss if the node uses TLS. It uses adminHost as the host
+// if the node listens on all interfaces.
 func clientURL(st admin.Status, adminHost string) (string, error) {
 	if len(st.Addresses["client"]) == 0 {
 		return "", errors.New("the node reported no client address; set --url")

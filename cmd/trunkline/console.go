@@ -40,7 +40,8 @@ func (c *consoleCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 	return c.showLink(w, consoleLink{client.LoginURL(code), code.Expires})
 }
 
-// serveSocket serves a local port for browsers, and proxies it to the node's admin socket until the command is interrupted.
+// serveSocket opens a port on 127.0.0.1 for browsers, shows the console's login link for that port, and proxies the port to the node's
+// admin socket until the command is interrupted.
 func (c *consoleCommand) serveSocket(ctx context.Context, w *cli, client *admin.Client, code admin.LoginCode) error {
 	ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", c.Port))
 	if err != nil {

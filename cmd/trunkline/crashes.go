@@ -23,7 +23,7 @@ func (c *roomRetryCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	return c.print(w, crash, func(t io.Writer) { writeRow(t, "Room "+c.Room+" reaches its backends again.") })
 }
 
-// crashActions explains each action of an admin.RoomCrash.
+// crashActions maps each action that the nodes take against a room that has crashed a backend to a sentence that explains it to the user.
 var crashActions = map[string]string{
 	"message_dropped": "The message was dropped, and its sender was told.",
 	"alarm_failed":    "That counts as a failed run of the alarm.",

@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/oldjson"
 )
 
-// This file holds the commands, flags, variables and JSON fields of release 06d001e9. Help shows none of them.
+// This file keeps the deprecated commands, flags, variables and JSON fields of release 06d001e9 working. Help shows none of them.
 
 type deprecatedCommands struct {
 	Instances instancesCommand `cmd:"" hidden:"" help:"Deprecated: use 'trunkline backends'."`
@@ -28,13 +28,14 @@ type deprecatedCommands struct {
 	Bench     benchCommand     `cmd:"" hidden:"" passthrough:"" help:"Deprecated: use the program trunkline-bench."`
 }
 
-// deprecatedFlags maps the name of a flag to its successor.
+// deprecatedFlags maps the name of each deprecated flag to the name of the flag that replaces it.
 var deprecatedFlags = map[string]string{"instance-wait": "backend-wait", "max-states": "max-rooms"}
 
-// currentKey returns the name of the flag that a key of the configuration file sets.
+// currentKey returns the name of the flag that a key of the configuration file sets: a deprecated key's successor, or else the key itself.
 func currentKey(key string) string { return cmp.Or(deprecatedFlags[key], key) }
 
-// acceptDeprecatedNames makes each deprecated flag and its variable set the successor. A variable with the current name wins.
+// acceptDeprecatedNames makes each deprecated flag an alias of its successor, and renames its environment variable to the successor's. If
+// both variables have a value, the one with the current name wins.
 func (s *flagResolver) acceptDeprecatedNames(k *kong.Kong) {
 	s.env = maps.Clone(s.env)
 	for _, command := range k.Model.Leaves(false) {
@@ -53,7 +54,8 @@ func (s *flagResolver) acceptDeprecatedNames(k *kong.Kong) {
 	}
 }
 
-// acceptSingleDashes rewrites -clients to --clients for the two commands whose flags were spelled with one dash.
+// acceptSingleDashes returns args with flags such as -clients rewritten to --clients, if the command is demo or bench, whose flags were
+// once spelled with one dash.
 func acceptSingleDashes(args []string) []string {
 	if args[0] != "demo" && args[0] != "bench" {
 		return args
@@ -83,7 +85,8 @@ func warnDeprecated(w *cli, old, current string) {
 	_, _ = fmt.Fprintf(w.stderr, "trunkline: warning: %s is deprecated; use %s\n", old, current)
 }
 
-// withDeprecatedFields returns a value that is encoded like the output v of --json, with its deprecated fields.
+// withDeprecatedFields returns a value whose JSON is that of the --json output v plus the deprecated fields of v's type. It returns v
+// itself if the type has none.
 func withDeprecatedFields(v any) any {
 	switch v := v.(type) {
 	case statusOutput, admin.App, admin.AppList, admin.CreatedApp, admin.RoomLocationList, interface{ describesSnapshot() }:
@@ -141,7 +144,8 @@ func (c *statesCommand) Run(ctx context.Context, w *cli, client *admin.Client, a
 	})
 }
 
-// benchCommand runs trunkline-bench, from the folder of this program or from the PATH, to measure this program.
+// benchCommand is the deprecated `trunkline bench`. It runs trunkline-bench, from the folder of this program or from the PATH, to measure
+// this program.
 type benchCommand struct {
 	Args []string `arg:"" optional:""`
 }

@@ -49,7 +49,8 @@ func (c *drainCommand) namesNode(ctx context.Context, client *admin.Client, app 
 	return isNode, err
 }
 
-// nodeDrain runs the steps of a node's drain. It writes its progress to stderr, so that stdout holds only the report.
+// nodeDrain sends the admin requests that move the clients and tunnels off a node, and keeps the latest report of what is left there and
+// the first error. It writes its progress to stderr, so that stdout holds only the report.
 type nodeDrain struct {
 	client   *admin.Client
 	progress io.Writer

@@ -14,8 +14,8 @@ type drillCommand struct {
 	outputFlags
 }
 
-// Run runs the drill, prints its report, and fails if a promise was broken. It writes its progress to stderr, so that stdout holds only
-// the report.
+// Run runs the drill, which kills processes of a local test cluster, and prints its report. It fails if the cluster has broken a promise,
+// such as by losing a message. It writes its progress to stderr, so that stdout holds only the report.
 func (c *drillCommand) Run(ctx context.Context, w *cli) error {
 	ctx, cancel := w.drillContext(ctx)
 	defer cancel()
@@ -44,8 +44,8 @@ func (c *demoCommand) Run(ctx context.Context, w *cli) error {
 	return drill.Demo(ctx, c.DemoOptions, w.stdout)
 }
 
-// drillContext is like signalContext, but also removes the TRUNKLINE_ variables from the environment. The drill's nodes would
-// otherwise inherit the data directory or the peers of a real node.
+// drillContext removes the TRUNKLINE_ variables from the environment, and returns a context that a stop signal cancels. The drill's nodes
+// would otherwise inherit the data directory or the peers of a real node.
 func (w *cli) drillContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	for name := range w.env {
 		_ = os.Unsetenv(name) // fails only for an invalid name

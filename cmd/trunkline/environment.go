@@ -34,13 +34,13 @@ func parseEnviron(list []string) map[string]string {
 	return out
 }
 
-// declaredSecret returns the secret of --declare-app from its variable, which is the only setting without a flag.
+// declaredSecret returns the app secret for --declare-app from its environment variable. It is the only setting without a flag.
 func (w *cli) declaredSecret() wire.Secret {
 	return wire.Secret(usertext.Trim(w.env[server.DeclareAppSecretVariable]))
 }
 
-// assignVariables assigns environment variables to node settings and admin connection flags. Other flags get none, so that a
-// stray variable such as TRUNKLINE_YES cannot skip confirmation prompts.
+// assignVariables records which TRUNKLINE_ variable sets each flag of a node's settings or of the admin connection. Other flags get none,
+// so that a stray variable such as TRUNKLINE_YES cannot skip confirmation prompts.
 func (s *flagResolver) assignVariables(k *kong.Kong) {
 	for _, command := range k.Model.Leaves(false) {
 		configuresNode := hasFlag(command.Flags, "config")

@@ -130,7 +130,7 @@ func (f *eventFollower) canRetry(ctx context.Context, err error) bool {
 	return true
 }
 
-// eventPrinter prints consecutive lists of events. It prints the header and each warning once.
+// eventPrinter prints consecutive lists of events as a table, CSV or JSON. It prints the header and each warning of missing events once.
 type eventPrinter struct {
 	*eventsCommand
 	w       *cli

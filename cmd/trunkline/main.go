@@ -25,7 +25,8 @@ const (
 	exitNotUndone = 3 // only after a rollout
 )
 
-// cli holds a command's standard streams, environment and signals, so that tests can replace them.
+// cli holds what a command uses of its process, so that tests can replace it: the standard streams, environment, signals, arguments and
+// default paths. It also holds the log level, and the settings with which a node has started.
 type cli struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
@@ -43,7 +44,7 @@ type cli struct {
 	cacheDir func() (string, error)
 	// running holds the settings with which the serve command has started.
 	running flagValues
-	// adminSocket is the default of --admin, if the file exists.
+	// adminSocket is the path of the Unix socket that becomes the default of --admin, if that file exists.
 	adminSocket string
 }
 
@@ -62,8 +63,8 @@ func main() {
 	}))
 }
 
-// installSignalHandlers routes signals to the given channels if the command is long-running. Other commands keep the default
-// signal handling.
+// installSignalHandlers routes the stop signals of a long-running command to signals. The SIGHUP of serve goes to hangups instead, and
+// demo, drill and rollout also ignore SIGPIPE. Other commands keep the default signal handling.
 func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
@@ -85,7 +86,7 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 // parsing, for example after --help.
 type exitPanic int
 
-// run executes a command line and returns the exit status.
+// run parses a command line, warns of unknown and deprecated names, runs the command, prints any error, and returns the exit status.
 func run(ctx context.Context, args []string, w *cli) (status int) {
 	defer func() {
 		switch r := recover().(type) {
@@ -139,7 +140,8 @@ func expandAliases(args []string) []string {
 	return args
 }
 
-// reportError prints err, if any, and returns the matching exit status.
+// reportError prints err, if any, on stderr, with a pointer to --help after most usage errors. It returns the exit status: 0 without an
+// error, 2 for a usage error, 3 for a failed rollout that is not undone, and otherwise 1.
 func reportError(w *cli, err error) int {
 	if err == nil {
 		return exitOK

@@ -95,7 +95,8 @@ func flagHelp(f *kong.Value) string {
 	return f.Help + " One of " + strings.ReplaceAll(f.Enum, ",", ", ") + "."
 }
 
-// escapeRoff escapes one line of text for the manual page. An unescaped leading dot or quote would start a roff request.
+// escapeRoff escapes the backslashes and hyphens in one line of the manual page, and also a leading dot or quote, which would start a roff
+// request.
 func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {

@@ -60,7 +60,8 @@ func describeMove(m admin.Move) string {
 	return fmt.Sprintf("moved room %s from %s to %s in %.0f ms", roomnames.Label(m.RoomName, m.Room), m.FromName, m.ToName, m.Millis)
 }
 
-// plannedMove is one step of a drain or rebalance. If To is 0, the node chooses the target.
+// plannedMove is one room's move in a drain or rebalance: the room, its source and target backends, the reason, and the error if it has
+// failed. If To is 0, the node chooses the target.
 type plannedMove struct {
 	App      string `json:"appId"`
 	Room     string `json:"room"`
@@ -88,13 +89,13 @@ func (p plannedMove) describeError(err error) string {
 	return strings.Replace(err.Error(), strconv.Quote(p.Room), strconv.Quote(cmp.Or(p.RoomName, p.Room)), 1)
 }
 
-// moveReport is the result of a drain or rebalance.
+// moveReport is the result of a drain or rebalance: the moves that have succeeded, and the planned moves whose rooms are left.
 type moveReport struct {
 	Moved []admin.Move  `json:"moved"`
 	Left  []plannedMove `json:"left"`
 }
 
-// planFlags holds the flags of the commands that move many rooms.
+// planFlags holds the flags that drain and rebalance share, such as the app, the rate of moves and --dry-run.
 type planFlags struct {
 	adminFlags
 	outputFlags
@@ -122,7 +123,8 @@ func (f *planFlags) printPlan(w *cli, plan []plannedMove, names appNames) error 
 	})
 }
 
-// runPlan starts at most f.Rate moves per second. It writes its progress to stderr, so that stdout holds only the report.
+// runPlan carries out the planned moves concurrently, starting at most f.Rate per second, and returns which have succeeded and which have
+// failed. It writes its progress to stderr, so that stdout holds only the report.
 func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, cause string, plan []plannedMove) moveReport {
 	report := moveReport{Moved: []admin.Move{}, Left: []plannedMove{}}
 	var mu sync.Mutex
@@ -165,7 +167,7 @@ func (f *planFlags) printReport(w *cli, operation string, r moveReport) error {
 	return err
 }
 
-// roomsByBackend lists all rooms of an app, or of all apps.
+// roomsByBackend fetches all rooms of an app, or of all apps, and returns them grouped by the ID of their backend.
 func roomsByBackend(ctx context.Context, client *admin.Client, app appID) (map[uint64][]admin.Room, error) {
 	rooms := map[uint64][]admin.Room{}
 	for after := ""; ; {
@@ -239,8 +241,8 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 	return c.printReport(w, "drain backend "+c.Name, report)
 }
 
-// leftByDrain returns the rooms that are still on the drained backend, and those that have left it but not reached their target.
-// It relies on the table, because a room can end or arrive during the drain.
+// leftByDrain returns the rooms that are still on the drained backend, and those that have left it but not reached their target, each with
+// its error. It relies on a fresh list of the rooms, because a room can end or arrive during the drain.
 func leftByDrain(drained uint64, rooms map[uint64][]admin.Room, failed []plannedMove) []plannedMove {
 	failures := map[string]plannedMove{}
 	for _, p := range failed {
@@ -288,8 +290,8 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	return c.printReport(w, "rebalance", report)
 }
 
-// planRebalance first plans to move rooms back to their home regions. It then evens out the rooms among the native backends that
-// share an app, a region and a version.
+// planRebalance returns the moves of a rebalance, without making them. The first moves bring rooms back to their home regions. The others
+// even out the rooms among the native backends that share an app, a region and a version.
 func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []plannedMove {
 	var shares []*backendShare
 	var order [][3]string
@@ -340,7 +342,8 @@ func emptiestShare(shares []*backendShare) *backendShare {
 	return slices.MinFunc(shares, func(a, b *backendShare) int { return cmp.Compare(a.utilization(1), b.utilization(1)) })
 }
 
-// planGroup moves rooms off the fullest backend, as long as the target stays less full than that backend was.
+// planGroup returns the moves that even out a group of backends, and updates their shares. It keeps planning a move from the fullest
+// backend to the emptiest, as long as the target stays less full than the source was.
 func planGroup(group []*backendShare) (plan []plannedMove) {
 	for {
 		var from *backendShare

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// This file is the part of rebalance that brings rooms back to their homes.
+// This file is the part of `trunkline rebalance` that plans moves of rooms back to their home regions.
 
 // A planned move either returns a room to its home region, or evens out the backends' load. These are the values of plannedMove.Reason.
 const (
@@ -71,7 +71,8 @@ func compareUrgency(a, b admin.Room) int {
 	return cmp.Or(cmp.Compare(rank[a.Home.Source], rank[b.Home.Source]), cmp.Compare(b.Sessions, a.Sessions))
 }
 
-// homeShare returns the emptiest backend in a room's home region that may take the room, or nil. It prefers the room's current version.
+// homeShare returns the emptiest backend in a room's home region that takes rooms and is not full, or nil. It prefers backends with the
+// version of the room's current backend, and accepts only those if the room requires a version.
 func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backendShare {
 	var fit, sameVersion []*backendShare
 	for _, s := range shares {
@@ -99,7 +100,8 @@ func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backen
 	return emptiestShare(fit)
 }
 
-// dropOwnReturns filters the failed moves: it waits briefly, and drops those whose rooms have returned to their homes by themselves.
+// dropOwnReturns returns the failed moves without those whose rooms have meanwhile returned to their home regions by themselves. Only rooms
+// with a named home do that, and it waits up to ownReturnWait for them.
 func dropOwnReturns(ctx context.Context, client *admin.Client, left []plannedMove) []plannedMove {
 	returnsByItself := func(p plannedMove) bool { return p.Reason == reasonHome && p.Home.Source == admin.HomeNamed }
 	hasReturned := func(p plannedMove) bool {

@@ -32,7 +32,7 @@ func (l *outputFlags) print(w *cli, v any, rows func(table io.Writer)) error {
 	return t.Flush()
 }
 
-// printResult prints the result of a request, or returns the request's error.
+// printResult returns err if the request has failed. Otherwise it prints the result: v as JSON with --json, or else the table of rows.
 func (l *outputFlags) printResult(w *cli, v any, err error, rows func(table io.Writer)) error {
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func (l *outputFlags) printResult(w *cli, v any, err error, rows func(table io.W
 
 func printJSON(w io.Writer, v any) error { return writeJSON(w, withDeprecatedFields(v), "  ") }
 
-// terminalControls matches the control characters that package json leaves unescaped.
+// terminalControls matches the control and bidirectional characters that package json leaves unescaped, and that can affect a terminal.
 var terminalControls = regexp.MustCompile(`[\x{7f}-\x{9f}\x{61c}\x{200e}\x{200f}\x{202a}-\x{202e}\x{2066}-\x{2069}]`)
 
 func writeJSON(w io.Writer, v any, indent string) error {
@@ -52,7 +52,8 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	return enc.Encode(v)
 }
 
-// terminalSafeJSON escapes the terminalControls in JSON. Each write must have whole characters.
+// terminalSafeJSON is a writer that replaces the control and bidirectional characters of terminalControls in JSON with \u escapes. Each
+// write must have whole characters.
 type terminalSafeJSON struct{ w io.Writer }
 
 func (t terminalSafeJSON) Write(text []byte) (int, error) {
@@ -62,8 +63,8 @@ func (t terminalSafeJSON) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// writeRow writes one table row. It quotes cells that contain control characters, because names from backends and clients are
-// untrusted.
+// writeRow writes the cells as one line, separated by tabs. It quotes cells that contain control characters, because names from backends
+// and clients are untrusted.
 func writeRow(t io.Writer, cells ...any) {
 	for i, c := range cells {
 		if i > 0 {

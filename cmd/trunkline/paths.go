@@ -33,7 +33,8 @@ func (s *flagResolver) cleanPath(written string) (string, error) {
 // shellSyntax matches the start of a path that only a shell would expand or unquote.
 var shellSyntax = regexp.MustCompile(`^(\$[{\w]|%\w+%|".*"$|'.*'$)`)
 
-// expandPath replaces a leading ~ or ~USER with the home directory.
+// expandPath replaces a leading ~ or ~USER with the home directory. It fails if the path starts with a variable or is quoted, which only a
+// shell would resolve, or if the home directory is unknown. A bare name such as ~backup stays as it is if there is no such user.
 func expandPath(path string) (string, error) {
 	if shellSyntax.MatchString(path) {
 		return "", fmt.Errorf("path %.128q has a variable or quotes, which only a shell expands; write the full path, or use ~ for the home directory", path)

@@ -29,7 +29,8 @@ func (c *giveUpCommand) Run(ctx context.Context, w *cli, client *admin.Client, a
 	})
 }
 
-// writeReminder prints why the cluster will load a room: for its alarm, or for pending retries.
+// writeReminder prints why the cluster will load a room: the state of its alarm, and any failing alarm or stuck posts that are being
+// retried.
 func writeReminder(t io.Writer, name string, e admin.RoomExplanation, now time.Time) {
 	if alarm := e.Room.Alarm; alarm != nil {
 		text := describeAlarm(*alarm, now)
@@ -70,7 +71,8 @@ func countPosts(n int) string {
 	return fmt.Sprintf("%d posts", n)
 }
 
-// giveUpLine returns a command that is safe to paste into a shell, although a player may have chosen both names.
+// giveUpLine returns the command `trunkline rooms give-up` for a room and the target of its posts. The line is safe to paste into a shell,
+// although a player may have chosen both names.
 func giveUpLine(room, target string) string {
 	words := []string{"trunkline rooms give-up"}
 	if strings.HasPrefix(room, "-") || strings.HasPrefix(target, "-") {

@@ -36,8 +36,8 @@ func (c *rolloutCommand) check() error {
 	return (&planFlags{Rate: c.Rate}).checkRate()
 }
 
-// Run hands the app's rooms to the new backends, and prints the report. It writes its progress to stderr, so that stdout holds only the
-// report.
+// Run hands the app's rooms to the new backends, brings them back if those fail or a signal arrives, and prints the report. It writes its
+// progress to stderr, so that stdout holds only the report.
 func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	if err := c.check(); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 const (
 	// backendCommand is the hidden command that calls RunBackend.
 	backendCommand = "drill-backend"
-	// backendVariable is the environment variable that holds a backendConfig. In an argument, other users could read the secret.
+	// backendVariable names the environment variable with a backendConfig in JSON. In an argument, other users could read the secret.
 	backendVariable = "DRILL_BACKEND"
 )
 
@@ -40,7 +40,8 @@ func appendNumber(spans []span, number int) []span {
 	return append(spans, span{number, number})
 }
 
-// reply is a backend's response to a message. The client makes all checks.
+// reply is a backend's response to a message: the message's number, the backend's name, the room's epoch, and the numbers that the room has
+// handled from this user. The client makes all checks.
 type reply struct {
 	Number  int
 	Backend string
@@ -48,7 +49,8 @@ type reply struct {
 	Handled []span // the room's content for this user
 }
 
-// RunBackend runs one backend of a drill until its parent process ends. It writes a line to ready once it has attached.
+// RunBackend runs one backend of a drill, configured by an environment variable, until its parent process ends. Once it has attached, it
+// writes its node's tunnel address to ready.
 func RunBackend(ctx context.Context, ready io.Writer) error {
 	var cfg backendConfig
 	if err := json.Unmarshal([]byte(os.Getenv(backendVariable)), &cfg); err != nil {

@@ -15,7 +15,8 @@ import (
 // sendBuffer is the size of each client's send buffer in bytes. It exceeds what a client can send during a step, so the SDK drops nothing.
 const sendBuffer = 16 << 20
 
-// client records what one SDK client has seen. Each client numbers its messages from 1. cluster.mu guards the fields.
+// client records what one SDK client of a drill has seen: its node, its replies, acknowledgements and disconnects, and its longest wait.
+// Each client numbers its messages from 1. cluster.mu guards the fields.
 type client struct {
 	Counts
 	node      *node
@@ -35,8 +36,9 @@ type client struct {
 	strayReplies int // replies to a message that the client has not sent
 }
 
-// countReply counts a backend's reply as out of order, repeated or new. For a new one, it updates the client's longest wait and its count
-// of lost replies. A room's next backend may repeat the replies to messages that were not committed.
+// countReply classifies a backend's reply as out of order, repeated or new, and counts a move of the room if the epoch has changed. For a
+// new reply, it updates the client's longest wait and its count of lost replies. A room's next backend may repeat the replies to messages
+// that were not committed.
 func (c *client) countReply(r reply, now time.Time) {
 	isStray := r.Number > c.Sent
 	isBehind := r.Epoch < c.latest.Epoch || r.Epoch == c.latest.Epoch && r.Number <= c.latest.Number

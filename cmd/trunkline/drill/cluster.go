@@ -29,7 +29,7 @@ type node struct {
 	name string
 }
 
-// cluster holds the processes and clients of one run.
+// cluster holds the nodes, backends and clients of one run of a drill, and the waits that the clients have had during its failures.
 type cluster struct {
 	Load
 	progress   io.Writer
@@ -50,7 +50,8 @@ type cluster struct {
 	killedAt time.Time // when the latest victim was killed
 }
 
-// withCluster starts a cluster under load and calls f. It ends all processes and deletes all files before it returns.
+// withCluster starts three nodes, two backends and clients that send messages, lets them run for load.Before, and then calls f. It ends all
+// processes and deletes all files before it returns.
 func withCluster(ctx context.Context, load Load, progress io.Writer, f func(context.Context, *cluster) error) (err error) {
 	dir, err := os.MkdirTemp("", "trunkline-drill-")
 	if err != nil {
@@ -90,7 +91,8 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 	return f(ctx, cl)
 }
 
-// startBackends attaches both backends to the second node. The first node leads, so each node has a different role.
+// startBackends starts two backend processes that share a store, and waits until they have attached. Both try the second node first. The
+// first node leads, so each node has a different role.
 func (cl *cluster) startBackends(ctx context.Context, group *subprocess.Group, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -117,7 +119,8 @@ func (cl *cluster) startBackends(ctx context.Context, group *subprocess.Group, d
 
 func (cl *cluster) appID() string { return wire.AppIDOf(cl.secret).String() }
 
-// finish stops the messages, waits for the last replies and acknowledgements, and returns the totals.
+// finish stops the clients' sending, waits up to stepTimeout for the last replies and acknowledgements, and returns the totals of all
+// clients and their pauses.
 func (cl *cluster) finish(ctx context.Context) (Result, error) {
 	cl.withLock(func() { cl.stopped = true })
 	err := cl.waitForClients(ctx, func(c *client) bool { return c.answered == c.Sent && c.completed == c.Sent })

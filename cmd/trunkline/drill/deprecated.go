@@ -10,9 +10,10 @@ import (
 	"time"
 )
 
-// This file holds `trunkline demo --json` of release 06d001e9.
+// This file implements the deprecated `trunkline demo --json`, whose report keeps the format of release 06d001e9.
 
-// demoReport is the summary of a demo. All times are in seconds.
+// demoReport is the JSON summary of a demo: the counts of its clients, messages and faults, and how the rooms and clients have recovered
+// from the killed backend and the killed node. All times are in seconds.
 type demoReport struct {
 	Clients     int         `json:"clients"`
 	Connected   int         `json:"connected"`
@@ -54,7 +55,8 @@ type nodeDeath struct {
 	Strays      int     `json:"strays"` // rooms that changed their backend
 }
 
-// DemoJSON runs the same failures as [Demo], and passes a summary to print.
+// DemoJSON kills a backend and then the owner node in one test cluster, like [Demo], and passes a summary for JSON output to print. It
+// returns an error if a promise was broken. Otherwise, with o.Keep, the cluster keeps running until ctx is canceled.
 func DemoJSON(ctx context.Context, o DemoOptions, progress io.Writer, print func(summary any) error) error {
 	return explainInterrupt(ctx, withCluster(ctx, o.Load, progress, func(ctx context.Context, cl *cluster) error {
 		s := demoReport{Clients: o.Clients, Rooms: o.Rooms}
@@ -126,7 +128,7 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 	return v, slices.Collect(maps.Values(watched)), err
 }
 
-// roomsOf returns, for each room of the victim's backends, the client that was answered first.
+// roomsOf returns, for each room of the victim's backends, the client that was the first to get a reply after the kill.
 func roomsOf(v victim, clients []*watchedClient) map[string]*watchedClient {
 	rooms := map[string]*watchedClient{}
 	for _, c := range clients {

@@ -16,7 +16,8 @@ import (
 
 const maxClients = 1000
 
-// Load holds the flags that `trunkline drill` and `trunkline demo` share.
+// Load holds the flags that `trunkline drill` and `trunkline demo` share: the numbers of clients and rooms, the message rate, and how long
+// the load runs before a failure and after a recovery.
 type Load struct {
 	Clients int           `default:"25" placeholder:"N" help:"Total number of clients across all rooms, from 3 to 1000."`
 	Rooms   int           `default:"5" placeholder:"N" help:"Number of rooms, from 1 to the number of clients."`
@@ -40,7 +41,7 @@ func (l Load) Validate() error {
 	return nil
 }
 
-// Options holds the flags of `trunkline drill`.
+// Options holds the flags of `trunkline drill`: the roles of the processes to kill, the number of runs for each, and the load.
 type Options struct {
 	Kill []string `default:"backend,owner-node,leader,client-node" enum:"backend,owner-node,leader,client-node" placeholder:"VICTIM" help:"Roles of the processes to kill."`
 	Runs int      `default:"1" placeholder:"N" help:"Number of runs for each victim. Each run starts a new cluster."`
@@ -58,8 +59,8 @@ func (o Options) Validate() error {
 	return o.Load.Validate()
 }
 
-// Run kills each victim in its own cluster. If a run cannot be completed, Run returns the earlier runs and an error.
-// Report.Err has the broken promises.
+// Run starts a new cluster o.Runs times for each role in o.Kill, kills the process with that role, and returns the totals by role. If a run
+// cannot be completed, Run returns the earlier runs and an error. Broken promises, such as lost messages, are only in Report.Err.
 func Run(ctx context.Context, o Options, progress io.Writer) (report Report, err error) {
 	report = Report{Clients: o.Clients, Rooms: o.Rooms, Rate: o.Rate}
 	for _, victim := range o.Kill {
@@ -75,7 +76,7 @@ func Run(ctx context.Context, o Options, progress io.Writer) (report Report, err
 	return report, explainInterrupt(ctx, err)
 }
 
-// run kills the victims in turn, and adds the result to total.
+// run kills the processes with the given roles in turn, stops the clients' sending, and adds their final counts to total.
 func (cl *cluster) run(ctx context.Context, total *Result, victims ...string) error {
 	for _, victim := range victims {
 		if err := cl.kill(ctx, victim); err != nil {
@@ -94,7 +95,7 @@ func explainInterrupt(ctx context.Context, err error) error {
 	return err
 }
 
-// DemoOptions holds the flags of `trunkline demo`.
+// DemoOptions holds the flags of `trunkline demo`: the load, and whether the cluster keeps running afterwards.
 type DemoOptions struct {
 	Load
 	Keep bool `help:"Whether to keep the cluster running after the demo ends."`
@@ -111,7 +112,8 @@ disconnects        %5d  (the clients of the killed node reconnect to another nod
 Next, run 'trunkline drill' for more failures and figures, or 'trunkline dev --bots 20' for the console.
 `
 
-// Demo kills a backend and then the owner node in one cluster, and prints a short summary. It returns an error if a promise was broken.
+// Demo kills a backend and then the owner node in one test cluster, and prints a short summary. It returns an error if a promise was
+// broken, such as by a lost message. Otherwise, with o.Keep, the cluster keeps running until ctx is canceled.
 func Demo(ctx context.Context, o DemoOptions, out io.Writer) error {
 	err := withCluster(ctx, o.Load, out, func(ctx context.Context, cl *cluster) error {
 		r := Result{Victim: "backend and owner node"}

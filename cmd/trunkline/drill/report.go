@@ -63,7 +63,7 @@ func (c *Counts) add(other Counts) {
 	}
 }
 
-// Result holds the totals of all runs with one victim.
+// Result holds the totals of all runs that kill a process of one role: the clients' counts, their pauses, and the broken promises.
 type Result struct {
 	Victim string `json:"victim"`
 	Runs   int    `json:"runs"`
@@ -80,7 +80,7 @@ type Result struct {
 	otherWait time.Duration
 }
 
-// add adds a run, and updates the percentiles and the broken promises.
+// add adds the counts and pauses of a run to r, and recomputes the percentiles of the pauses and the list of broken promises.
 func (r *Result) add(run Result) {
 	r.Runs += run.Runs
 	r.Counts.add(run.Counts)
@@ -114,7 +114,7 @@ func percentile(sorted []time.Duration, p float64) float64 {
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// Report is the outcome of a drill.
+// Report is the outcome of a drill: its numbers of clients and rooms, its message rate, and a Result for each role that was killed.
 type Report struct {
 	Clients int      `json:"clients"`
 	Rooms   int      `json:"rooms"`
@@ -136,7 +136,8 @@ func (r Report) Err() error {
 	return fmt.Errorf("the cluster broke its promises:%s\nif this repeats on an idle machine, please report it with this output", strings.Join(broken, ""))
 }
 
-// WriteTable writes one column for each victim, separated by tabs.
+// WriteTable writes the counts and pauses as a table with one column for each victim, separated by tabs. If no promise was broken, a last
+// line says so.
 func (r Report) WriteTable(t io.Writer) {
 	row := func(label, format string, value func(Result) any) {
 		fmt.Fprint(t, label)

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
-// These are the values of --kill.
+// These are the values of --kill: the roles by which a drill chooses the process to kill.
 const (
 	killBackend    = "backend"
 	killOwnerNode  = "owner-node"
@@ -19,7 +19,7 @@ const (
 	killClientNode = "client-node"
 )
 
-// victim is a process to kill.
+// victim is a backend or node process that a drill kills, with a description and the names of the backends that its death affects.
 type victim struct {
 	*subprocess.Process
 	description string
@@ -27,7 +27,8 @@ type victim struct {
 	backends    []string // the killed backend, or the backends with a tunnel on the killed node
 }
 
-// findVictim asks the cluster which process has the given role. The roles backend and owner-node refer to the first client's room.
+// findVictim returns the process that has the given role, and asks the admin API if that is a node. The roles backend and owner-node refer
+// to the first client's room.
 func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) {
 	var backend string
 	cl.withLock(func() { backend = cl.clients[0].latest.Backend })
@@ -66,8 +67,9 @@ func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) 
 
 var roleNames = map[string]string{killOwnerNode: "owner node", killLeader: "leader", killClientNode: "node with only clients"}
 
-// kill sends SIGKILL to the process with the given role, waits until every client has a reply to a later message, and then
-// keeps watching for the duration of Load.After.
+// kill sends SIGKILL to the process with the given role, waits until every client has a reply to a later message, and then keeps watching
+// for the duration of Load.After. It records the longest wait of each client that the process has served, and the longest of all others.
+// It fails if the process serves no client.
 func (cl *cluster) kill(ctx context.Context, role string) error {
 	v, err := cl.findVictim(ctx, role)
 	if err != nil {

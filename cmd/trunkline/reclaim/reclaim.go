@@ -1,4 +1,4 @@
-// Package reclaim returns the garbage of a burst to the operating system once the burst is over.
+// Package reclaim returns unused memory to the operating system, by forcing a garbage collection once a burst of allocations is over.
 //
 // Handshakes and joins allocate, and forwarding messages does not. After many clients have connected at once, nothing therefore
 // triggers a collection, and the runtime keeps up to twice the memory that they need for minutes. The package changes no setting
@@ -31,15 +31,15 @@ const (
 	releasesInARow  = 3
 )
 
-// Run releases memory after each burst until ctx ends. It returns at once if GOGC is set, because the operator has then chosen
-// between memory and processor time. A process needs only one call.
+// Run watches the process's allocations until ctx ends, and returns unused memory to the operating system after a burst. It returns at once
+// if GOGC is set, because the operator has then chosen between memory and processor time. A process needs only one call.
 func Run(ctx context.Context) {
 	if os.Getenv("GOGC") == "" {
 		watch(ctx, readUsage, debug.FreeOSMemory)
 	}
 }
 
-// usage describes the memory of the Go runtime, in bytes.
+// usage holds how many bytes the Go runtime has allocated in total, and how many it now holds from the operating system.
 type usage struct {
 	allocated uint64 // since the process started
 	held      uint64 // mapped, and not returned to the operating system

@@ -17,7 +17,8 @@ import (
 // stuckTime is how long a rollback keeps trying while no room leaves the new backends.
 const stuckTime = 30 * time.Second
 
-// bringBack rolls back: it reopens the old backends, drains the new ones, and moves their rooms back. It returns the rooms left behind.
+// bringBack rolls back: it reopens the old backends, drains the new ones, and moves their rooms back until none remains. It gives up if no
+// old backend can take the remaining rooms or none has left for stuckTime, and then returns an error with the rooms left behind.
 func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 	left = []LeftRoom{}
 	for fewest, deadline := 0, (time.Time{}); ; chans.Sleep(ctx, retryPause) {
@@ -52,7 +53,7 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 }
 
 // reopenOldBackends makes the old backends receive the new rooms again, and returns those backends. It drains the new backends, including
-// any that has restarted.
+// any that has restarted. If no old backend is left, it opens the new ones instead, and returns an error.
 func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error) {
 	live, err := r.cluster.backends(ctx)
 	if err != nil {
@@ -121,7 +122,8 @@ func (r *rollout) checkReturnedRooms(ctx context.Context) error {
 	return group.Wait()
 }
 
-// checkReturnedRoom fails if the old backends cannot load the room. A room passes if nothing can be learned about it.
+// checkReturnedRoom fails if the old backends cannot load the room after the rollback. It has an old backend check the room, or else relies
+// on the room's history. A room passes if it was already failing, or if nothing can be learned about it.
 func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
 	why, err := r.cluster.explain(ctx, id)
 	if err != nil || r.judge.wasFailing(id) {

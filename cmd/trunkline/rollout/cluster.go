@@ -25,7 +25,7 @@ const (
 // hangs is reported instead of a handler's name if a check has not ended within Config.Timeout.
 const hangs = "hangs"
 
-// API is what a rollout uses of an [admin.Client].
+// API has the calls of an [admin.Client] that a rollout uses: to list, check and drain backends, and to list, explain and move rooms.
 type API interface {
 	Backends(ctx context.Context, app string) ([]admin.Backend, error)
 	Rooms(ctx context.Context, app, after string, limit int) (admin.RoomList, error)
@@ -44,7 +44,8 @@ type cluster struct {
 	timeout time.Duration // of a check
 }
 
-// retry repeats a call while the cluster is unavailable.
+// retry makes an admin call, and repeats it for up to retryTime while it gets no answer or a server error. Each try has callTimeout. It
+// returns the result of the last try.
 func retry[T any](ctx context.Context, call func(context.Context) (T, error)) (T, error) {
 	deadline := time.Now().Add(retryTime)
 	for {
@@ -73,13 +74,13 @@ func (c *cluster) backends(ctx context.Context) ([]admin.Backend, error) {
 	return retry(ctx, func(ctx context.Context) ([]admin.Backend, error) { return c.api.Backends(ctx, c.app) })
 }
 
-// rooms returns the rooms that have a live backend.
+// rooms fetches the app's rooms, and returns those that have a live backend.
 func (c *cluster) rooms(ctx context.Context) ([]admin.Room, error) {
 	rooms, err := c.list(ctx, c.api.Rooms)
 	return slices.DeleteFunc(rooms, func(room admin.Room) bool { return !isPlaced(room) }), err
 }
 
-// allRooms is like rooms, but also returns the rooms that wait for their alarm or for a backend.
+// allRooms returns all of the app's rooms, including those that have no backend because they wait for their alarm or for a backend.
 func (c *cluster) allRooms(ctx context.Context) ([]admin.Room, error) {
 	rooms, err := c.list(ctx, c.api.Rooms)
 	if err != nil {
@@ -119,7 +120,8 @@ func (c *cluster) explain(ctx context.Context, room string) (admin.RoomExplanati
 	return why, err
 }
 
-// move moves a room. It waits for the result even if ctx ends, because the node would otherwise complete the move unobserved.
+// move asks the node to move a room off its present backend, without changing the room's home. It waits for the result even if ctx ends,
+// because the node would otherwise complete the move unobserved.
 func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveRequest) error {
 	req.From = room.Backend
 	req.Cause = "drain" // unlike "move", it keeps the room's home
@@ -127,7 +129,8 @@ func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveReque
 	return err
 }
 
-// setDraining starts or cancels the drain of backends, and skips any that has ended. Like move, it completes a call that has begun.
+// setDraining starts or cancels the drain of each backend, and skips any that has ended. If ctx ends, it still completes a call that has
+// begun.
 func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, draining bool) error {
 	for _, b := range backends {
 		_, err := retry(ctx, func(context.Context) (admin.Backend, error) {
@@ -145,7 +148,8 @@ func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, dra
 	return nil
 }
 
-// check has a backend check a room, and waits for the result. If room is empty, the result is a sample of the stored rooms.
+// check has a backend check a room, and polls until the result is known. If that takes longer than c.timeout, the result has hangs as its
+// failed handler. If room is empty, the result is a sample of the stored rooms.
 func (c *cluster) check(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
 	req := admin.CheckRequest{Room: room, ID: rand.Uint64()}
 	for deadline := time.Now().Add(c.timeout); time.Now().Before(deadline); {

@@ -27,7 +27,8 @@ type fleet struct {
 	chosen map[uint64]int // how often each backend has been chosen; guarded by mu
 }
 
-// findFleet selects the backends and their app, and fails unless rooms can move among them with their state.
+// findFleet splits an app's backends into the new ones, which cfg selects, and the old ones, and sets c.app to that app. It fails unless
+// rooms can move among them with their state, and warns of new backends that cannot check rooms and of regions without a new backend.
 func findFleet(ctx context.Context, c *cluster, cfg Config) (*fleet, error) {
 	all, err := c.api.Backends(ctx, c.app)
 	if err != nil {
@@ -90,8 +91,8 @@ func namesOf(backends []admin.Backend) (names []string) {
 	return names
 }
 
-// askAbilities records which backends answer checks, and fails unless all can save their rooms to one store. That includes the new
-// backends, because rooms must be able to come back.
+// askAbilities asks each backend what it supports, and records which ones answer checks. If there are old backends, it fails unless all
+// backends can save their rooms to one store. That includes the new ones, because rooms must be able to come back.
 func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 	var store string
 	for i, b := range slices.Concat(f.old, f.new) {
@@ -207,7 +208,8 @@ func withVersionFor(room admin.Room, backends []admin.Backend) []admin.Backend {
 	})
 }
 
-// choose returns the emptiest of the backends that have the room's version. It prefers the room's home, and then its present region.
+// choose returns the target for a room's move: the emptiest of the backends that have the version which the room requires, if any. It
+// prefers the room's home region, and then its present one. Each choice counts as one more room on that backend.
 func (f *fleet) choose(room admin.Room, backends []admin.Backend) (to admin.Backend, found bool) {
 	backends = withVersionFor(room, backends)
 	if len(backends) == 0 {

@@ -18,7 +18,8 @@ const (
 	recentRetryTime = 10 * time.Minute
 )
 
-// Failure describes the failure that has ended a rollout. Either Handler or Reason is set.
+// Failure describes the failure that has ended a rollout: the backend, the room if there is one, and either the Handler that has failed or
+// another Reason.
 type Failure struct {
 	Room        string `json:"room,omitempty"` // empty if a whole backend has failed
 	Name        string `json:"name,omitempty"`
@@ -47,9 +48,10 @@ func label(id, name string) string {
 	return fmt.Sprintf("%q (%s)", name, id)
 }
 
-// A judge decides whether a room's failure on a new backend ends the rollout. It is safe for concurrent use.
+// A judge decides whether a room's failure on a new backend ends the rollout. It excuses rooms that were already failing on the old
+// backends, and tolerates up to Config.Tolerate others. It is safe for concurrent use.
 type judge struct {
-	// These fields are set when the judge is created, and need no lock.
+	// These fields hold the rollout's admin calls, backends, configuration and start time. They never change, and need no lock.
 	cluster *cluster
 	fleet   *fleet
 	cfg     Config
@@ -68,7 +70,7 @@ func newJudge(c *cluster, f *fleet, cfg Config) *judge {
 	}
 }
 
-// isFailing reports whether the rollout has given up on a room, or the room crashes backends.
+// isFailing reports whether a room is known to fail: the rollout has excused or tolerated its failure, or it is quarantined for crashes.
 func (j *judge) isFailing(room admin.Room) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -101,9 +103,9 @@ func (j *judge) isRecent(handler string, at time.Time) bool {
 	return handler != "" && j.began.Sub(at) < recentTime
 }
 
-// weigh decides whether a room's failure on a new backend ends the rollout, and then returns it as an error. It returns nil if the room
-// fails on the old backends too, or if Config.Tolerate allows one more failing room. movedIn is the epoch in which the rollout has moved
-// the room to the new backend, or 0.
+// weigh decides whether a room's failure on a new backend ends the rollout, and then returns it as an error. It returns nil, and marks the
+// room as excused or tolerated, if the room fails on the old backends too or if Config.Tolerate allows one more failing room. movedIn is
+// the epoch in which the rollout has moved the room to the new backend, or 0.
 func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) error {
 	if j.isFailing(admin.Room{Room: failure.Room}) {
 		return nil
@@ -138,9 +140,9 @@ func explains(handlers []string, handler string) bool {
 	return slices.Contains(handlers, handler) || slices.Contains(handlers, "load")
 }
 
-// failuresOnOld returns the handlers of a room that fail on the old backends. If the known failures do not explain handler, it has an
-// old backend check the room. From the epoch movedIn on, the new code may have saved state that the old code cannot run, so later
-// failures do not count.
+// failuresOnOld returns the handlers of a room that fail on the old backends. If the known failures do not explain handler and movedIn is
+// 0, it has an old backend check the room. From the epoch movedIn on, the new code may have saved state that the old code cannot run, so
+// later failures do not count.
 func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn uint64) ([]string, error) {
 	why, err := j.cluster.explain(ctx, room)
 	if err != nil {
@@ -166,7 +168,8 @@ func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn
 	return j.knownFailures(why, 0), err
 }
 
-// knownFailures returns the handlers that have recently failed on old backends, before the epoch movedIn unless that is 0.
+// knownFailures returns the handlers of a room that have recently failed on old backends, according to its history and to the errors that
+// it has survived there. Unless movedIn is 0, the history counts only before that epoch.
 func (j *judge) knownFailures(why admin.RoomExplanation, movedIn uint64) (handlers []string) {
 	if movedIn == 0 {
 		j.noteSurvivedErrors(why)

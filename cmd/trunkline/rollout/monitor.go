@@ -13,8 +13,8 @@ import (
 
 const monitorInterval = 500 * time.Millisecond
 
-// A monitor finds the failures that no trial sees: failures of whole backends, of rooms that have passed their trial, and of rooms that
-// the cluster has placed on a new backend. One goroutine owns it.
+// A monitor polls the cluster during a rollout, to find the failures that the trial after a room's move cannot see: failures of whole
+// backends, of rooms that have passed their trial, and of rooms that the cluster has placed on a new backend. One goroutine owns it.
 type monitor struct {
 	cluster *cluster
 	fleet   *fleet
@@ -24,7 +24,8 @@ type monitor struct {
 	seen map[string]admin.Room // the rooms that were on new backends at the last look
 }
 
-// run polls the cluster, and returns the first failure that counts. After stepsEnded is closed, it polls one last time.
+// run polls the backends and rooms at every monitorInterval, and returns the first failure that must end the rollout. After stepsEnded is
+// closed, it polls one last time and returns.
 func (m *monitor) run(ctx context.Context, stepsEnded <-chan struct{}) error {
 	for tick := time.Tick(monitorInterval); ; {
 		select {

@@ -31,15 +31,15 @@ import (
 )
 
 const (
-	// firstRooms is how many rooms move before all others.
+	// firstRooms is how many rooms are tried on the new backends at a time, until one has passed and all others may move.
 	firstRooms = 3
-	// lastPasses is how often the rollout looks for remaining rooms, once the old backends get no new ones.
+	// lastPasses is the most passes in which the rollout moves remaining rooms, once the old backends get no new ones.
 	lastPasses = 3
 	// leastWatch is how long the new backends must stay up even if they get no room, unless Config.Watch is shorter.
 	leastWatch = 2 * time.Second
 )
 
-// Config describes one rollout.
+// Config describes one rollout: the app and its new backends, the limits on time, rate and failing rooms, and where progress is reported.
 type Config struct {
 	App      string   // may be empty if only one app has such backends
 	Backends []string // the names or IDs of the new backends
@@ -54,7 +54,8 @@ type Config struct {
 	Progress func(line string)
 }
 
-// Report is the result of a rollout.
+// Report is the result of a rollout: how many rooms were checked and moved, which rooms are left, which backends may stop or are still
+// needed, and the failure, if any.
 type Report struct {
 	Checked int          `json:"checked"`          // the stored rooms that new backends have loaded without committing
 	Moved   int          `json:"moved"`            // the rooms that have passed on a new backend
@@ -65,7 +66,7 @@ type Report struct {
 	Failure *Failure     `json:"failure,omitempty"`
 }
 
-// LeftRoom is a room that has not moved.
+// LeftRoom is a room that a rollout or its rollback has not moved, with the backend on which it stays and the reason.
 type LeftRoom struct {
 	Room        string `json:"room"`
 	Name        string `json:"name,omitempty"`
@@ -77,14 +78,14 @@ func (l LeftRoom) String() string {
 	return fmt.Sprintf("room %s stays on backend %q: %s", label(l.Room, l.Name), l.BackendName, l.Reason)
 }
 
-// OldBackend is an old backend after a successful rollout.
+// OldBackend names an old backend after a successful rollout, and says whether it is still needed or may stop.
 type OldBackend struct {
 	BackendName string `json:"backendName"`
 	// Needed means that rooms require the backend's version, so it is not drained. Any other old backend is drained, and may stop.
 	Needed bool `json:"needed"`
 }
 
-// NotUndoneError is a failure after which the old backends do not serve all rooms, so the new ones may be needed.
+// NotUndoneError is a rollout's failure after which the old backends do not serve all rooms, so the new ones may be needed.
 type NotUndoneError struct{ error }
 
 func (e NotUndoneError) Unwrap() error { return e.error }
@@ -100,7 +101,8 @@ type rollout struct {
 	trials  *trials
 }
 
-// Run carries out a rollout. If that fails or ctx ends, Run brings the rooms back before it returns the error.
+// Run hands an app's rooms from its old backends to the new ones that cfg selects, and returns a report. If that fails or ctx ends, Run
+// brings the rooms back before it returns the error. The error is a [NotUndoneError] if the old backends cannot take all rooms back.
 func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	report := Report{Left: []LeftRoom{}, Old: []OldBackend{}}
 	c := &cluster{api: api, app: cfg.App, timeout: cfg.Timeout}
@@ -140,7 +142,8 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	return report, fmt.Errorf("%w. The old backends serve all rooms, and the new ones are drained", err)
 }
 
-// runMonitored runs the steps, and ends them at the first failure that they or the monitor find.
+// runMonitored runs the rollout's steps while a monitor polls the cluster beside them. The first failure that either finds ends both, and
+// is returned.
 func (r *rollout) runMonitored(ctx context.Context, report *Report) error {
 	m := &monitor{cluster: r.cluster, fleet: r.fleet, judge: r.judge, trials: r.trials}
 	stepsEnded := make(chan struct{})
@@ -221,7 +224,7 @@ func (r *rollout) moveRunningRooms(ctx context.Context) error {
 	return r.trials.run(ctx, waiting)
 }
 
-// byRisk sorts the rooms with the fewest players first. Empty rooms come last, because they may run little of the game's code.
+// byRisk orders rooms for their moves, with the fewest players first. Empty rooms come last, since they may run little of the game's code.
 func byRisk(a, b admin.Room) int {
 	if a.Sessions == 0 || b.Sessions == 0 {
 		return cmp.Compare(b.Sessions, a.Sessions)
@@ -263,8 +266,8 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	return result, r.cluster.setDraining(ctx, needless, true)
 }
 
-// moveLastRooms moves the rooms that have begun on an old backend or returned to one meanwhile, and the rooms that were already failing.
-// It returns the rooms that stay behind.
+// moveLastRooms moves to the new backends the rooms that have begun on an old backend or returned to one meanwhile, in up to lastPasses
+// passes. Rooms that were already failing get one try. It returns the rooms that stay behind.
 func (r *rollout) moveLastRooms(ctx context.Context, old []OldBackend) ([]LeftRoom, error) {
 	for pass := 0; ; pass++ {
 		rooms, err := r.cluster.rooms(ctx)
@@ -286,8 +289,8 @@ func (r *rollout) moveLastRooms(ctx context.Context, old []OldBackend) ([]LeftRo
 	}
 }
 
-// explainLeftRooms lists the rooms that are still on old backends, each with its reason. It fails if a healthy room is on a backend that
-// is about to stop.
+// explainLeftRooms lists the rooms that are still on old backends, each with its reason. A healthy room on a backend that is about to stop
+// counts as a failure, which is returned as an error unless Config.Tolerate allows it.
 func (r *rollout) explainLeftRooms(rooms []admin.Room, old []OldBackend) ([]LeftRoom, error) {
 	left := []LeftRoom{}
 	for _, room := range rooms {
