@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// backendCommand runs a backend that echoes each message to its sender, broadcasts it to the room, or passes it to a tickRoom.
+// backendCommand runs a native or legacy backend that echoes each message to its sender, broadcasts it to the room, or passes it to a
+// tickRoom. The native backend also echoes HTTP requests.
 type backendCommand struct {
 	Tunnel     string `arg:""`
 	Secret     string `env:"BENCH_SECRET"` // passed in the environment, because other users can see command lines
@@ -47,7 +48,8 @@ func (c *backendCommand) Run(ctx context.Context, out io.Writer) error {
 	return backend.Run(ctx)
 }
 
-// reply echoes or broadcasts a message. It ignores send errors, because the clients detect lost messages.
+// reply passes a message to the room's tick game, broadcasts it, or echoes it reliably or unreliably, according to the command's flags. It
+// ignores send errors, because the clients detect lost messages.
 func (c *backendCommand) reply(room *sdk.Room, from *sdk.Session, data []byte) {
 	switch {
 	case c.Tick:
@@ -92,8 +94,8 @@ func (c *backendCommand) runLegacy(out io.Writer) error {
 // legacyBatchSize is the target size in bytes of a legacy backend's reads and writes.
 const legacyBatchSize = 256 << 10
 
-// legacyBackend implements the protocol of @hathora/server-sdk 0.5.1. It batches reads and writes to leave most of the CPU
-// to the node under test.
+// legacyBackend echoes, broadcasts or ticks the messages of its rooms, in the protocol of @hathora/server-sdk 0.5.1. It batches reads and
+// writes to leave most of the CPU to the node under test.
 type legacyBackend struct {
 	broadcast bool
 	nc        net.Conn

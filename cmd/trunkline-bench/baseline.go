@@ -29,8 +29,8 @@ func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
 	})
 }
 
-// baselineCommand runs a bare echo server without tokens, rooms or a backend. Measuring this server shows the cost of the
-// transport alone.
+// baselineCommand runs a bare server without tokens, rooms or a backend, which echoes, broadcasts or ticks over the chosen protocol.
+// Measuring this server shows the cost of the transport alone.
 type baselineCommand struct {
 	Protocol  string `arg:"" enum:"websocket,tcp,quic,http,uploads,tick"`
 	TLS       bool
@@ -41,7 +41,7 @@ type baselineCommand struct {
 	newest  *bareRoom  // the room that the next client of the protocol tick enters, unless it is full
 }
 
-// baselineInfo is the JSON line that a baseline server prints when it is ready.
+// baselineInfo is the JSON line that a baseline server prints when it is ready: its address, its admin URL and its certificate.
 type baselineInfo struct {
 	Addr        string
 	AdminURL    string
@@ -116,8 +116,8 @@ func (b *baselineCommand) echoWebSocket(nc net.Conn) {
 	}
 }
 
-// echoMessages echoes the messages of an open WebSocket. Like a node, it batches all messages from one read into a single
-// write.
+// echoMessages echoes the messages of an open WebSocket until it fails, or with Broadcast sends them to all clients. Like a node, it
+// batches all messages from one read into a single write.
 func (b *baselineCommand) echoMessages(nc net.Conn) {
 	c := newConn(nc, true)
 	c.server = true
@@ -149,8 +149,8 @@ func (b *baselineCommand) flushToAll(from *conn) error {
 	return nil
 }
 
-// echoStream echoes data on s until a read or write fails. It avoids io.Copy, which would use splice or allocate a 32 KiB
-// buffer per connection.
+// echoStream echoes data on s until a read or write fails, and then closes s. It avoids io.Copy, which would use splice or allocate a
+// 32 KiB buffer per connection.
 func echoStream(s io.ReadWriteCloser) {
 	defer s.Close()
 	buf := make([]byte, 4<<10)

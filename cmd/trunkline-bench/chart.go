@@ -18,7 +18,8 @@ const (
 	chartBar     = 20  // from one bar to the next
 )
 
-// chartStyle gives the chart a background of its own, because a page's theme can differ from the color scheme of the browser.
+// chartStyle is the chart's CSS: its fonts, and its colors in a light and a dark scheme. It gives the chart a background of its own,
+// because a page's theme can differ from the color scheme of the browser.
 const chartStyle = `<style>
 text { font: 13px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; fill: #1f2328 }
 .page { fill: #fff; stroke: #d0d7de } .grid { stroke: #e2e6ea } .mark { stroke: #1f2328 } .note { fill: #59636e; font-size: 12px }
@@ -111,7 +112,8 @@ func (c *chart) panel(m *metric, verdicts []verdict) {
 	c.y = bars.y
 }
 
-// contest draws one contest's row of the chart: its workload, the other server's name, and a bar with the ratio for each kind of client.
+// contest draws one contest's row of the chart: its workload, the other server's name, and for each kind of client a bar with the median
+// ratio, its range and any target. The bar's color shows whether Trunkline is ahead. contest then moves c.y below the row.
 func (c *chart) contest(verdicts []verdict) {
 	c.line(`class="grid"`, chartMargin, c.y, chartWidth-chartMargin, c.y)
 	height := 2*chartBar + 4
@@ -148,7 +150,7 @@ func (c *chart) line(attributes string, x1, y1, x2, y2 int) {
 	fmt.Fprintf(&c.body, "<line %s x1=\"%d\" y1=\"%d\" x2=\"%d\" y2=\"%d\"/>\n", attributes, x1, y1, x2, y2)
 }
 
-// rect draws a bar whose middle is at y.
+// rect draws a horizontal bar, 14 pixels high, that starts at x and is centered on y.
 func (c *chart) rect(class string, x, y, width int) {
 	fmt.Fprintf(&c.body, "<rect class=%q x=\"%d\" y=\"%d\" width=\"%d\" height=\"14\"/>\n", class, x, y-7, width)
 }

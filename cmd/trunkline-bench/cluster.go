@@ -22,7 +22,8 @@ const (
 	createsPerSecond = 20
 )
 
-// clusterCommand measures how the cost of a cluster grows with its size.
+// clusterCommand measures how the cost of a cluster grows with its size. For each size, it reports the CPU time, traffic and memory of idle
+// nodes, the cost of one login and one new room, and the number of elections.
 type clusterCommand struct {
 	Binary   string        `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Nodes    []int         `default:"3,15,30" help:"Cluster sizes, each from 2 to 250."`
@@ -44,7 +45,7 @@ func (c *clusterCommand) Validate() error {
 	return nil
 }
 
-// clusterResult holds the figures of one cluster size, in the order of the report.
+// clusterResult holds the named figures of one cluster size, in the order of the report, and the load that other programs caused meanwhile.
 type clusterResult struct {
 	Nodes     int      `json:"nodes"`
 	Figures   []figure `json:"figures"`
@@ -155,7 +156,8 @@ func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
 	return nil
 }
 
-// measureRequests measures the cost of logins and creates above that of a cluster with idle backends.
+// measureRequests reports the CPU time of an idle follower with a backend, and then the traffic and CPU time that one login and one new
+// room add to that idle cost. It also reports the elections during these measurements.
 func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 	idle, err := m.idle(ctx, m.duration/8)
 	if err != nil {
@@ -203,7 +205,8 @@ func (m *clusterMeasurement) create(ctx context.Context, i int) error {
 	return err
 }
 
-// costOfOne returns the mean cost of a request, including its replication in the seconds after the response.
+// costOfOne sends requests at the given rate for half of m.duration, and returns the mean CPU time and traffic of one, above the idle cost.
+// That includes the request's replication in the seconds after the response.
 func (m *clusterMeasurement) costOfOne(ctx context.Context, idle counters, perSecond int, request func(context.Context, int) error) (counters, error) {
 	count := int(m.duration.Seconds() / 2 * float64(perSecond))
 	total, err := m.during(ctx, func() error {
@@ -223,7 +226,7 @@ func (m *clusterMeasurement) measureSteady(ctx context.Context, d time.Duration)
 	return m.addElections(ctx, fmt.Sprintf("elections in %v with %d creates/s", d, createsPerSecond))
 }
 
-// addElections reports the number of Raft terms since the last call, or since the cluster has formed.
+// addElections looks up the leader again, and adds as a figure the number of Raft terms since the previous lookup.
 func (m *clusterMeasurement) addElections(ctx context.Context, name string) error {
 	before := m.term
 	if err := m.findLeader(ctx); err != nil {
@@ -233,7 +236,8 @@ func (m *clusterMeasurement) addElections(ctx context.Context, name string) erro
 	return nil
 }
 
-// sendAtRate starts each request on schedule, however long the earlier ones take. It stops at the first error.
+// sendAtRate starts count requests at perSecond, each on schedule however long the earlier ones take, and waits for them. It stops at the
+// first error and returns it.
 func sendAtRate(ctx context.Context, count, perSecond int, request func(context.Context, int) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	start := time.Now()
@@ -254,7 +258,8 @@ func formatFigure(v float64) string {
 	return formatNumber(v)
 }
 
-// writeClusterTable writes one column for each result. The last result has all figures.
+// writeClusterTable writes a Markdown table with a column for each cluster size and a row for each figure, and warns if other programs
+// loaded the machine. It takes the rows from the last result, which has all figures.
 func writeClusterTable(out io.Writer, results []*clusterResult) error {
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	fmt.Fprintf(w, "\n%s/%s, %d CPUs\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())

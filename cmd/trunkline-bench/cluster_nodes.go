@@ -36,7 +36,8 @@ type servedCluster struct {
 	term   float64         // the Raft term at the last findLeader
 }
 
-// start launches the nodes. flags returns the flags of node i, including its addresses.
+// start generates the app's secret, creates the HTTP client, and launches size nodes with their data on disk. flags returns the flags of
+// node i, including its addresses.
 func (c *servedCluster) start(ctx context.Context, e *environment, binary string, size int, flags func(i int) []string) (err error) {
 	c.secret = rand.Text()
 	c.client = &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}
@@ -44,7 +45,8 @@ func (c *servedCluster) start(ctx context.Context, e *environment, binary string
 	return err
 }
 
-// regionalFlags spreads the nodes over five regions. The regions are only labels: loopback adds no delay.
+// regionalFlags returns the flags of node i: its own loopback address and ports, one of five regions in turn, the profile multi-region,
+// and settings that let the benchmark's app and logins in. The regions are only labels: loopback adds no delay.
 func regionalFlags(i int) []string {
 	ip := fmt.Sprintf("127.0.1.%d", i+1)
 	return []string{
@@ -54,7 +56,8 @@ func regionalFlags(i int) []string {
 	}
 }
 
-// attachBackends runs one native backend for each node, in this process, until stop is called.
+// attachBackends starts one native backend for each node in this process, and waits until each has attached. The backends ignore all
+// messages, and run until stop is called.
 func (c *servedCluster) attachBackends(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -83,12 +86,12 @@ func (c *servedCluster) attachBackends(ctx context.Context) (stop func(), err er
 	return stop, nil
 }
 
-// api returns the API for request i. Requests go to all nodes in turn.
+// api returns a client of the app's HTTP API at the node that gets request i. Requests go to all nodes in turn.
 func (c *servedCluster) api(i int) sdk.API {
 	return sdk.API{URL: "http://" + c.nodes[i%len(c.nodes)].Client, App: wire.AppIDOf(c.secret).String(), HTTPClient: c.client}
 }
 
-// findLeader records the current leader and its Raft term.
+// findLeader polls the nodes' metrics until one leads, for at most setupTimeout, and stores that node and its Raft term in c.
 func (c *servedCluster) findLeader(ctx context.Context) error {
 	return retry(ctx, setupTimeout, func() error {
 		for _, n := range c.nodes {
@@ -114,7 +117,8 @@ type counters struct {
 	followerMemory            float64 // resident bytes at the later reading; the mean of the followers
 }
 
-// read returns the current counters. It sends no request to any node.
+// read returns the cluster's current CPU time, traffic and memory, as the operating system counts them, without a request to any node. It
+// fails if a node has exited.
 func (c *servedCluster) read(ctx context.Context) (out counters, err error) {
 	external, fromLeader, err := tcpBytes(ctx, c.leader.PID())
 	if err != nil {

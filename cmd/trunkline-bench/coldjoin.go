@@ -48,7 +48,8 @@ func (p roomProgram) measureAlone(ctx context.Context, e *environment) (sample, 
 	})
 }
 
-// measureJoins times each join of a new room from the client's dial until the room's process has accepted the WebSocket.
+// measureJoins starts an agent that runs one process for each room, and joins p.starts new rooms in sequence. It returns the median and
+// the 99th percentile of the time from the client's dial until the room's process has accepted the WebSocket.
 func (p roomProgram) measureJoins(ctx context.Context, e *environment, s *server) (sample, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -95,7 +96,8 @@ func joinOwnRoom(ctx context.Context, s *server, secret sdk.Secret, user string)
 	return nc.Close()
 }
 
-// roomServerCommand accepts WebSockets, and discards their messages. It prints a line as soon as it listens.
+// roomServerCommand waits for the time Startup, and then accepts WebSockets on a local port and discards their messages. It prints a line
+// as soon as it listens.
 type roomServerCommand struct {
 	Port    string        `arg:""`
 	Startup time.Duration `arg:""`

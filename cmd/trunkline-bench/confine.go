@@ -53,10 +53,11 @@ func newCgroup(cpus float64) (cgroup, error) {
 	return "", fmt.Errorf("create a cgroup: %w; --quota needs Linux, root, and a writable %s with the cpu controller", err, cgroupRoot)
 }
 
-// launcher returns a command prefix that enters the group before the program starts, because Go reads the quota at startup.
+// launcher returns a command prefix that runs a program inside the control group. It enters the group before the program starts, because
+// Go reads the CPU quota at startup.
 func (g cgroup) launcher() []string {
 	return []string{"sh", "-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(string(g), "cgroup.procs")}
 }
 
-// remove deletes the group. It fails while a process is in the group.
+// remove deletes the control group's directory. It fails while a process is in the group.
 func (g cgroup) remove() error { return os.Remove(string(g)) }

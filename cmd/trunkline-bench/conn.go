@@ -21,8 +21,9 @@ const (
 	maxMessage = 1 << 20
 )
 
-// conn is a minimal client. Unlike sdk.Client, it never reconnects or retransmits, so that it
-// leaves most of the CPU to the server. One goroutine may receive while another one sends.
+// conn is a minimal connection that sends and receives messages as native frames, WebSocket frames, NATS messages or HTTP requests. Unlike
+// sdk.Client, it never reconnects or retransmits, so that it leaves most of the CPU to the server. One goroutine may receive while another
+// one sends.
 type conn struct {
 	nc         net.Conn
 	legacy     bool // whether nc carries WebSocket frames instead of native frames
@@ -90,7 +91,7 @@ func (c *conn) write(b []byte) error {
 	return err
 }
 
-// fill reads once from the connection and appends the bytes to c.unread.
+// fill reads once from the connection and appends the bytes to c.unread. It first doubles the buffer if that has become too small.
 func (c *conn) fill() error {
 	if c.full && (len(c.buf) < maxBuffer || len(c.unread) == len(c.buf)) {
 		c.buf = make([]byte, 2*len(c.buf))
@@ -105,7 +106,8 @@ func (c *conn) fill() error {
 	return err
 }
 
-// receive reads once and calls handle for each complete message. The message is only valid during the call.
+// receive reads once, and calls handle for each complete message in the connection's protocol. It also answers native heartbeats. The
+// message is only valid during the call.
 func (c *conn) receive(handle func(message []byte) error) error {
 	if err := c.fill(); err != nil {
 		return err
@@ -167,7 +169,7 @@ func (c *conn) nextFrame(f *wire.Frame) (bool, error) {
 	return true, nil
 }
 
-// readFrame is like nextFrame, but waits for the frame.
+// readFrame reads from the connection until a native frame is complete, and decodes it into f. It turns a Close frame into an error.
 func (c *conn) readFrame(f *wire.Frame) error {
 	for {
 		ok, err := c.nextFrame(f)
@@ -184,7 +186,7 @@ func closeError(code int, reason string) error {
 	return &sdk.CloseError{Code: wire.Code(code), Reason: reason}
 }
 
-// join connects to a room and waits for the node's confirmation.
+// join joins a room with the native or the Hathora protocol, and waits for the node's confirmation. A NATS connection subscribes instead.
 func (c *conn) join(room, token string) error {
 	if c.legacy {
 		return c.joinLegacy(room, token)
@@ -224,7 +226,8 @@ func (c *conn) joinNative(body *wire.ConnectBody, resumed bool) (reply wire.Conn
 	return reply, err
 }
 
-// joinLegacy uses revision D of the Hathora protocol, in which an empty message confirms the join.
+// joinLegacy sends the room and the token as JSON, as in revision D of the Hathora protocol, and waits for the empty message that confirms
+// the join.
 func (c *conn) joinLegacy(room, token string) error {
 	err := c.send(fmt.Appendf(nil, `{"stateId":%q,"token":%q}`, room, token))
 	for joined := false; err == nil && !joined; {

@@ -30,7 +30,7 @@ type contestLoad struct {
 	tls           bool
 }
 
-// lineup describes the servers that take part in a contest.
+// lineup describes the servers of a contest: the programs that must be installed, and a function that returns the comparisons to run.
 type lineup struct {
 	programs []string // must be installed
 	entries  func(*peersCommand, contestLoad) []entry
@@ -127,8 +127,8 @@ func (c *peersCommand) echoEntries(l contestLoad) []entry {
 }
 
 func (c *peersCommand) residentEntries(l contestLoad) []entry {
-	// Measure each server's resident memory after an idle time, by default 2 s as in the benchmark `idle`. A node needs over a second to
-	// return the garbage of the logins.
+	// Measure each server's resident memory after an idle time, by default 2 s as in the benchmark `idle`. The wait is needed because a node
+	// takes over a second to return the garbage of the logins.
 	measure := c.idle(l, 2*c.Duration).measureResident
 	return c.webSocketEntries(l, backendCommand{}, measure, proxyRows(l.webSocket(hathoraClients), measure)...)
 }
@@ -170,7 +170,8 @@ func (c *peersCommand) scriptEntries(l contestLoad) []entry {
 	return []entry{{clients: nativeClients, ours: ours, peers: []*row{peer}}}
 }
 
-// runScript runs the JavaScript benchmark once against one server.
+// runScript runs the JavaScript benchmark once in Node.js against one server, and returns the message rate, CPU time and latency
+// percentiles that the script prints.
 func (c *peersCommand) runScript(ctx context.Context, e *environment, l contestLoad, server, binary string) (sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout+c.Warmup+c.Duration)
 	defer cancel()

@@ -68,7 +68,7 @@ func (r *crowdResult) addTimes(name string, times []time.Duration) {
 	r.add(name+", maximum ms", quantileMillis(times, 1))
 }
 
-// expectNone adds a figure that fails the benchmark unless it is zero.
+// expectNone adds n to the report as a figure, and records a failure of the benchmark if n is above zero.
 func (r *crowdResult) expectNone(name string, n int) {
 	r.add(name, float64(n))
 	if n > 0 {
@@ -238,7 +238,8 @@ func (m *crowdMeasurement) playUntil(ctx context.Context, end time.Time) (crowdR
 	return m.order(crowdOrder{})
 }
 
-// recoverFrom waits until the clients have recovered from a fault, and then until each has sent another message.
+// recoverFrom tells the client processes about a fault, waits until the affected clients have a reply, and lets all play for one more
+// interval. It returns the combined report of both periods.
 func (m *crowdMeasurement) recoverFrom(ctx context.Context, fault crowdFault) (crowdReport, error) {
 	report, err := m.order(crowdOrder{Fault: &fault})
 	if err != nil {
@@ -249,7 +250,8 @@ func (m *crowdMeasurement) recoverFrom(ctx context.Context, fault crowdFault) (c
 	return report, err
 }
 
-// killBackend kills a backend of a follower, so that the leader keeps its tunnels.
+// killBackend kills a backend, waits for the clients to recover, and reports the pauses of its sampled rooms and any disconnects. The
+// backend is attached to a follower, so that the leader keeps its tunnels.
 func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	const victim = 1
 	report, err := m.recoverFrom(ctx, crowdFault{At: kill(m.backends[victim]), Backends: []uint32{victim}})
@@ -263,8 +265,9 @@ func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	return nil
 }
 
-// killNode kills the leader or a follower, as the flag --leader says, and reports how long the affected clients wait for a reply. The
-// follower is never the second node, which has lost a backend in killBackend.
+// killNode kills the leader or a follower, as the flag --leader says. It reports how long that node's clients wait for a reply, how long
+// the rooms of its backends pause, and any disconnects of other clients. The follower is never the second node, which has lost a backend
+// in killBackend.
 func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	if err := m.findLeader(ctx); err != nil {
 		return err

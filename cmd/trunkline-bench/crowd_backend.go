@@ -16,8 +16,8 @@ const (
 	tallySize        = 20
 )
 
-// crowdMessage is both a client's message and the backend's reply. The client sets the first two fields, and the backend adds the
-// others. The message is encoded by hand, because reflection would cost more than the backend's other work.
+// crowdMessage is both a client's message and the backend's reply. The client sets the message's number and send time, and the backend adds
+// its own index and the user's tally. The message is encoded by hand, because reflection would cost more than the backend's other work.
 type crowdMessage struct {
 	Number  uint32 // counts the client's messages from 1
 	SentAt  int64  // in Unix nanoseconds
@@ -74,9 +74,9 @@ func (t *tally) add(number, backend uint32) {
 	}
 }
 
-// crowdBackendCommand runs a backend that answers each message with the tally of its sender. All backends map one file with the
-// tallies of all users. The file outlives a killed backend, and stands in for a game's database, which would not compete with the nodes
-// for CPU time.
+// crowdBackendCommand runs a backend that adds each message to its sender's tally, and answers with that tally. All backends map one file
+// with the tallies of all users. The file outlives a killed backend, and stands in for a game's database, which would not compete with the
+// nodes for CPU time.
 type crowdBackendCommand struct {
 	Index   uint32   `arg:""`
 	Tallies string   `arg:""`

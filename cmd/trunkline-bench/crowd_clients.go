@@ -24,7 +24,8 @@ const (
 	recoveryTimeout = 2 * time.Minute
 )
 
-// crowdOrder is the next step for a process of clients. An empty order only asks for a crowdReport.
+// crowdOrder is the next step for a process of clients: to join their rooms, start sending, recover from a fault, or stop. An empty order
+// only asks for a crowdReport.
 type crowdOrder struct {
 	Join  *crowdShare
 	Pace  time.Duration // each client starts to send at this interval
@@ -32,7 +33,8 @@ type crowdOrder struct {
 	Stop  bool // the clients stop sending, and count their messages
 }
 
-// crowdShare is the part of the crowd that one process runs.
+// crowdShare is the part of the crowd that one process runs: its users and their kind of client, with the nodes' addresses, the app and
+// its secret, and the rooms.
 type crowdShare struct {
 	Addrs       []string
 	App, Secret string
@@ -41,14 +43,15 @@ type crowdShare struct {
 	UsesSDK     bool // whether the clients are sdk.Client instead of lightClient
 }
 
-// crowdFault describes a process that has just been killed.
+// crowdFault describes a node or backend that has just been killed: the time, the node's URL, and the backends that are affected.
 type crowdFault struct {
 	At       time.Time
 	Node     string   // its URL, if it was a node
 	Backends []uint32 // the killed backend, or the backends whose tunnel ended at the killed node
 }
 
-// crowdReport has the round trips, disconnects and recovery times that one process's clients have seen since their last report.
+// crowdReport has the round trips, disconnects and recovery times that one process's clients have seen since their last report, and any
+// error. The report after the order to stop also counts the sent, lost, repeated and retried messages.
 type crowdReport struct {
 	Err         string
 	RoundTrips  []time.Duration
@@ -88,7 +91,7 @@ func (*crowdClientsCommand) Run(ctx context.Context, out io.Writer) error {
 	}
 }
 
-// crowd has the clients of one process.
+// crowd holds the players of one client process, and collects their round trips and disconnects for the next report.
 type crowd struct {
 	players    []*player
 	stopPacing func()
@@ -154,9 +157,9 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	return r
 }
 
-// join starts a client, and waits until it is in its room. All clients have the same addresses, as the clients of a game do. Like
-// clients behind a load balancer, they learn no further addresses: a process with thousands of clients is slow to notice that a dial
-// has succeeded, so each client would dial every learned node as well.
+// join starts a user's client, which records its replies and disconnects in c, and returns the player once it is in its room. All clients
+// have the same addresses, as the clients of a game do. Like clients behind a load balancer, they learn no further addresses: a process
+// with thousands of clients is slow to notice that a dial has succeeded, so each client would dial every learned node as well.
 func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player, error) {
 	token, err := sdk.IssueToken(sdk.Secret(share.Secret), sdk.UserToken{User: strconv.Itoa(user)})
 	if err != nil {
@@ -201,7 +204,7 @@ func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player,
 	}
 }
 
-// disconnectReason omits the addresses of a network error, so that equal reasons are counted together.
+// disconnectReason returns the text of err, without the addresses of a network error, so that equal reasons are counted together.
 func disconnectReason(err error) string {
 	if failed, ok := err.(*net.OpError); ok {
 		err = failed.Err
@@ -222,7 +225,8 @@ func (c *crowd) pace(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// send sends the player's next message. It ignores errors, because an unsent message counts as lost. The caller holds crowd.mu.
+// send sends the player's next numbered message, with at as its send time. It ignores errors, because an unsent message counts as lost.
+// The caller holds crowd.mu.
 func (p *player) send(at time.Time) {
 	p.sent++
 	_ = p.client.Send(crowdMessage{Number: p.sent, SentAt: at.UnixNano()}.encode())
@@ -239,8 +243,9 @@ func (c *crowd) receive(p *player, data []byte) {
 	}
 }
 
-// awaitRecovery makes the affected clients send a message at once, and times the replies. Affected are the clients of a killed node,
-// and the SDK clients whose room has lost its backend or tunnel. With the regular messages alone, most would sleep through the pause.
+// awaitRecovery makes the affected clients send a message at once, waits for the replies, and adds to r the time from the fault to each.
+// Affected are the clients of a killed node, and the SDK clients whose room has lost its backend or tunnel. With the regular messages
+// alone, most would sleep through the pause.
 func (c *crowd) awaitRecovery(ctx context.Context, f *crowdFault, r *crowdReport) error {
 	c.deadNode = f.Node
 	var hit []*player
@@ -283,7 +288,8 @@ func (c *crowd) await(ctx context.Context, players []*player, done func(*player)
 	})
 }
 
-// count compares what the clients have sent with the tallies of their rooms. A last message without a reply counts as lost too.
+// count waits for the reply to each client's last message, and then adds to r the numbers of sent, lost, repeated and retried messages,
+// according to the tallies in those replies. A last message without a reply counts as lost too.
 func (c *crowd) count(ctx context.Context, r *crowdReport) {
 	_ = c.await(ctx, c.players, func(p *player) bool { return p.reply.Number == p.sent })
 	c.mu.Lock()

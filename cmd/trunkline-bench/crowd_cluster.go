@@ -24,7 +24,7 @@ const crowdBackends = 10
 // oneThread limits each backend and client process to one CPU at a time, so that they do not spin on the CPUs that the nodes need.
 const oneThread = "GOMAXPROCS=1"
 
-// crowdCluster holds the processes of the benchmark `crowd`.
+// crowdCluster holds the processes of the benchmark `crowd`: the nodes, the backends and the client processes.
 type crowdCluster struct {
 	servedCluster
 	env      *environment
@@ -55,7 +55,8 @@ func (c *crowdCluster) startWithApp(ctx context.Context, binary string, size int
 	return err
 }
 
-// startBackends attaches the backends to the nodes in turn, starting with the leader.
+// startBackends creates the file with the users' tallies, moves the leader to the front of c.nodes, and starts crowdBackends backend
+// processes. They attach to the nodes in turn, and fall back on the other nodes.
 func (c *crowdCluster) startBackends(ctx context.Context, users int) error {
 	tallies := filepath.Join(c.env.dir, "tallies")
 	if err := os.WriteFile(tallies, make([]byte, users*tallySize), 0o600); err != nil {
@@ -110,8 +111,8 @@ func (c *crowdCluster) createRooms(ctx context.Context, n int) ([]string, error)
 	})
 }
 
-// connectClients starts the client processes, and waits until all users are in their rooms. The first process has the SDK's
-// clients, and lightProcesses more share the rest.
+// connectClients starts the client processes, waits until all users are in their rooms, and returns the processes' combined report. The
+// first process has the SDK's clients, one in each sampled room, and lightProcesses more share the rest.
 func (c *crowdCluster) connectClients(ctx context.Context, lightProcesses, users int, rooms []string) (crowdReport, error) {
 	share := crowdShare{App: c.api(0).App, Secret: c.secret, Rooms: rooms}
 	for _, n := range c.nodes {
@@ -147,7 +148,7 @@ func (c *crowdCluster) order(o crowdOrder) (crowdReport, error) {
 	return c.orderEach(func(int) crowdOrder { return o })
 }
 
-// orderEach gives an order to each client process, and adds up their reports.
+// orderEach sends each client process its order concurrently, and returns the sum of their reports and the first error.
 func (c *crowdCluster) orderEach(order func(i int) crowdOrder) (crowdReport, error) {
 	reports := make([]crowdReport, len(c.clients))
 	var group errgroup.Group

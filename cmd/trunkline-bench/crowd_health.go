@@ -12,7 +12,7 @@ import (
 // healthTimeout limits the wait for an overloaded node's status and metrics.
 const healthTimeout = 20 * time.Second
 
-// nodeHealth is what a node knows of its lease and of elections.
+// nodeHealth holds a node's lease ID, whether it holds that lease, its Raft term, and its counts of failed renewals and won elections.
 type nodeHealth struct {
 	leaseID        uint64 // changes when the node rejoins the cluster after the end of its lease
 	leaseHeld      bool
@@ -42,7 +42,7 @@ func readHealth(ctx context.Context, n *subprocess.Dev) (nodeHealth, error) {
 	}, err
 }
 
-// health reads the nodeHealth of all nodes except the killed one.
+// health reads the state of the lease and of elections from every node except the killed one, and fails if any does not answer in time.
 func (m *crowdMeasurement) health(ctx context.Context) (map[*subprocess.Dev]nodeHealth, error) {
 	all := map[*subprocess.Dev]nodeHealth{}
 	for _, n := range m.nodes {
@@ -60,7 +60,8 @@ func (m *crowdMeasurement) health(ctx context.Context) (map[*subprocess.Dev]node
 	return all, nil
 }
 
-// addHealth reports the elections and the lost leases between two readings.
+// addHealth reports the elections, failed lease renewals and lost leases between two readings. A lost lease fails the benchmark, and so
+// does any election, except the one that replaces a killed leader.
 func (r *crowdResult) addHealth(before, after map[*subprocess.Dev]nodeHealth, leaderKilled bool) {
 	var elections, won, lost, failedRenewals int
 	for n, now := range after {

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// joinTimeout is the same as the Go SDK's timeout for a join.
+// joinTimeout limits a lightClient's wait for the node to confirm a join. It is the same as the Go SDK's timeout.
 const joinTimeout = 10 * time.Second
 
 // lightClient stands in for an sdk.Client with less CPU time. It resumes its session after a disconnect, and resends what
@@ -78,7 +78,7 @@ func (c *lightClient) run(ctx context.Context, resumed bool) error {
 	}
 }
 
-// policyOf returns how the node wants a client to reconnect after err.
+// policyOf returns how a client should reconnect after err: as the node's HTTP status or close code asks, and otherwise at another node.
 func policyOf(err error) wire.Reconnect {
 	if status, ok := errors.AsType[ws.StatusError](err); ok {
 		return wire.CodeOfStatus(int(status)).Reconnect()
@@ -116,7 +116,8 @@ func (c *lightClient) connect(ctx context.Context, addr string, resumed bool) (*
 	return conn, nil
 }
 
-// serve handles frames until the connection ends, or the node asks the client to move.
+// serve reads the node's frames: it passes new messages to OnMessage, drops acknowledged ones, resends on request and answers heartbeats.
+// When the connection fails or the node asks the client to move, serve closes the connection and returns the error.
 func (c *lightClient) serve(conn *conn) (err error) {
 	defer conn.nc.Close()
 	for f := (wire.Frame{}); err == nil; {
@@ -158,7 +159,8 @@ func (c *lightClient) handleAck(seq uint64) {
 	}
 }
 
-// resend sends the pending messages from the number first on, and makes conn carry the later ones.
+// resend sends the pending messages from the number first on, and makes conn the connection that Send uses. It fails if message first was
+// already acknowledged.
 func (c *lightClient) resend(conn *conn, first uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
