@@ -33,7 +33,8 @@ var (
 	devDependencies = regexp.MustCompile(`"devDependencies":\s*\{`)
 )
 
-// dependOnRegistry makes the template's files in dir depend on the published packages of this program's version.
+// dependOnRegistry rewrites the package.json in dir, so that it depends on the published packages of this program's version. For pnpm, it
+// also writes a file with that manager's settings.
 func dependOnRegistry(dir string, manager Manager) error {
 	path := filepath.Join(dir, "package.json")
 	manifest, err := os.ReadFile(path)
@@ -54,8 +55,8 @@ func dependOnRegistry(dir string, manager Manager) error {
 	return nil
 }
 
-// registryManifest replaces each vendored package of a package.json by a version, and adds the launcher. It edits the text, because a
-// map would lose the order of the keys.
+// registryManifest returns a package.json in which each vendored package is replaced by a version, and @trunkline/cli is added to the
+// devDependencies. It edits the text, because a map would lose the order of the keys.
 func registryManifest(manifest []byte, version string) ([]byte, error) {
 	manifest = vendoredPackage.ReplaceAll(manifest, fmt.Appendf(nil, "%q", version))
 	manifest = devDependencies.ReplaceAll(manifest, fmt.Appendf(nil, `$0 "@trunkline/cli": %q,`, version))

@@ -25,8 +25,9 @@ var bystanders = []string{
 	".editorconfig", ".idea", ".vs", ".vscode", ".devcontainer",
 }
 
-// Write creates the project in dir, which must be missing or have only bystanders. After a failure, it removes the files that it has
-// written.
+// Write creates the project in dir: the template's files, the copies of the packages or the dependencies on them, random secrets and the
+// rules for .gitignore. dir must be missing, or have only files that tools put there, such as .git. After a failure, Write removes the
+// files that it has written.
 func Write(dir string, template Template, manager Manager) error {
 	if err := checkEmpty(dir); err != nil {
 		return err
@@ -65,7 +66,7 @@ func addPackages(dir string, manager Manager) error {
 // secretsFile is where Compose looks for the variables of compose.yaml.
 const secretsFile = ".env"
 
-// writeSecrets gives the project random secrets, so that no known one can reach a public host.
+// writeSecrets writes a random app secret and Postgres password to the project's .env, so that no known secret can reach a public host.
 func writeSecrets(dir string) error {
 	const format = "# The secrets of compose.yaml. Keep them out of git.\nAPP_SECRET=%s\nPOSTGRES_PASSWORD=%s\n"
 	return os.WriteFile(filepath.Join(dir, secretsFile), fmt.Appendf(nil, format, rand.Text(), rand.Text()), 0o600)

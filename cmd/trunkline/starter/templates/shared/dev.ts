@@ -35,7 +35,7 @@ for (const address of vite.resolvedUrls?.network ?? []) console.log(`Other devic
 
 await keepBackendRunning();
 
-/** Returns the path of the program `trunkline`. A project from npm has it in a package, and one from `trunkline new` has a copy. */
+/** Returns the path of the program `trunkline`: the variable TRUNKLINE, or else the npm package's, the project's copy or that in PATH. */
 async function findProgram(): Promise<string> {
   const launcher = await import("@trunkline/cli" as string).catch(() => undefined);
   const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`;
@@ -55,7 +55,7 @@ function startNode(program: string) {
   return child;
 }
 
-/** Waits until the node has written the addresses on which it listens, and returns them. */
+/** Waits until the node has written the addresses on which it listens to a file, deletes that file, and returns the addresses. */
 async function awaitPorts() {
   while (!existsSync(portsFile)) await sleep(50);
 
@@ -64,7 +64,7 @@ async function awaitPorts() {
   return addresses;
 }
 
-/** Serves the page, and forwards the path /node to the node, so that other devices reach the node too. */
+/** Starts Vite, which serves the page, and forwards the path /node to the node, so that other devices reach the node too. */
 async function startVite() {
   const toNode = { target: nodeUrl, ws: true, rewrite: (path: string) => path.slice("/node".length) };
   const proxy = {
@@ -77,7 +77,7 @@ async function startVite() {
   return server.listen();
 }
 
-/** Starts the backend, and starts it again after each exit and each edit in the folder `server`. */
+/** Starts the backend, and restarts it after each exit and each edit in the folder `server`. After a failed start, it awaits an edit. */
 async function keepBackendRunning() {
   const args = [...inspect ? ["--inspect"] : [], "--import", "tsx", "server/main.ts"];
   let onEdit = () => {};

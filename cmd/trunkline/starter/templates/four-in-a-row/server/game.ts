@@ -5,7 +5,7 @@ export const COLUMNS = 7, ROWS = 6;
 /** How long a player may think, and how long a finished match shows its result. */
 export const TURN_MS = 30_000, RESULT_MS = 5000;
 
-/** Raise the version when a room's state or view changes its shape. Saved rooms then pass through `migrate`, and open pages reload. */
+/** The game's version. Raise it when a room's state or view changes shape. Saved rooms then pass through `migrate`, and pages reload. */
 export const VERSION = 1;
 
 export type User = { user: string; name: string };
@@ -25,15 +25,15 @@ const DIRECTIONS = [[1, 0], [0, 1], [1, 1], [1, -1]];
 
 export const newGame = (): Game => ({ players: [], columns: Array.from({ length: COLUMNS }, () => []), moves: 0 });
 
-/** Returns the number of the cell in column `x` and row `y`. */
+/** Returns the number of the cell in column `x` and row `y`. The cells are counted column by column, from the bottom. */
 export const cell = (x: number, y: number) => x * ROWS + y;
 
-/** Returns the seat that moves next. Seat 0 begins. */
+/** Returns the seat that moves next, 0 or 1. Seat 0 begins. */
 export const turnOf = (game: { moves: number }) => game.moves % 2;
 
 export const hasSpace = (game: Game, x: number) => game.columns[x]?.length < ROWS;
 
-/** Drops the next disc into column `x`, and returns the result if that ends the game. */
+/** Drops the next disc into column `x`, and marks it and any winning line. If that ends the game, returns a text with the result. */
 export function play(game: Game, x: number) {
   const seat = turnOf(game);
   const y = game.columns[x].length;

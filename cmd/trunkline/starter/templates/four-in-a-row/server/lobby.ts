@@ -26,7 +26,7 @@ export class Lobby extends Room {
     return free ? this.#takeSeat(free) : this.#openMatch();
   });
 
-  /** Takes the free seat of a particular match. */
+  /** Takes the free seat of a particular match. It refuses if there is no such seat, or if the user already has a match. */
   sit = call(z.string(), (id) => {
     const match = this.#listing(id);
     const hasFreeSeat = match?.players.length === 1;
@@ -35,7 +35,7 @@ export class Lobby extends Room {
     this.#takeSeat(match);
   });
 
-  // Matches post to `setOnline` and `unlist`. Pages cannot reach these methods, because they are not calls.
+  // Matches post to `setOnline` when a player comes or goes, and to `unlist` when they end. Pages cannot reach these, as they are no calls.
   setOnline(id: string, user: string, online: boolean) {
     const player = this.#listing(id)?.players.find((player) => player.user === user);
     if (player) player.online = online;

@@ -14,7 +14,10 @@ export class Match extends Room {
     return { ...this.state, players, seat: this.#seat(), timeLeft };
   }
 
-  /** Makes a move. `moves` counts the moves before this one, so that a page can safely repeat its last move after a reload. */
+  /**
+   * Makes a move, and then ends the match or restarts the clock. It refuses a move out of turn or into a full column. `moves` counts the
+   * moves before this one, so that a page can safely repeat its last move after a reload.
+   */
   drop = call(z.object({ column: z.int(), moves: z.int() }), ({ column, moves }) => {
     const game = this.state;
     if (game.result || game.players.length < 2) return refuse("not-running");
@@ -26,7 +29,7 @@ export class Match extends Room {
     else this.#restartClock();
   });
 
-  // The lobby posts to `create` and `start`. A match exists only after `create`.
+  // The lobby posts the first player to `create` and the second to `start`. Both restart the clock. A match exists only after `create`.
   create(first: User) {
     this.state.players.push(first);
     this.#restartClock();

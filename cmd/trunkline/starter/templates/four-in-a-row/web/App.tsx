@@ -12,7 +12,7 @@ function onHashChange(notify: () => void) {
 /** Returns the ID of the match that the page's address names, or "". */
 const matchInAddress = () => location.hash.match(/^#(\w{10})$/)?.[1] ?? "";
 
-/** Shows the lobby's list beside the match that the address names. */
+/** Shows the lobby's list and a button that finds a match, beside the match that the address names. A visitor takes its free seat. */
 export function App() {
   const id = useSyncExternalStore(onHashChange, matchInAddress);
   const { state, status, error, find, sit } = useRoom(game.lobby);

@@ -34,7 +34,7 @@ type BoardProps = {
   onDrop: (column: number) => void;
 };
 
-/** Shows each column as a button, with a cell for each row. */
+/** Shows the board, with the last or the winning discs marked. Each column is a button that drops a disc into it. */
 function Board({ state, enabled, onDrop }: BoardProps) {
   function markOf(x: number, y: number) {
     if (state.winningCells?.includes(cell(x, y))) return "win";

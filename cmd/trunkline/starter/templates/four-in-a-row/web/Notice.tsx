@@ -11,7 +11,7 @@ async function reloadIfDeployed() {
   if (page && !page.includes(script)) location.reload();
 }
 
-/** Says why a room cannot be shown. While the backend has another version than the page, it also looks for the new page. */
+/** Says why a room cannot be shown. While the backend has another version than the page, it reloads as soon as a new page is deployed. */
 export function Notice({ status, error }: { status: Status; error?: Error }) {
   useEffect(() => {
     if (status !== "outdated") return;

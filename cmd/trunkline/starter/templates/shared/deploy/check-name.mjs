@@ -31,7 +31,7 @@ async function successes(promises) {
   return results.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
 }
 
-/** Returns the addresses of the name servers of the zone that has a name. @param {string} name @returns {Promise<string[]>} */
+/** Returns the IPv4 addresses of the name servers of the zone that contains a name. @param {string} name @returns {Promise<string[]>} */
 async function findNameServers(name) {
   const resolver = newResolver();
   const isAlias = (await records(resolver.resolveCname(name))).length > 0; // it would answer with the servers of its target
@@ -41,7 +41,10 @@ async function findNameServers(name) {
   return (await successes(servers.map((server) => resolver.resolve4(server)))).flat();
 }
 
-/** Returns the A and AAAA records that one resolver has. @param {Resolver} resolver @param {string} name @param {number} aliases */
+/**
+ * Returns the A and AAAA records that one resolver has for a name. If the name is an alias, it returns the addresses of its target.
+ * @param {Resolver} resolver @param {string} name @param {number} aliases
+ */
 async function ask(resolver, name, aliases) {
   const [target] = await records(resolver.resolveCname(name));
   if (target) return aliases < MAX_ALIASES ? findAddresses(target, aliases + 1) : [];
@@ -51,7 +54,7 @@ async function ask(resolver, name, aliases) {
 
 /**
  * Returns a name's addresses. Like Let's Encrypt, it asks the zone's own servers, because a cache or /etc/hosts may say something else.
- * If none of those servers answers, as behind a firewall, it asks the system's resolver instead.
+ * The list is empty if one of them has no address yet. If none answers, as behind a firewall, it asks the system's resolver instead.
  * @param {string} name @param {number} [aliases] the number of CNAME records that led here @returns {Promise<string[]>}
  */
 async function findAddresses(name, aliases = 0) {
@@ -76,7 +79,7 @@ class Probe {
     this.#host = host;
   }
 
-  /** Answers on port 80, unless a node does so already. That node is left alone, and is recognised by its own answer. */
+  /** Answers on port 80, and sets `sawProxy` if a proxy forwards the probe. A node that has the port is recognised by its own answer. */
   async listen() {
     const server = createServer(({ url, headers }, response) => {
       const isProbe = url?.endsWith(this.#token);
@@ -86,7 +89,10 @@ class Probe {
     await once(server.listen(80), "listening").catch(() => {});
   }
 
-  /** Returns what is wrong with an address, or undefined if it leads here. @param {string} address */
+  /**
+   * Sends the same request to an address and to this machine. Returns undefined if the answers are equal, and otherwise what is wrong.
+   * @param {string} address
+   */
   async findFault(address) {
     try {
       const [here, there] = await Promise.all([this.#send("127.0.0.1"), this.#send(address)]);

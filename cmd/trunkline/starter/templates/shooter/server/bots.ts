@@ -11,14 +11,14 @@ function isInSight(a: Point, b: Point) {
   return true;
 }
 
-/** Returns the angle between a bot's course and the line to its target, in radians. */
+/** Returns the angle between a bot's course and the line to its target, in radians. It approaches, circles or backs off by its range. */
 function detour(range: number) {
   if (range > 300) return 0.7; // approach
   if (range > 160) return 1.5; // circle
   return 2.2; // back off
 }
 
-/** A bot approaches the nearest ship, circles it, and fires in bursts with a shaky hand. It has no memory, so there is nothing to save. */
+/** Returns a bot's input for this tick. It approaches the nearest ship, circles it, and fires in shaky bursts. A bot has no state. */
 export function botInput(game: Game, ship: Ship): Input {
   const enemies = game.ships.filter((other) => other !== ship && other.health);
   enemies.sort((a, b) => distance(ship, a) - distance(ship, b));

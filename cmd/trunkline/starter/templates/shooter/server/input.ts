@@ -1,6 +1,6 @@
 import { TICK_MS } from "./state.ts";
 
-/** What a player does in one tick. */
+/** What a player does in one tick: thrust, aim and fire. It also has the input's number, and the tick that her screen shows. */
 export type Input = {
   number: number; // counts a page's inputs from 1
   x: number; // x and y are the direction of the thrust
@@ -10,10 +10,10 @@ export type Input = {
   seenTick: number; // the tick at which the player's screen shows the other ships
 };
 
-/** A message repeats up to `MAX_BURST` inputs that the backend has not confirmed, so the next message makes up for a lost one. */
+/** The most inputs in a message or a queue. A message repeats those that the backend has not confirmed, to make up for a lost one. */
 export const MAX_BURST = 12;
 
-/** An input travels as six integers, so no message can bring NaN or Infinity into the game. Fractions are multiplied by `SCALE`. */
+/** The size of an encoded input. It has six integers, so no message can bring in NaN or Infinity. Fractions are multiplied by `SCALE`. */
 export const INPUT_BYTES = 24;
 const SCALE = 1e4;
 
@@ -50,7 +50,7 @@ export class InputQueue {
     }
   }
 
-  /** Returns the inputs for a tick: one, or half of a backlog after the network or the backend has stalled. */
+  /** Removes and returns the inputs for a tick: one, or half of a backlog after a stall, but no more than the elapsed time has paid for. */
   take(elapsed: number) {
     this.#credit = Math.min(this.#credit + elapsed / TICK_MS, MAX_BURST);
 

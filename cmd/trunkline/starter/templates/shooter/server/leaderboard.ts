@@ -18,7 +18,10 @@ export const leaderboard: Handlers<Row[]> = {
   join: (room, session) => session.send(top(room)),
   reconnect: (room, session) => session.send(top(room)),
 
-  /** Adds the results of a match. Only rooms can post, and each post is handled exactly once, so no result is forged or counts twice. */
+  /**
+   * Adds a match's results to its players' totals, ranks all players by wins and then kills, and broadcasts the top rows. Only rooms can
+   * post, and each post is handled exactly once, so no result is forged or counts twice.
+   */
   post(room, message) {
     const results: Result[] = JSON.parse(String(message));
     const rows = new Map(room.data.map((row) => [row.user, row]));

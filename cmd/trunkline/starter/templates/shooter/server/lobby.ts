@@ -2,14 +2,14 @@ import { randomBytes } from "node:crypto";
 import { CloseError, type Handlers } from "@trunkline/backend";
 import { SEATS, regionOf } from "./state.ts";
 
-/** What a match posts when its players change. Posts arrive in order, so the last one is the truth. */
+/** What a match posts to the lobby: whether it takes more players, and all that it has. Posts arrive in order, so the last one is true. */
 export type Report = { open: boolean; users: string[] };
 
 /** A hold keeps a seat for a player who is on her way to a match. */
 type Hold = { user: string; match: string; until: number };
 const HOLD_MS = 10_000;
 
-/** The lobby's state. `users` has the players of each open match. */
+/** The lobby's state. `users` has the players of each open match, and `holds` the seats that are kept for players on their way. */
 type Lobby = { users: Record<string, string[]>; holds: Hold[] };
 
 /** Returns the users who have or hold a seat, for each match. */
@@ -44,7 +44,7 @@ export const lobby: Handlers<Lobby> = {
 
   save: (room) => JSON.stringify(room.data),
 
-  /** A player sends her region, and gets the name of a match. */
+  /** A player sends her region. The lobby picks a match, holds a seat there for her, and answers with the match's name. */
   message({ data }, session, message) {
     const { user } = session;
     const region = String(message).replace(/[^\w.-]/g, "").slice(0, 40);
@@ -57,7 +57,7 @@ export const lobby: Handlers<Lobby> = {
     session.send(match);
   },
 
-  /** Stores the players that a match has posted, or forgets the match if it is closed or empty. */
+  /** Stores the players that a match has posted, or unlists it if it is closed or empty. It also ends the holds that are now needless. */
   post({ data }, message, { from }) {
     const { open, users }: Report = JSON.parse(String(message));
 

@@ -6,7 +6,7 @@ import { type History, newGame, step, takeSeat } from "./rules.ts";
 import { type Game, TICK_MS, VERSION, regionOf, standings } from "./state.ts";
 import { encodeFacts, encodeMotion } from "./updates.ts";
 
-/** A match's state. Only `game` and `deserted` are saved. */
+/** A match's state: the game, whether it is deserted, the facts last sent and the ships' recent positions. Only the first two are saved. */
 type Match = {
   game: Game;
   deserted: boolean; // whether the match has been empty since its last alarm
@@ -46,7 +46,7 @@ function reportSeats(room: MatchRoom, open = room.data.game.tick < closingTick(r
   room.post("lobby", JSON.stringify({ open, users } satisfies Report));
 }
 
-/** Hands the ships of these users to bots, unless a user is still connected. */
+/** Hands the ships of these users to bots, unless a user is still connected, and tells the lobby. Once time is up, it does nothing. */
 function freeSeats(room: MatchRoom, users: string[]) {
   const { game } = room.data;
   if (isTimeUp(game)) return; // a player who leaves now still counts in the result
@@ -58,7 +58,7 @@ function freeSeats(room: MatchRoom, users: string[]) {
   reportSeats(room);
 }
 
-/** Posts the players' results to the leaderboard, and lets the pages show them. */
+/** Posts the players' results to the leaderboard, and marks the game as over, so that the pages show the result. */
 function finish(room: MatchRoom) {
   const { ships, winner } = standings(room.data.game);
   const players = ships.filter(({ bot }) => !bot);
@@ -109,7 +109,7 @@ export const match: Handlers<Match, InputQueue> = {
   /** After a crash, bots take the ships of the players who have not returned. */
   rejoined: (room) => freeSeats(room, room.data.game.ships.map(({ id }) => id)),
 
-  /** Finishes a match whose time is up, and deletes one that is over or deserted. An alarm is always set, so this survives a crash. */
+  /** Finishes a match whose time is up, and unlists and deletes one that is over or deserted. A match that remains gets a new alarm. */
   alarm(room) {
     const { game, deserted } = room.data;
     if (isTimeUp(game) && !game.over) {

@@ -46,7 +46,7 @@ function pushOutOfWalls({ x, y }: Point) {
   return { x: clamp(x, RADIUS, SIZE - RADIUS), y: clamp(y, RADIUS, SIZE - RADIUS) };
 }
 
-/** Moves a ship by one input, and returns whether it fires. */
+/** Moves, aims and reloads a ship by one input, and returns whether it fires. Walls stop the ship, and a destroyed one does nothing. */
 export function moveShip(ship: Ship, input: Input) {
   if (!ship.health) return false;
 
@@ -66,7 +66,7 @@ export function moveShip(ship: Ship, input: Input) {
   return fires;
 }
 
-/** Moves a bullet by one tick, and returns whether it flies on. */
+/** Moves a bullet by one tick, and returns whether it flies on. It ends at a wall, at the arena's edge or when it is too old. */
 export function moveBullet(bullet: Point & { aim: number; age: number }) {
   bullet.x += Math.cos(bullet.aim) * BULLET_SPEED;
   bullet.y += Math.sin(bullet.aim) * BULLET_SPEED;

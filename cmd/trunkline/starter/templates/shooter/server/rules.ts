@@ -19,7 +19,7 @@ export function newGame(seconds: number) {
   return game;
 }
 
-/** Gives a player her own ship back, or else the seat of a bot. Returns false if there is neither. */
+/** Gives a player her own ship back, or else a new ship in the seat of a bot. Returns false if other players have all seats. */
 export function takeSeat(game: Game, user: string, name: string) {
   const bots = game.ships.filter(({ bot }) => bot);
   const unowned = bots.find(({ id }) => id.startsWith("bot:")); // the other bots fly for players who have left, and may still return
@@ -42,7 +42,7 @@ function spawn(game: Game) {
   return { ...safest, vx: 0, vy: 0, health: HEALTH, spawnTick: game.tick };
 }
 
-/** Plays one tick with the players' inputs. */
+/** Plays one tick: respawns ships, moves them by the inputs of players and bots, records their positions, and lets bullets fly and hit. */
 export function step(game: Game, inputs: Map<string, Input[]>, history: History) {
   game.tick++;
 
@@ -76,7 +76,7 @@ function applyInput(game: Game, ship: Ship, input: Input) {
   game.bullets.push({ id: game.tick * SEATS + seat, seat, x, y, aim, lag, age: 0 });
 }
 
-/** Damages the ship that a bullet touches, and returns whether there is one. */
+/** Returns whether a bullet touches an enemy ship, which loses health unless shielded. A kill is counted, and schedules a respawn. */
 function hit(game: Game, bullet: Bullet, positions: Point[]) {
   const shooter = game.ships[bullet.seat];
   const victim = game.ships.find((ship) => ship !== shooter && ship.health && touches(bullet, positions[ship.seat]));

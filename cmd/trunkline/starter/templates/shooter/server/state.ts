@@ -1,4 +1,4 @@
-/** Raise the version when open pages could no longer play with the new backend. Their players are then asked to reload. */
+/** The game's version. Raise it when open pages could no longer play with the new backend. Their players are then asked to reload. */
 export const VERSION = "2";
 
 export const TICK_RATE = 30;
@@ -32,12 +32,12 @@ export type Bullet = {
   age: number; // in ticks
 };
 
-/** The state of a match, which the store keeps as JSON. */
+/** The state of a match: its current and last tick, whether it is over, its ships and its bullets. The store keeps it as JSON. */
 export type Game = { tick: number; endTick: number; over: boolean; ships: Ship[]; bullets: Bullet[] };
 
 export const shipOf = (game: Game, user: string) => game.ships.find(({ id }) => id === user);
 
-/** Returns the ships, the best first, and the winner unless it is a draw. */
+/** Returns the ships, those with the most kills first, and the winner unless it is a draw. */
 export function standings(game: Game) {
   const ships = game.ships.toSorted((a, b) => b.kills - a.kills || +a.bot - +b.bot); // in a tie, players come before bots
   const [first, second] = ships;

@@ -2,7 +2,8 @@
 // The facts are the other fields, such as names and scores. They are sent when they change, and must arrive.
 import type { Game } from "./state.ts";
 
-// The fields of a motion take 4 bytes each. Six ships and 30 bullets take 824 of the 1,000 bytes that fit into a datagram.
+// These lists name the fields of each ship and bullet in a motion, and all keys that the facts therefore omit. A field takes 4 bytes, so
+// six ships and 30 bullets take 824 of the 1,000 bytes that fit into a datagram.
 const SHIP = ["x", "y", "vx", "vy", "aim", "health", "reload", "spawnTick", "lastInput"] as const;
 const BULLET = ["id", "seat", "x", "y", "aim"] as const;
 const MOVING = new Set(["tick", "bullets", ...SHIP]);
@@ -18,7 +19,7 @@ export function encodeMotion({ tick, ships, bullets }: Game) {
 /** Reports whether a message is a motion. A motion begins with a zero, which the JSON of the facts never does. */
 export const isMotion = (message: Uint8Array) => message[0] === 0;
 
-/** Puts the game together from the last message of each kind. */
+/** Builds the game from two messages: the facts, which have the slow fields as JSON, and a motion, which has the fast ones as numbers. */
 export function decodeGame(facts: Uint8Array, motion: Uint8Array): Game {
   const [, tick, ...numbers] = new Float32Array(Uint8Array.from(motion).buffer);
   const readNext = (keys: readonly string[]) => Object.fromEntries(keys.map((key) => [key, numbers.shift()]));

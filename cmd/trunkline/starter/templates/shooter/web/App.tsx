@@ -30,7 +30,7 @@ export function App() {
   const [search, setSearch] = useState({ busy: false, error: "" });
   const name = nickname.trim() || "Pilot";
 
-  /** Enters the match of an invitation, or else the one that the lobby finds. */
+  /** Saves the nickname, and enters the invitation's match or else one from the lobby. The start screen shows any error. */
   async function enter(invitation?: string) {
     localStorage.nickname = nickname;
     setSearch({ busy: true, error: "" });

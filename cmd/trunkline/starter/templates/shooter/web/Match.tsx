@@ -12,7 +12,7 @@ function Scores({ game, user }: Props) {
     return bot ? "bot" : "";
   }
 
-  // The kills are their cell's key, so each kill replaces the cell and restarts its animation.
+  // Show a row for each ship, the best first. The kills are their cell's key, so each kill replaces the cell and restarts its animation.
   return <table aria-label="Scores" className="scores">
     <tbody>
       {standings(game).ships.map((ship) => <tr key={ship.id} className={classOf(ship)}>
@@ -41,7 +41,7 @@ function Invite() {
   return <button onClick={(event) => invite(event.currentTarget)}>{copied ? "Link copied" : "Invite a friend"}</button>;
 }
 
-/** The head-up display: the scores, the clock and the player's health. */
+/** The head-up display: the scores, the clock, the player's health, the transport in use and a button that invites a friend. */
 function Hud({ game, user, transport }: Props & { transport?: string }) {
   const seconds = Math.ceil((game.endTick - game.tick) / TICK_RATE);
   const clock = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;

@@ -4,7 +4,7 @@ import type { Point } from "../server/physics.ts";
 export type Stick = { pointer: number; origin: Point; pull: Point };
 export const STICK_RADIUS = 48;
 
-/** Keys and a mouse, or two sticks: a finger on the left half flies, and one on the right half aims and fires. */
+/** Reads the player's keys and mouse, or two touch sticks: a finger on the left half flies, and one on the right half aims and fires. */
 export class Controls {
   sticks: { left?: Stick; right?: Stick } = {};
   #keys = new Set<string>();
@@ -29,7 +29,7 @@ export class Controls {
     this.#listening.abort();
   }
 
-  /** Returns what the player does in this tick. `ship` is where her ship is on the screen. */
+  /** Returns the player's thrust and aim in this tick, and whether she fires. `ship` is where her ship is on the screen. */
   read(ship: Point) {
     const { left, right } = this.sticks;
     const held = (...codes: string[]) => Number(codes.some((code) => this.#keys.has(code)));

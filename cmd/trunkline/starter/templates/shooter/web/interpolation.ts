@@ -5,7 +5,7 @@ import { type Game, TICK_MS } from "../server/state.ts";
 const DELAY = 3;
 const KEPT_TICKS = 20;
 
-/** Returns the ships or bullets of `from`, moved by a share of their way to `to`. */
+/** Returns the ships or bullets of `from`, moved and turned by a share of their way to `to`. One that has vanished or jumped stays put. */
 function blend<T extends Point & { id: string | number; aim: number }>(from: T[], to: T[], share: number) {
   return from.map((a) => {
     const b = to.find((b) => b.id === a.id && distance(a, b) < 150) ?? a; // a ship that respawns far away does not fly there
@@ -20,12 +20,12 @@ export class Interpolation {
   #tick = 0; // the time on the screen, with a fraction
 
   add(snapshot: Game) {
-    // Drop the old snapshots, and those with a later tick. None overtakes another, so these are from before a crash that rewound the game.
+    // Add the snapshot, and drop the old ones and those with a later tick. None overtakes another, so a crash has rewound the game since.
     const earlier = this.#snapshots.filter(({ tick }) => tick < snapshot.tick && tick >= snapshot.tick - KEPT_TICKS);
     this.#snapshots = [...earlier, snapshot];
   }
 
-  /** Moves the screen's time on by `ms`, and returns the game at that time. */
+  /** Moves the screen's time on by `ms`, keeping it a little behind the newest snapshot, and returns the interpolated game at that time. */
   advance(ms: number): Game {
     const oldest = this.#snapshots[0];
     const newest = this.#snapshots.at(-1)!;

@@ -7,11 +7,14 @@ import { options } from "./network.ts";
 import { Prediction } from "./prediction.ts";
 import { Renderer } from "./renderer.ts";
 
-/** What the page shows around the canvas. `notice` is empty while the connection works. */
+/** What the page shows around the canvas: the game, the user and the connection's state. `notice` is empty while the connection works. */
 export type View = { game?: Game; user: string; transport?: string; notice: string; closed: boolean };
 type Join = { match: string; nickname: string; unreliable: boolean };
 
-/** Joins a match and plays it on a canvas, until the returned function is called. */
+/**
+ * Joins a match, sends the player's inputs and draws the game on a canvas, until the returned function is called. It passes each new view
+ * to `show`, and calls `onSlow` if connecting takes long.
+ */
 export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: (view: View) => void, onSlow: () => void) {
   const room = connect({ ...options, ...join, room: match, region: regionOf(match) || undefined });
 
@@ -69,7 +72,7 @@ export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: 
     if (!game?.over) requestAnimationFrame(frame);
     if (!game) return;
 
-    // The page makes one input for each tick, whatever its frame rate is.
+    // Advance the screen's time, and send one input for each tick that has passed, whatever the page's frame rate is.
     const seen = others.advance(ms);
     for (unplayed += ms; unplayed >= TICK_MS; unplayed -= TICK_MS) {
       if (own && seen.tick < seen.endTick) {

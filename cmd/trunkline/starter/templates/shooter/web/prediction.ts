@@ -16,7 +16,7 @@ export class Prediction {
 
   /** Moves the player's ship and bullets by one tick, and returns the message with the unconfirmed inputs for the backend. */
   step(controls: Omit<Input, "number" | "seenTick">, seen: Game) {
-    // Record the input and move the ship, unless a second's inputs are unconfirmed. The ship then stands still until the backend answers.
+    // Record the input, move the ship and fire, unless a second's inputs are unconfirmed. The ship then rests until the backend answers.
     if (this.#pending.length < TICK_RATE) {
       this.#count++;
       const input = { ...controls, number: this.#count, seenTick: seen.tick };
@@ -27,7 +27,7 @@ export class Prediction {
       if (fires) this.#bullets.push({ id: 0, seat: ship.seat, x: ship.x, y: ship.y, aim: ship.aim, lag: 0, age: 0 });
     }
 
-    // A bullet vanishes at an enemy, but only the backend decides on the damage.
+    // Move the player's bullets. A bullet vanishes at an enemy, but only the backend decides on the damage.
     const enemies = seen.ships.filter(({ id, health }) => id !== this.#ship.id && health);
     this.#bullets = this.#bullets.filter((bullet) => moveBullet(bullet) && !enemies.some((ship) => touches(bullet, ship)));
 
@@ -35,7 +35,7 @@ export class Prediction {
     return encodeInputs(this.#pending.slice(-MAX_BURST));
   }
 
-  /** Starts again from the backend's ship, and replays the inputs that the backend has not seen. */
+  /** Resets the predicted ship to the backend's, drops the confirmed inputs and replays the others. A small correction then fades in. */
   reconcile(confirmed: Ship) {
     const before = this.#ship;
     const ship = { ...confirmed };
@@ -49,7 +49,7 @@ export class Prediction {
     }
   }
 
-  /** Replaces the player's ship and bullets in a snapshot. `early` is the share of a tick that is left until the next step. */
+  /** Returns a snapshot with the player's predicted ship and bullets, set back by `early`, the share of a tick until the next step. */
   applyTo(seen: Game, early: number): Game {
     const { x, y, vx, vy } = this.#ship;
     const ship = { ...this.#ship, x: x - vx * early + this.#error.x, y: y - vy * early + this.#error.y };

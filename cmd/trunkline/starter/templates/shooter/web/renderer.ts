@@ -27,7 +27,7 @@ export class Renderer {
     this.#pen = canvas.getContext("2d", { alpha: false })!;
   }
 
-  /** Draws one frame. `ms` is the time since the last one. */
+  /** Draws one frame: the world, pointers to ships off the screen, the effects of hits and any touch sticks. `ms` is the frame's time. */
   draw(game: Game, user: string, sticks: Controls["sticks"], ms: number) {
     const pen = this.#pen;
     const { width, height } = this.#clear();
@@ -59,7 +59,7 @@ export class Renderer {
     }
   }
 
-  /** Draws everything that moves with the camera. */
+  /** Draws everything that moves with the camera: the arena, the bullets, the ships and the sparks. */
   #drawWorld(game: Game, user: string) {
     const pen = this.#pen;
     drawArena(pen);
@@ -93,7 +93,7 @@ export class Renderer {
     return { width, height };
   }
 
-  /** Sets the camera, and returns the mapping from the arena to the screen. The visible area does not depend on the screen's shape. */
+  /** Points the shaking camera at a ship, and returns the mapping from the arena to the screen. Any screen shape shows the same area. */
   #follow(ship: Point, width: number, height: number, shake: number) {
     const zoom = Math.sqrt(width * height) / (touchScreen.matches ? 940 : 1080);
     const margin = 170; // the camera stops where it shows this much beyond the arena
@@ -111,7 +111,7 @@ export class Renderer {
     return (point: Point) => ({ x: x + point.x * zoom, y: y + point.y * zoom });
   }
 
-  /** Starts the effects for each ship that has lost health since the last frame. */
+  /** Drops the burnt-out sparks. For each ship that has lost health since the last frame, it records the hit's time and adds sparks. */
   #noticeHits(game: Game) {
     this.#sparks = this.#sparks.filter(({ born }) => this.#now - born < SPARK_MS);
 

@@ -26,7 +26,7 @@ export const circle = (pen: Pen, { x, y }: Point, radius: number, fill: string, 
 export function drawArena(pen: Pen) {
   paint(pen, "#111936", "#4059c9", 4, () => pen.roundRect(0, 0, SIZE, SIZE, 14));
 
-  // The floor has a grid and a center circle.
+  // Draw the floor's grid and its center circle.
   pen.fillStyle = "#1a2550";
   for (let at = 60; at < SIZE; at += 60) {
     pen.fillRect(at - 0.75, 2, 1.5, SIZE - 4);
@@ -34,7 +34,7 @@ export function drawArena(pen: Pen) {
   }
   circle(pen, { x: SIZE / 2, y: SIZE / 2 }, 180, "", "#25336b");
 
-  // Each wall has a shadow, a body and an inset.
+  // Draw each wall as a shadow, a body and an inset.
   for (const { x, y, width, height } of WALLS) {
     paint(pen, "#0a0f24", "", 0, () => pen.roundRect(x + 5, y + 8, width, height, 8));
     paint(pen, "#27367a", "#5872e6", 2, () => pen.roundRect(x, y, width, height, 6));
@@ -61,7 +61,7 @@ export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: {
   circle(pen, ship, RADIUS + 8, `${color}1c`, own ? "#fff8" : "");
   if (isShielded) circle(pen, ship, RADIUS + 13 + Math.sin(tick / 2) * 2, `${color}22`, color);
 
-  // The flame, the hull and the cockpit turn with the ship.
+  // Draw the flame, the hull and the cockpit, which turn with the ship.
   pen.save();
   pen.translate(ship.x, ship.y);
   pen.rotate(ship.aim);
@@ -73,7 +73,7 @@ export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: {
   circle(pen, { x: 3, y: 0 }, 4, "#0b1020");
   pen.restore();
 
-  // The health bar and the name stay upright above the ship.
+  // Draw the health bar upright above the ship, and the name unless the ship is the player's own.
   for (let i = 0; i < HEALTH; i++) {
     pen.fillStyle = i < ship.health ? color : "#fff2";
     pen.fillRect(ship.x - HEALTH * 6 + i * 12 + 1, ship.y - 43, 10, 4);
@@ -82,7 +82,7 @@ export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: {
   if (!own) pen.fillText(ship.name, ship.x, ship.y - 50);
 }
 
-/** Points from the edge of the screen to a ship that is beyond it. */
+/** Draws an arrow at the edge of the screen that points to a ship beyond it, and nothing for a visible ship. */
 export function drawPointer(pen: Pen, ship: Point, width: number, height: number, color: string) {
   const x = clamp(ship.x, 14, width - 14);
   const y = clamp(ship.y, 14, height - 14);
@@ -94,7 +94,7 @@ export function drawPointer(pen: Pen, ship: Point, width: number, height: number
   });
 }
 
-/** Draws a touch stick. If no finger holds it, it rests at `home`, to show where the thumb belongs. */
+/** Draws a touch stick as a ring with a knob. If no finger holds it, it rests at `home` with its label, to show where the thumb belongs. */
 export function drawStick(pen: Pen, stick: Stick | undefined, home: Point, label: string) {
   const { origin, pull } = stick ?? { origin: home, pull: { x: 0, y: 0 } };
   const knob = { x: origin.x + pull.x * STICK_RADIUS, y: origin.y + pull.y * STICK_RADIUS };
