@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// secretFile is a file with an app secret or the admin token. Its clean text is the secret, unless the cluster already knows
-// its raw bytes.
+// secretFile is the path and content of a file with an app secret or the admin token. Its clean text, in UTF-8 and without a byte order
+// mark, is the secret, unless the cluster already knows its raw bytes.
 type secretFile struct {
 	usertext.Secret
 	path string
@@ -56,8 +56,8 @@ func (f secretFile) warnOfRawUse(w *cli) {
 	w.warn(f.peculiarity() + ", which the cluster knows as part of the secret, so it stays part of it; see docs/reference/text-files.md")
 }
 
-// ofExistingApp returns the secret that the file stands for: a form of its raw bytes if an app has that as its secret, or else its clean
-// text. It contacts the node only if the raw bytes differ from that text. After an error, the result is the clean text.
+// ofExistingApp returns the secret that the file stands for: a form of its raw bytes, with a warning, if an app has that as its secret, or
+// else its clean text. It contacts the node only if the raw bytes differ from that text. After an error, the result is the clean text.
 func (f secretFile) ofExistingApp(ctx context.Context, w *cli, client *admin.Client) (string, error) {
 	forms := f.rawForms()
 	if len(forms) == 0 {
@@ -91,7 +91,7 @@ func (f secretFile) repeatRawForms(ctx context.Context, client *admin.Client, ap
 	return nil
 }
 
-// checkNewSecret rejects a secret from f that JSON would change on its way to the node.
+// checkNewSecret rejects a secret from f that is not valid UTF-8, because JSON would change it on its way to the node.
 func (f secretFile) checkNewSecret(secret string) error {
 	if !utf8.ValidString(secret) {
 		return fmt.Errorf("read the secret in %s: %w", f.path, usertext.ErrNotUTF8)
@@ -99,7 +99,8 @@ func (f secretFile) checkNewSecret(secret string) error {
 	return nil
 }
 
-// appBearer returns the bearer token for an app's secret: the raw bytes if an app has them, or else the clean text.
+// appBearer returns the bearer token for an app's secret, which is normally the file's clean text. If the raw bytes differ, it tries them
+// at a node, and returns them with a warning if an app has them as its secret.
 func (f secretFile) appBearer(ctx context.Context, w *cli, clients []*admin.Client) string {
 	if f.Raw != f.Text {
 		if viewer, err := firstReachable(ctx, clients).WithToken(wire.Secret(f.Raw)).Viewer(ctx); err == nil && viewer.Role == admin.RoleApp {
@@ -110,7 +111,8 @@ func (f secretFile) appBearer(ctx context.Context, w *cli, clients []*admin.Clie
 	return f.Text
 }
 
-// adminBearer returns the bearer token for the admin token: the clean text, unless the node accepts only the raw bytes.
+// adminBearer returns the bearer token for the admin token, which is normally the file's clean text. If the raw bytes differ, it tries both
+// at a node, and returns the raw bytes with a warning if the node accepts only those.
 func (f secretFile) adminBearer(ctx context.Context, w *cli, clients []*admin.Client) string {
 	if f.Raw == f.Text {
 		return f.Text
@@ -126,7 +128,7 @@ func (f secretFile) adminBearer(ctx context.Context, w *cli, clients []*admin.Cl
 	return f.Text
 }
 
-// errNoApp is the error for a secret that the admin port does not know.
+// errNoApp returns the error that no app has the file's secret. It names the file, and any difference between its bytes and its clean text.
 func (f secretFile) errNoApp() error {
 	if f.Raw != f.Text {
 		return fmt.Errorf("no app has the secret in %s, which has %s; use the secret with which the app's backends connect (see docs/reference/text-files.md)", f.path, f.Difference())

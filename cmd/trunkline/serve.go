@@ -60,8 +60,8 @@ func (c *devCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	return server.Dev(ctx, &c.DevConfig, proc)
 }
 
-// startReclaiming returns the garbage of bursts to the operating system until stop is called. It affects the whole process, so
-// package server leaves it to the program.
+// startReclaiming starts a goroutine that gives unused memory back to the operating system after bursts, until stop is called. That affects
+// the whole process, so package server leaves it to the program.
 func startReclaiming(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -72,8 +72,8 @@ func startReclaiming(ctx context.Context) (stop func()) {
 	}
 }
 
-// serverProcess returns what a node needs from its process, such as the log, the signals and a way to read the configuration again. It
-// first writes the warnings about the configuration to that log.
+// serverProcess creates the log, as text or JSON on stderr, and writes the warnings about the configuration to it. It returns what a node
+// needs from its process, such as that log, the signals and a way to read the configuration again.
 func (w *cli) serverProcess(logFormat, logLevel string, warnings []string) server.Process {
 	log := slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{Level: &w.level, ReplaceAttr: shortenAppID}))
 	if logFormat == "json" {
@@ -91,7 +91,8 @@ func (w *cli) serverProcess(logFormat, logLevel string, warnings []string) serve
 	}
 }
 
-// readConfig parses the command line again to pick up changes to the configuration file.
+// readConfig parses the command line again to pick up changes to the configuration file, and returns the new configuration. It logs a
+// warning for each changed flag that needs a restart.
 func (w *cli) readConfig(log *slog.Logger) (*server.Config, error) {
 	var g commands
 	parser, sources := newParser(&g, w)
@@ -196,7 +197,8 @@ func valuesOf(k *kong.Context) flagValues {
 	return values
 }
 
-// warnOfChanges names the flags whose new values a reload ignores. It omits the values, because --join may hold an invite.
+// warnOfChanges logs a warning for each flag that a reload has changed, except --log-level, because the new value needs a restart. It omits
+// the values, because --join may hold an invite.
 func (v flagValues) warnOfChanges(reloaded *kong.Context, log *slog.Logger) {
 	for _, flag := range reloaded.Flags() {
 		if old, ok := v[flag.Name]; ok && flag.Name != "log-level" && old != fmt.Sprint(flag.Target.Interface()) {

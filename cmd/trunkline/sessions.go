@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// roomFlags holds the flags and the argument of the commands for one room.
+// roomFlags holds what the commands for one room share: the flags for the admin API and the output, --app, and the room's name or ID.
 type roomFlags struct {
 	adminFlags
 	outputFlags

@@ -41,7 +41,7 @@ type snapshotOutput struct {
 	Apps        int       `json:"apps"`
 	Backends    int       `json:"backends"`
 	Rooms       int       `json:"rooms"`
-	// Encrypted lists the certificates, webhooks and share links, which need a key file.
+	// Encrypted lists the snapshot's encrypted records (certificates, webhooks and share links), which only a key file can decrypt.
 	Encrypted []cluster.SealedRecord `json:"encrypted,omitempty"`
 
 	info cluster.SnapshotInfo
@@ -61,7 +61,7 @@ func writeSnapshotRows(t io.Writer, a snapshotOutput) {
 	}
 }
 
-// describeRecords returns a summary such as "webhooks (2), with the secret bd7daf43a0fea9b2".
+// describeRecords counts encrypted records by kind and names their secrets, as in "webhooks (2), with the secret bd7daf43a0fea9b2".
 func describeRecords(records []cluster.SealedRecord) string {
 	counts, secrets := map[string]int{}, map[string]bool{}
 	for _, r := range records {
@@ -76,7 +76,8 @@ func describeRecords(records []cluster.SealedRecord) string {
 	return strings.Join(kinds, ", ") + ", with the secret " + strings.Join(slices.Sorted(maps.Keys(secrets)), " and ")
 }
 
-// describeLostRecords returns a sentence about the records that the node may be unable to decrypt, or "".
+// describeLostRecords returns a message about the records that the node cannot decrypt, or else about those that were not checked, with
+// the key file to pass. It returns "" if there are none.
 func describeLostRecords(r cluster.RecordsReport) string {
 	switch {
 	case len(r.Unreadable) > 0:

@@ -59,8 +59,8 @@ func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.
 	return trimValue(flag, value), nil
 }
 
-// trimValue removes white space, such as the CR from an environment file that was saved on Windows. It leaves paths to
-// cleanPath.
+// trimValue removes the white space around a flag's value, such as the CR from an environment file that was saved on Windows. It returns a
+// path unchanged, because cleanPath trims those.
 func trimValue(flag *kong.Flag, value string) string {
 	if isPath(flag.Value) {
 		return value
@@ -68,7 +68,8 @@ func trimValue(flag *kong.Flag, value string) string {
 	return usertext.Trim(value)
 }
 
-// formatParseError rewrites a parse error for users and adds the source of the invalid value.
+// formatParseError rewrites some of kong's parse errors for users: a misplaced Postgres URL, a missing value, the unknown flag --port and
+// a faulty configuration file. To an invalid value's error, it adds the variable or file from which the value came.
 func (s *flagResolver) formatParseError(err error) error {
 	if postgresURL.MatchString(err.Error()) {
 		return errMisplacedURL
@@ -95,7 +96,7 @@ func hasFlag(flags []*kong.Flag, name string) bool {
 	return slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == name })
 }
 
-// readFile reads the file given by --config or TRUNKLINE_CONFIG, if any.
+// readFile parses the file given by --config or TRUNKLINE_CONFIG, if any, and keeps its path and its values by flag name in s.
 func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) (err error) {
 	if i := slices.IndexFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "config" }); i >= 0 {
 		s.path, _ = ctx.FlagValue(ctx.Path[i].Flag).(string)

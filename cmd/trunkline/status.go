@@ -19,7 +19,7 @@ type statusCommand struct {
 	queryFlags
 }
 
-// statusOutput is the output of status --json.
+// statusOutput is the output of status --json: the node's status, its readiness checks, and the cluster's status or the error about it.
 type statusOutput struct {
 	admin.Status
 	Checks  []admin.Check        `json:"checks"`
@@ -161,7 +161,8 @@ func writeClusterRows(t io.Writer, c *admin.ClusterStatus) {
 	}
 }
 
-// formatLevel formats the feature level. During an upgrade, it lists the nodes that block the next level.
+// formatLevel formats the cluster's feature level. During an upgrade, it adds the next level, with the nodes that block it or, if none
+// does, when it activates.
 func formatLevel(c *admin.ClusterStatus) string {
 	var behind []string
 	next := c.Level

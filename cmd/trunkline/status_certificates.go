@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// writeCertificateRows prints each certificate's expiry, and why its last order has failed. cluster may be nil.
+// writeCertificateRows prints a row for each certificate, with its expiry and the last failed order that any node reports. cluster may be
+// nil.
 func writeCertificateRows(t io.Writer, st admin.Status, cluster *admin.ClusterStatus) {
 	// Collect the failed orders of all nodes. Only the node that orders a certificate learns of a failure, and that can be any node.
 	nodes := []admin.NodeStatus{{NodeID: st.NodeID, FailedOrders: st.FailedOrders}}
@@ -33,7 +34,7 @@ func writeCertificateRows(t io.Writer, st admin.Status, cluster *admin.ClusterSt
 	}
 }
 
-// lastFailedOrder returns the latest failure for any of the names, and the node that reports it. The node is "" if there is none.
+// lastFailedOrder returns the latest failed certificate order for any of the host names, and the node that reports it, or "" if none does.
 func lastFailedOrder(nodes []admin.NodeStatus, names []string) (last admin.FailedOrder, node string) {
 	for _, n := range nodes {
 		for _, order := range n.FailedOrders {

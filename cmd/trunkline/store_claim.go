@@ -66,7 +66,8 @@ func (c *storeClaimCommand) resolveRoom() (wire.RoomID, error) {
 	return id, err
 }
 
-// readClaimable reads the room, and fails if it needs no claim. It writes nothing, so a refusal disturbs no backend.
+// readClaimable reads a room from the store. It fails if the room is missing, or needs no claim because it has a name or a kind already, or
+// is empty. It writes nothing, so a refusal disturbs no backend.
 func (c *storeClaimCommand) readClaimable(ctx context.Context, bucket listableBucket, id wire.RoomID) (store.Room, error) {
 	room, err := store.ReadRoom(ctx, bucket, id.String())
 	if errors.Is(err, store.ErrNoRoom) {
@@ -96,8 +97,8 @@ func checkClaimable(room store.Room) error {
 	return nil
 }
 
-// claim writes the room's name into its stored content, or deletes that content with --discard. It opens the room in its stored epoch,
-// which fences a backend that runs the room, but lets that backend open the room again.
+// claim writes the room's name into its stored content and unsent posts, or deletes both with --discard. It fails if the room no longer
+// needs a claim. It opens the room in its stored epoch, which fences a backend that runs the room, but lets that backend open it again.
 func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room store.Room) error {
 	writer, state, err := store.Open(ctx, bucket, room.ID, room.Epoch)
 	if err != nil {
@@ -140,7 +141,8 @@ func forWriting(bucket store.Bucket) store.Bucket {
 	return bucket
 }
 
-// ownerKeepingDir gives each new file to the owner of its folder, because a backend could not read a file that belongs to root.
+// ownerKeepingDir is a store's directory that gives each new file to the owner of the file's folder, because a backend could not read a
+// file that belongs to root.
 type ownerKeepingDir struct{ store.Dir }
 
 func (d ownerKeepingDir) Create(ctx context.Context, folder, name string, data []byte) error {

@@ -118,7 +118,8 @@ func (c *storeCopyCommand) writeResult(t io.Writer, result storecopy.Result, tar
 	}
 }
 
-// progressPrinter prints the first and the last room of each pass, and a line now and then in between.
+// progressPrinter returns a callback that prints how many rooms a pass has done: after the first room, after the last, and every
+// progressInterval in between.
 func progressPrinter(w io.Writer) func(storecopy.Progress) {
 	var printedAt time.Time
 	return func(p storecopy.Progress) {

@@ -20,7 +20,8 @@ type targetDir struct {
 	source store.Bucket
 }
 
-// Prepare creates the directory. It creates no parent of top, so that a missing mount causes an error.
+// Prepare creates the target's directory and syncs it to disk, and refuses one that lies inside the source. It creates no parent of top,
+// so that a missing mount causes an error.
 func (d targetDir) Prepare(context.Context) error {
 	if source, isDir := d.source.(store.Dir); isDir && liesInside(string(d.Dir), string(source)) {
 		return errors.New("it lies inside the source, and would be lost with it; choose a directory outside of --store")

@@ -20,8 +20,8 @@ const (
 	parallelBytes = 8 << 20
 )
 
-// readRooms yields the rooms in the order of their IDs, and keeps only a few in memory. It knows a room's size only after the read, so
-// it begins with one room, and expects the next ones to be like the largest so far.
+// readRooms reads stored rooms in parallel batches, and yields their descriptions in the order of ids. To keep little in memory, it begins
+// with one room, and doubles each batch only as far as the size of the largest room so far allows.
 func (c *storeListCommand) readRooms(ctx context.Context, bucket store.Bucket, ids []wire.RoomID) iter.Seq[storedRoom] {
 	return func(yield func(storedRoom) bool) {
 		for count, largest := 1, 1; len(ids) > 0; {
@@ -45,7 +45,8 @@ func (c *storeListCommand) readRooms(ctx context.Context, bucket store.Bucket, i
 	}
 }
 
-// readRoom describes a stored room. A read error becomes part of the description, so that one damaged room does not hide the others.
+// readRoom reads a stored room and returns its description, with the whole content only for --json. A read error becomes part of the
+// description, so that one damaged room does not hide the others.
 func (c *storeListCommand) readRoom(ctx context.Context, bucket store.Bucket, id wire.RoomID) storedRoom {
 	room, err := store.ReadRoom(ctx, bucket, id.String())
 	switch {
@@ -59,7 +60,7 @@ func (c *storeListCommand) readRoom(ctx context.Context, bucket store.Bucket, id
 	return describeStoredRoom(room)
 }
 
-// streamRoomsAsJSON prints what printJSON would print for a storedRoomList, but room by room.
+// streamRoomsAsJSON prints what printJSON would print for a storedRoomList, but room by room. It returns the rooms that were unreadable.
 func streamRoomsAsJSON(w io.Writer, rooms iter.Seq[storedRoom], next string) (unreadable []storedRoom, err error) {
 	if _, err := io.WriteString(w, "{\n  \"rooms\": ["); err != nil {
 		return nil, err

@@ -17,13 +17,14 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// maxProbedFolders limits the search for stores below a wrong location.
+// maxProbedFolders limits the folders, or a database's prefixes, that are searched for stores to suggest after a wrong location.
 const maxProbedFolders = 32
 
 // looksLikeLogin matches USER:PASSWORD@HOST.
 var looksLikeLogin = regexp.MustCompile(`[^/\\:]{2,}:.*@`)
 
-// storeFlags locate a store. Credentials can come from variables, because other users can read a process's arguments.
+// storeFlags locate a store: its directory or URL, its prefix, and its table or S3 region. Credentials can come from variables, because
+// other users can read a process's arguments.
 type storeFlags struct {
 	Store  string `help:"Directory of the store, postgres:// URL of its database, or HTTP address of its S3 bucket. Credentials can come from the variables PGPASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY." placeholder:"DIR|URL" default:".trunkline/rooms"`
 	Prefix string `help:"Prefix of the app's store within the table or the bucket, or the name of its subfolder." placeholder:"PREFIX"`
@@ -33,7 +34,7 @@ type storeFlags struct {
 
 type listableBucket = storecopy.Bucket
 
-// storeLocation is a store's location from the command line, with the names of the flags that gave it.
+// storeLocation is a store's location from the command line, with the names of the flags that gave it and a limit for connections.
 type storeLocation struct {
 	storeFlags
 	addressFlag, tableFlag string // for errors
@@ -44,7 +45,7 @@ func (f *storeFlags) location() storeLocation {
 	return storeLocation{*f, "--store", "--table", postgresConnections}
 }
 
-// openToRead opens the store for the commands that show rooms. It warns if backends cannot use the store.
+// openToRead opens the store for the commands that show rooms. It warns if 'store copy' has closed the store to backends.
 func (f *storeFlags) openToRead(ctx context.Context, w *cli) (listableBucket, error) {
 	bucket, err := f.location().open(ctx)
 	if err != nil {
@@ -56,7 +57,8 @@ func (f *storeFlags) openToRead(ctx context.Context, w *cli) (listableBucket, er
 	return bucket, nil
 }
 
-// open returns the bucket, which the caller passes to closeBucket. Its errors never repeat an address, which may hold a password.
+// open returns the location's bucket, which is a PostgreSQL database, an S3 bucket or a directory, depending on the address. The caller
+// passes it to closeBucket. Its errors never repeat an address, which may hold a password.
 func (f storeLocation) open(ctx context.Context) (listableBucket, error) {
 	_, err := os.Stat(f.Store)
 	exists := err == nil
@@ -71,7 +73,7 @@ func (f storeLocation) open(ctx context.Context) (listableBucket, error) {
 	return store.Dir(filepath.Join(f.Store, f.Prefix)), nil
 }
 
-// describe names the bucket that open has returned, without credentials.
+// describe names a bucket for messages: its path, its URL, or its database and host, with any table and prefix, but no credentials.
 func (f storeLocation) describe(bucket listableBucket) string {
 	name := fmt.Sprintf("%q", f.Store)
 	if _, isDatabase := bucket.(store.Postgres); isDatabase {
@@ -108,7 +110,8 @@ func (f storeLocation) openS3() (listableBucket, error) {
 	return store.S3{URL: f.Store, Prefix: f.Prefix, Region: f.Region}, nil
 }
 
-// adviseOnLocation adds the next step to an error that comes from a wrong location. It returns any other error as it is.
+// adviseOnLocation adds advice to an error that comes from a wrong location of the store: the flags to set, and any stores that it finds
+// below that location. It returns any other error as it is.
 func adviseOnLocation(ctx context.Context, bucket listableBucket, err error) error {
 	if database, isDatabase := bucket.(store.Postgres); isDatabase {
 		return adviseOnPostgres(ctx, database, err)

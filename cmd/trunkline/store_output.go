@@ -17,13 +17,13 @@ import (
 // previewLength is the number of characters of a room's content that a list shows.
 const previewLength = 48
 
-// storedRoomList is the output of 'store list'.
+// storedRoomList is the output of 'store list': one page of rooms, and the cursor for the next page.
 type storedRoomList struct {
 	Rooms []storedRoom `json:"rooms"`
 	Next  string       `json:"next,omitempty"` // the value of --after for the next page
 }
 
-// storedRoom is the output of 'store show'.
+// storedRoom describes a stored room, its alarm and its content, as the output of 'store show' and as an entry of 'store list'.
 type storedRoom struct {
 	Room          string       `json:"room"`
 	Name          string       `json:"name,omitempty"`
@@ -45,7 +45,8 @@ type storedAlarm struct {
 	Retries uint8     `json:"retries"`
 }
 
-// describeStoredRoom describes a room with only a preview of its content, so that a long list needs little memory.
+// describeStoredRoom converts a stored room for the output, with its status ("saved", "empty" or "deleted") and its alarm. It keeps only a
+// preview of the content, so that a long list needs little memory.
 func describeStoredRoom(room store.Room) storedRoom {
 	out := storedRoom{
 		Room: room.ID.String(), Name: room.Name, Kind: room.Kind, Status: "saved", Epoch: uint64(room.Epoch), UnsentPosts: room.UnsentPosts,
@@ -130,7 +131,7 @@ func (a *storedAlarm) format() string {
 	return text
 }
 
-// formatContent returns a paragraph that is safe for a terminal: text with its control characters escaped, or else a hex dump.
+// formatContent returns a room's content as a paragraph that is safe for a terminal: text with escaped control characters, or a hex dump.
 func formatContent(content []byte) string {
 	switch {
 	case len(content) == 0:

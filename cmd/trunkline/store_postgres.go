@@ -43,7 +43,7 @@ var (
 	postgresSettings = []string{"options", "search_path", "role", "application_name"}
 )
 
-// openPostgres connects to the database. The caller closes the result's DB.
+// openPostgres opens a limited pool of connections, pings the database, and returns it as a bucket. The caller closes the result's DB.
 func (f storeLocation) openPostgres(ctx context.Context) (store.Postgres, error) {
 	config, err := parsePostgresAddress(f.Store)
 	if err != nil {
@@ -64,7 +64,8 @@ func (f storeLocation) openPostgres(ctx context.Context) (store.Postgres, error)
 	return store.Postgres{DB: db, Prefix: f.Prefix, Table: f.Table}, nil
 }
 
-// parsePostgresAddress accepts the same addresses as the drivers of both SDKs. Its errors repeat no part of the address.
+// parsePostgresAddress parses a database's address into a configuration for pgx. It accepts the same addresses as the drivers of both SDKs.
+// Its errors repeat no part of the address, which may hold a password.
 func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 	invalid := fmt.Errorf("use postgres://USER:PASSWORD@HOST:PORT/DATABASE, percent-encode any of %q in its parts, "+
 		"and check its parameters and the files that they name", "@/?#%")
@@ -77,7 +78,8 @@ func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 			return nil, invalid
 		}
 
-		// Escape each @ in the password, because the JavaScript driver pg ends a password at the last @, but pgx at the first.
+		// Escape each @ in the password, because the JavaScript driver pg ends a password at the last @, but pgx at the first. Then translate
+		// pg's sslmode=no-verify to require.
 		inner := max(strings.Count(authority, "@")-1, 0)
 		address = scheme + "://" + strings.Replace(rest, "@", url.QueryEscape("@"), inner)
 		address = nodeSSLMode.ReplaceAllString(address, "${1}require")
@@ -90,7 +92,8 @@ func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 	return config, nil
 }
 
-// adviseOnPostgres adds the next step to an error that comes from a wrong database, table, role or prefix.
+// adviseOnPostgres adds advice to an error that comes from a wrong database, table, role or prefix. For a wrong prefix, it queries the
+// table and names the prefixes that have stores. It returns any other error as it is.
 func adviseOnPostgres(ctx context.Context, bucket store.Postgres, err error) error {
 	failure, _ := errors.AsType[*pgconn.PgError](err)
 	switch {

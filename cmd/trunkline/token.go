@@ -18,7 +18,7 @@ type tokenCommand struct {
 	Link bool    `help:"Whether to print a link that logs a browser in at the room's own host, instead of the token. Requires --room."`
 }
 
-// room returns the value of --room, or "" without that flag.
+// room returns the value of --room, or "" without that flag. It rejects an empty value, and --link without --room.
 func (c *tokenCommand) room() (string, error) {
 	switch {
 	case c.Room == nil && c.Link:

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 )
 
-// timeFlag is a point in time. A date means midnight UTC, where the days of the usage data begin.
+// timeFlag is a flag for a point in time: RFC 3339, a local time, or a date. A date means midnight UTC, where the usage data's days begin.
 type timeFlag struct{ time time.Time }
 
 func (f *timeFlag) UnmarshalText(text []byte) (err error) {
@@ -32,7 +32,7 @@ func (f *timeFlag) UnmarshalText(text []byte) (err error) {
 	return fmt.Errorf("invalid time %q: use 2026-03-14, 14:05 or '2026-03-14 14:05' in local time, or 2026-03-14T14:05:00Z", text)
 }
 
-// reportFlags holds the flags that the usage and events commands share.
+// reportFlags holds the flags that the usage and events commands share: the admin API, the app, the output's format and the time range.
 type reportFlags struct {
 	adminFlags
 	appSecretFlag
@@ -44,7 +44,8 @@ type reportFlags struct {
 	To    timeFlag        `help:"End of the range, in the format of --from. Default: now." placeholder:"DATE"`
 }
 
-// check validates the flags, and returns the range. A zero time selects the node's default.
+// check rejects flags that exclude each other, and returns the time range that --from, --to and --since give. A zero time selects the
+// node's default.
 func (f *reportFlags) check() (from, to time.Time, err error) {
 	from, to = f.From.time, f.To.time
 	switch {
@@ -128,7 +129,7 @@ func summaryQuery(q admin.UsageQuery) admin.UsageQuery {
 	return q
 }
 
-// writeUsageSummary writes one row per series.
+// writeUsageSummary writes a table with one row per series: its value in each step, and its total. A long range gets only the totals.
 func writeUsageSummary(t io.Writer, u admin.Usage) {
 	steps := len(u.Times)
 	if steps > maxSummarySteps {
@@ -149,7 +150,8 @@ func writeUsageSummary(t io.Writer, u admin.Usage) {
 	}
 }
 
-// writeUsageSteps writes one row per step.
+// writeUsageSteps writes a table with one row per time step, one column per series, and a last row of totals. It omits the steps before the
+// first record, and adds a column for silent nodes if there were any.
 func writeUsageSteps(t io.Writer, u admin.Usage) {
 	header, totals := []any{"TIME"}, []any{"total"}
 	for _, s := range u.Series {

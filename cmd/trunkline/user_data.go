@@ -70,7 +70,8 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	return printJSON(w.stdout, userExport{c.User, data, all.Events, all.Missing, all.KeptSince, all.Silent})
 }
 
-// allEventsOf returns all stored events of the user ID q.User. It omits the events of users who have that ID as their display name.
+// allEventsOf reads all pages of the stored events of the user ID q.User, and returns them by time, with the gaps in the log. It omits the
+// events of users who have that ID as their display name.
 func allEventsOf(ctx context.Context, client *admin.Client, q admin.EventQuery) (admin.EventList, error) {
 	all := admin.EventList{Events: []admin.Event{}, Missing: []admin.MissingDay{}, Silent: []admin.Silence{}}
 	q.From = time.Unix(0, 0)
@@ -138,7 +139,7 @@ func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	})
 }
 
-// mayHaveData returns false if the app certainly has no login, event or disconnect of a user ID.
+// mayHaveData asks the cluster whether an app has a login, event or disconnect of a user ID. An error or a gap in the log counts as yes.
 func mayHaveData(ctx context.Context, client *admin.Client, app appID, user string) bool {
 	data, err := client.UserData(ctx, app, user)
 	if err != nil || data.Login != nil || len(data.Disconnects) > 0 {

@@ -26,7 +26,8 @@ type userMatch struct {
 
 func (f userIDFlag) matchUser(ctx context.Context, client *admin.Client, app appID, text string) (userMatch, error) {
 	m := userMatch{text: text, isID: f.ExactID || text == ""} // the node rejects an empty ID
-	// Try the text as given, then trimmed, then in lower case, because an ID may be pasted with white space or typed in upper case.
+	// Search for users with the text as given, then trimmed, then in lower case, until some match. An ID may be pasted with white space or
+	// typed in upper case.
 	for _, spelling := range slices.Compact([]string{text, usertext.Trim(text), strings.ToLower(usertext.Trim(text))}) {
 		if m.isID || len(m.others) > 0 {
 			break
@@ -46,7 +47,8 @@ func (f userIDFlag) matchUser(ctx context.Context, client *admin.Client, app app
 	return m, nil
 }
 
-// resolve returns the ID of the only user that the text may mean, or the text if no user matches.
+// resolve returns the ID of the only user that the text may mean, and says so on stderr. It returns the text itself if that is a known ID
+// or matches nobody, and an error if it may mean several users.
 func (m userMatch) resolve(w *cli) (string, error) {
 	if len(m.others) != 1 {
 		return m.text, m.requireID()
@@ -55,7 +57,7 @@ func (m userMatch) resolve(w *cli) (string, error) {
 	return m.others[0].ID, nil
 }
 
-// requireID returns an error if the text is no known ID, but may mean some users.
+// requireID returns an error if the text is no known ID, but may mean some users, as a display name does. The error lists up to ten.
 func (m userMatch) requireID() error {
 	const maxListed = 10
 	if len(m.others) == 0 {

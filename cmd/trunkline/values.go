@@ -117,7 +117,8 @@ func (c cleaner) decodeList(ctx *kong.DecodeContext, target reflect.Value) error
 // leadingZeros matches a number that kong would read as octal.
 var leadingZeros = regexp.MustCompile(`^0+(\d+)$`)
 
-// decodeScalar parses a number, a boolean, or a type with its own syntax.
+// decodeScalar parses a number, a boolean, or a type with its own syntax, without white space around it or leading zeros. Depending on the
+// flag's tag "zero", it rejects 0, or replaces it by the default with a warning.
 func (c cleaner) decodeScalar(ctx *kong.DecodeContext, target reflect.Value) error {
 	next := ctx.Scan.Peek()
 	text, isText := next.Value.(string)
@@ -161,7 +162,7 @@ func (s *flagResolver) cleanText(v *kong.Value, text string) (string, error) {
 	return trimmed, nil
 }
 
-// warn notes a warning, which run prints after parsing.
+// warn adds a warning to those that run prints after parsing, unless the same text is there already.
 func (s *flagResolver) warn(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(s.warnings, text) {
 		s.warnings = append(s.warnings, text)

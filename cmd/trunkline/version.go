@@ -35,7 +35,7 @@ func currentBuild() buildInfo {
 // pseudoVersion matches the end of a Go pseudo-version, such as v0.0.0-20261218174035-998365e4c1aa.
 var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`)
 
-// recordedRevision returns the revision that `go build` or `go install` embedded in the binary.
+// recordedRevision returns the commit hash that `go build` or `go install` embedded in the binary, and whether the tree was modified.
 func recordedRevision(info *debug.BuildInfo) (revision string, modified bool) {
 	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); m != nil {
 		revision = m[1]

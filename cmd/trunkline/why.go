@@ -155,7 +155,7 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 	return text
 }
 
-// describeLastFailure describes the latest failure of a room's handler, or returns "" if no handler has failed.
+// describeLastFailure returns sentences that name a room's last failed handler, with its backend and time, or "" if no handler has failed.
 func describeLastFailure(assignments []admin.Assignment) string {
 	for _, a := range slices.Backward(assignments) {
 		if a.FailedHandler == "" {
@@ -195,7 +195,8 @@ func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {
 	return text
 }
 
-// formatAlarm says when a room's alarm or its retry is due. It includes the year, because an alarm may be far away.
+// formatAlarm returns the local time of a room's alarm, or else "retry at" and the time of its retry, or else "-". It includes the year,
+// because an alarm may be far away.
 func formatAlarm(alarm *admin.RoomAlarm) string {
 	if alarm != nil && alarm.Time.IsZero() && !alarm.Retry.IsZero() {
 		return "retry at " + alarm.Retry.Local().Format(time.DateTime)

@@ -7,7 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// writeActivity prints a room's tick rate and the errors that it has survived. It writes nothing if a is nil.
+// writeActivity prints a room's tick rate and time per tick, and the number of errors that it has survived, with the last one's handler and
+// time. It writes nothing if a is nil.
 func writeActivity(t io.Writer, a *admin.RoomActivity) {
 	if a == nil {
 		return

@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// writeProcessSummary describes the latest process of a room that has its own, and any refusal of the room by a full agent.
+// writeProcessSummary prints any refusal of a room by a full agent, and the state of the room's latest process, if it has its own. If that
+// process has not ended, it also says how the one before it did.
 func writeProcessSummary(t io.Writer, e admin.RoomExplanation, now time.Time) {
 	if full := e.AgentFull; full != nil {
 		writeRow(t, fmt.Sprintf("Agent %s refused it at %s, because it was full. Add an agent, or raise --max-rooms.",

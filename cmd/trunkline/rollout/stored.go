@@ -15,7 +15,8 @@ import (
 // maxConcurrentChecks limits the copies of stored rooms that run at once.
 const maxConcurrentChecks = 8
 
-// checkStoredRooms makes the new backends run copies of some stored rooms, and returns how many have passed.
+// checkStoredRooms asks a new backend for a sample of the stored rooms, and makes the new backends run copies of them in parallel, without
+// committing. It returns how many rooms have passed, and the first error or failure that ends the rollout.
 func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
 	backends := r.fleet.checkers(r.fleet.new)
 	if len(backends) == 0 {
@@ -50,8 +51,9 @@ func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
 	return int(passed.Load()), err
 }
 
-// checkStoredRoom has a new backend run a copy of a stored room. It skips a room that is running, because the copy could disturb what
-// the room holds outside the store, such as a lock.
+// checkStoredRoom has a new backend run a copy of a stored room, and reports whether the copy has passed. If the copy fails, the judge
+// decides whether that ends the rollout. For a room that is already on a new backend, the judge weighs its recent failures instead. Other
+// running rooms are skipped, because the copy could disturb what the room holds outside the store, such as a lock.
 func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id string) (hasPassed bool, err error) {
 	why, err := r.cluster.explain(ctx, id)
 	if err != nil || r.fleet.needsOldVersion(why.Room) || r.judge.isFailing(why.Room) {
@@ -88,7 +90,7 @@ func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id strin
 	return result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning, nil
 }
 
-// passesOnOld reports whether an old backend has run a copy of a stored room without a failure.
+// passesOnOld has an old backend run a copy of a stored room, and reports whether it ran without a failure. It is false if none can.
 func (r *rollout) passesOnOld(ctx context.Context, id string) bool {
 	checkers := r.fleet.checkers(r.fleet.witnesses())
 	if len(checkers) == 0 {

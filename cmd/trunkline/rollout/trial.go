@@ -20,7 +20,7 @@ const maxConcurrentMoves = 16
 
 // trials moves rooms to the new backends, and watches each of them there. It is safe for concurrent use.
 type trials struct {
-	// These fields are set when the rollout begins, and need no lock.
+	// These fields give access to the cluster, the old and new backends, the judge of failures and the settings. They never change.
 	cluster *cluster
 	fleet   *fleet
 	judge   *judge
@@ -49,7 +49,8 @@ func newTrials(c *cluster, f *fleet, j *judge, cfg Config) *trials {
 	}
 }
 
-// run starts a trial for each room. It returns when all trials have ended, or after the first failure that counts.
+// run starts a trial for each room, at Config.Rate per second and with a limit on the rooms that move at once. It returns when all trials
+// have ended. The first failure that counts cancels the other trials, and is the result.
 func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
 	group, trialCtx := errgroup.WithContext(ctx)
 	places := make(chan struct{}, maxConcurrentMoves)
@@ -95,7 +96,8 @@ func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) er
 	return err
 }
 
-// begin moves a room to a new backend, unless it is on one already. It returns a nil stay if the room has not arrived there.
+// begin moves a room to a new backend, unless it is on one already, and returns its stay, which is its assignment to that backend. The
+// stay is nil if the room may not move, or has not arrived. In the latter case, the judge decides whether that is a failure.
 func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	before, err := t.cluster.explain(ctx, id)
 	if err != nil {
@@ -140,7 +142,8 @@ func (t *trials) noteMove(room admin.Room, err error) {
 	}
 }
 
-// inspect makes a room save and commit, and reports whether it still runs without a failure. The check waits for a slow load.
+// inspect makes a room save and commit on its new backend, and reports whether it still runs there without a failure. It waits for a slow
+// load. If a handler or the load has failed, it returns the judge's verdict as its error.
 func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 	var result admin.CheckResult
 	for deadline := time.Now().Add(retryTime); ; {
@@ -175,8 +178,8 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 	}
 }
 
-// check asks a room's new backend to check the room. If that backend's SDK answers no checks, the room counts as running once it has
-// loaded or reported activity.
+// check asks a room's new backend to check the room, and returns the result, or a Failure if the backend does not answer. If that backend's
+// SDK answers no checks, the room counts as running once it has loaded or reported activity.
 func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) (admin.CheckResult, error) {
 	switch {
 	case !t.fleet.checks[s.backend.ID] && (s.loaded || why.Activity != nil):
@@ -193,7 +196,8 @@ func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) 
 	return result, nil
 }
 
-// failedHandler returns the handler that has failed during the stay, as far as the cluster knows, or "".
+// failedHandler returns the name of the handler that has failed during the stay, as far as the cluster knows, or "". A room that the
+// backend has refused counts as a failure of "load".
 func (s *stay) failedHandler(why admin.RoomExplanation) string {
 	if why.Room.Epoch == s.epoch && why.Activity != nil && why.Activity.SurvivedErrors > 0 {
 		return why.Activity.LastHandler
@@ -243,7 +247,7 @@ func (t *trials) origin(room string) uint64 {
 	return t.origins[room]
 }
 
-// lastObstacle says why a room is still on an old backend.
+// lastObstacle says why a room is still on an old backend: the error of its last move, or else that it does not stay on the new ones.
 func (t *trials) lastObstacle(room string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These timeouts replace a bucket's own 10 seconds, which are too short for a large room on a slow line, or a large store's listing.
+// callTimeout limits one operation on a bucket, and listingTimeout the listing of all rooms. They replace a bucket's own 10 seconds, which
+// are too short for a large room on a slow line, or for a large store.
 const (
 	callTimeout    = 2 * time.Minute
 	listingTimeout = time.Hour

@@ -21,7 +21,8 @@ func (p *place) prepare(ctx context.Context) error {
 	return p.load(ctx)
 }
 
-// claim marks a target as a copy of the source's store, and closes it to backends. It refuses a target that holds anything else.
+// claim marks a target as a copy of the source's store, closes it to backends, and checks that its server does not overwrite files. It
+// accepts only an empty target, an earlier copy of the same store, or the place from which that store has moved.
 func (p *place) claim(ctx context.Context, source *place) (err error) {
 	origin := source.origin()
 	switch {
@@ -68,8 +69,8 @@ func (p *place) reuse(ctx context.Context) error {
 	return p.unmark(ctx, movedFile)
 }
 
-// takeEmpty closes a target that has no rooms. A backend may have tried the target out, and may even be storing a room right now, so
-// takeEmpty looks for rooms both before and after it closes the target.
+// takeEmpty removes the marks of earlier copies from a target and closes it to backends, but fails if it has rooms. A backend may be
+// storing a room right now, so takeEmpty looks for rooms again after it has closed the target, and restores its ID if it finds one.
 func (p *place) takeEmpty(ctx context.Context) error {
 	if err := p.requireNoRooms(ctx); err != nil {
 		return err
@@ -105,7 +106,8 @@ func (p *place) requireNoRooms(ctx context.Context) error {
 	return nil
 }
 
-// checkCreate fails if the target's server overwrites existing files, because no backend would start on such a server.
+// checkCreate tries to create an existing file in the target, and fails if the server overwrites it, because no backend would start on such
+// a server.
 func (p *place) checkCreate(ctx context.Context) error {
 	err := p.Create(ctx, storeFolder, copyOfFile, []byte(p.marks[copyOfFile]+"\n\n")) // equal bytes could pass for a retry
 	if err == nil {

@@ -12,7 +12,8 @@ import (
 
 const maxClosingRounds = 32
 
-// handOver closes the source for good, and then copies what has changed since the first pass.
+// handOver marks the source as moved to this target, and fails if another move was first. It then closes the source for good, freezes its
+// rooms, and copies what has changed since the first pass.
 func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
 	source := rooms.source
 	ticket, err := rooms.target.mark(ctx, ticketFile, rand.Text())

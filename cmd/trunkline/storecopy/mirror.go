@@ -26,13 +26,13 @@ type mirror struct {
 	bytes int64
 }
 
-// copiedRoom is a room that this run has verified in the target.
+// copiedRoom is the version of a room that this run has verified in the target, and whether the run had to write it.
 type copiedRoom struct {
 	version   version
 	isWritten bool
 }
 
-// version identifies one snapshot of a room. It needs no content, because a snapshot's files never change.
+// version identifies one snapshot of a room by its epoch, commit number and first file's name, because a snapshot's files never change.
 type version struct {
 	epoch     wire.Epoch
 	number    uint64
@@ -71,8 +71,8 @@ func (m *mirror) update(ctx context.Context, name Pass, ids []wire.RoomID) error
 	return nil
 }
 
-// dropRoom removes a folder of the target for which the source has no room. It fails if the room has content, so that a source that
-// was emptied by mistake does not empty its backup too.
+// dropRoom deletes the target's files of a room that the source lacks, and a backup's recorded count of rooms, which would be too high.
+// It fails if the room has content, so that a source that was emptied by mistake does not empty its backup too.
 func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 	found, err := store.ReadSnapshot(ctx, m.target, id)
 	if err != nil && !errors.Is(err, store.ErrNoRoom) {
@@ -132,7 +132,8 @@ func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) (size int, err er
 	return size, nil
 }
 
-// writeRoom adds the new files before it removes the old ones, so that an interruption leaves one version or the other.
+// writeRoom writes a room's snapshot to the target unless it is there already, and reports whether it has written. It fails if the target
+// has a later commit. It removes the room's other files only afterwards, so that an interruption leaves one version or the other.
 func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.Snapshot) (isWritten bool, err error) {
 	names, err := m.target.List(ctx, snapshot.Folder)
 	if err != nil {
@@ -170,7 +171,7 @@ func (m *mirror) compare(ctx context.Context, id wire.RoomID, snapshot store.Sna
 	return slices.EqualFunc(found.Files, snapshot.Files, func(a, b store.File) bool { return a.Name == b.Name && bytes.Equal(a.Data, b.Data) }), nil
 }
 
-// writeFile writes a file to the target, and reads it back. If the bytes differ, it deletes the file and tries once more.
+// writeFile writes a file to the target, and reads it back. If the bytes differ, it deletes the file and tries once more before it fails.
 func (m *mirror) writeFile(ctx context.Context, folder string, file store.File) error {
 	for range 2 {
 		if err := m.target.Create(ctx, folder, file.Name, file.Data); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -19,14 +19,14 @@ const (
 	maxShownFaults = 10
 )
 
-// passes visits rooms, several at a time.
+// passes runs a function for each room of a list, several at a time, and reports the progress to a callback.
 type passes struct {
 	parallel   int
 	onProgress func(Progress)
 }
 
-// run calls visit for each room. visit returns the room's size. run stops at the first failure of a bucket, but continues after the
-// fault of a single room, so that one error can name several rooms.
+// run calls visit for each room in parallel, within limits for the rooms' number and size, and reports the progress. visit returns the
+// room's size. run stops at the first failure of a bucket, but continues after one room's fault, so that its error can name several rooms.
 func (p passes) run(ctx context.Context, name Pass, ids []wire.RoomID, visit func(context.Context, wire.RoomID) (int, error)) error {
 	state := &pass{progress: Progress{Pass: name, Total: len(ids)}, onProgress: p.onProgress, expected: parallelBytes}
 	memory := semaphore.NewWeighted(parallelBytes)

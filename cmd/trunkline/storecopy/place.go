@@ -28,7 +28,8 @@ const (
 	openingFile  = "copy-opening"  // in a target whose rooms are final: the mode, the ID of the original, and its own ID
 	movedFile    = "moved"         // in the source of a move: its ID, and the target's ticket
 
-	// closedPrefix begins the content of a closed store/id. That content is no valid ID, so no backend of any release starts on it.
+	// closedPrefix begins the content of a closed store/id, and one of the two reasons below follows. That content is no valid ID, so no
+	// backend of any release starts on it.
 	closedPrefix = "not for backends: "
 	closedCopy   = "this is a backup or an unfinished copy; finish it with 'trunkline store copy --move', or restore it with --restore"
 	closedSource = "'trunkline store copy --move' has moved this store; use the copy, or repeat the move if it was interrupted"
@@ -84,7 +85,8 @@ func (p *place) isOpen() bool {
 
 func (p *place) isClosed() bool { return strings.HasPrefix(p.marks[idFile], closedPrefix) }
 
-// origin returns the ID under which backends have written the rooms, or 0 if they had none.
+// origin returns the store ID under which backends have written the rooms, or 0 if they had none. That is an open store's own ID, a moved
+// store's former ID, or the ID of a copy's original.
 func (p *place) origin() wire.StoreID {
 	switch {
 	case p.has(movedFile):
@@ -150,8 +152,8 @@ func (p *place) checkCount(found int) error {
 		"to go on without them, and repeat the command", found, recorded, countFile)
 }
 
-// close overwrites store/id, so that no backend starts. The text is new each time, because a running backend remembers a text that it
-// has accepted.
+// close overwrites store/id with a text that gives the reason and is no valid ID, so that no backend starts. The text has a new random
+// suffix each time, because a running backend remembers a text that it has accepted.
 func (p *place) close(ctx context.Context, reason string) error {
 	return p.replaceID(ctx, fmt.Sprintf("%s%s (%s)", closedPrefix, reason, rand.Text()[:8]))
 }
@@ -171,8 +173,8 @@ func (p *place) replaceID(ctx context.Context, text string) error {
 	return fmt.Errorf("a backend keeps writing the file store/id of the %s; stop that backend", p.role)
 }
 
-// beginOpening writes the file store/copy-opening, which declares the target's rooms final. No later run touches the rooms, because
-// backends may be writing them by then.
+// beginOpening writes the file store/copy-opening, with the mode, the original's ID and the target's future ID. The file declares the
+// target's rooms final. No later run touches the rooms, because backends may be writing them by then.
 func (p *place) beginOpening(ctx context.Context, mode Mode, origin, id wire.StoreID) error {
 	_, err := p.mark(ctx, openingFile, fmt.Sprint(mode, " ", formatID(origin), " ", formatID(id)))
 	return err
@@ -182,7 +184,8 @@ func (p *place) opensAfter(mode Mode, origin wire.StoreID) bool {
 	return strings.HasPrefix(p.marks[openingFile], fmt.Sprint(mode, " ", formatID(origin), " "))
 }
 
-// open writes the target's ID, so that backends can use it. If a backend starts at this moment and writes its own ID, that ID stays.
+// open writes the ID from store/copy-opening to store/id, so that backends can use the target, and then removes the copy's marks. Without
+// that file, it does nothing. If a backend starts at this moment and writes its own ID, that ID stays.
 func (p *place) open(ctx context.Context) error {
 	if !p.has(openingFile) {
 		return nil

@@ -31,7 +31,7 @@ const (
 	Restore Mode = "restore"
 )
 
-// Copy describes a copy.
+// Copy describes a backup, move or restore of a store from one bucket to another, which [Copy.Run] carries out.
 type Copy struct {
 	Source, Target Bucket
 	Mode           Mode
@@ -41,7 +41,7 @@ type Copy struct {
 	OnProgress func(Progress)
 }
 
-// Progress is the state of one pass over the rooms.
+// Progress says which pass over the rooms is running, and how many of its rooms are done.
 type Progress struct {
 	Pass        Pass
 	Done, Total int
@@ -57,7 +57,7 @@ const (
 	CatchingUp Pass = "copying the last changes"
 )
 
-// Result describes a finished copy.
+// Result describes a finished copy: its counts of rooms and bytes, whether an earlier run had done it, and whether the ID is new.
 type Result struct {
 	// Rooms counts the rooms in the target, including the deleted ones. Written counts the rooms that the target lacked or had in an
 	// older version, and Bytes is the size of the written rooms.
@@ -75,7 +75,8 @@ type SourceError struct{ error }
 
 func (e SourceError) Unwrap() error { return e.error }
 
-// Run makes the copy. After an error, another Run continues it.
+// Run checks the source, claims the target, and copies the rooms. A move then closes the source, and a move or a restore opens the target
+// to backends. After an error, another Run continues the copy.
 func (c Copy) Run(ctx context.Context) (Result, error) {
 	source := &place{Bucket: c.Source, role: "source"}
 	target := &place{Bucket: c.Target, role: "target"}
@@ -132,8 +133,9 @@ func (c Copy) isCopied(source, target *place) bool {
 	return source.has(movedFile) && (isOpening || hasOpened)
 }
 
-// fill copies the rooms into a claimed target. A move copies them once before it closes the source, so that a faulty target or a
-// damaged room stops no game.
+// fill copies the rooms into a claimed target, and marks it as complete. For a backup, it then records the number of rooms. A move closes
+// the source only now, so that a faulty target or a damaged room stops no game, and copies the last changes. Finally, a move opens the
+// target with the source's ID, and a restore with a new one.
 func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID) (Result, error) {
 	rooms := newMirror(source, target, passes{c.Parallel, c.OnProgress})
 	if err := rooms.update(ctx, Copying, ids); err != nil {
