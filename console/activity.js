@@ -1,4 +1,4 @@
-// A room's ticks and errors.
+// The parts of a room's page that show its figures for players, ticks and errors, and a table of its recent errors.
 
 import { h } from "./dom.js";
 import { backendLink, count, formatNumber, formatValue, table, timestamp } from "./widgets.js";

@@ -1,4 +1,4 @@
-// Says that a room's code has failed or has crashed its backends, or that its backend is gone.
+// The notices that say that a room's code has failed or has crashed its backends, or that its backend is gone.
 
 import { h } from "./dom.js";
 import { failingText, hasLostBackend } from "./status.js";
@@ -37,7 +37,8 @@ export function failingNotice(failing) {
 const WATCHED_HANDLERS = ["load", "every", "do", "alarm", "save", "rejoined"];
 
 /**
- * Describes the last failure of a handler, if there is one.
+ * Returns a paragraph that names a room's last failed handler, with its backend and time, if there is one. The paragraph is muted instead
+ * of red if that handler would mark the room as failing, and the room is no longer failing.
  * @param {string} app @param {Room} room @param {{ backendName: string, failedHandler?: string, failedAt?: string }[]} assignments
  */
 export function failureNotice(app, room, assignments) {

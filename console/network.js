@@ -23,7 +23,7 @@ function submit({ lagMillis, jitterMillis, lossPercent }) {
  */
 export function networkControls(network) {
   if (!network) return false;
-  // Each input's value is also its `key`, so a new value from the node replaces what the user has typed.
+  // Build a labelled number input. Its value is also its `key`, so a new value from the node replaces what the user has typed.
   const input = (/** @type {keyof Network} */ name, /** @type {string} */ label) =>
     h("label", label, " ", h("input", { name, type: "number", min: 0, step: "any", value: network[name], key: network[name] }));
   return h("section", { id: "network" },

@@ -1,4 +1,4 @@
-// What is wrong now, or has been in the last minutes, for the overview.
+// The overview's section that lists what is wrong with nodes, links, backends, rooms, handlers and processes, now or in the last minutes.
 
 import { h } from "./dom.js";
 import { processProblems } from "./process.js";
@@ -42,7 +42,7 @@ function describe(room) {
 
 /** @param {Room[]} rooms */
 function ofRooms(rooms) {
-  // Leave out an empty room that has neither crashed nor failed. It is no problem, because it loads on its next use.
+  // Return a line for each problem, with its rooms. Skip an empty room that has neither crashed nor failed, as its next use loads it.
   const matters = (/** @type {Room} */ room) => roomProblem(room) && (room.sessions > 0 || room.crash || room.failing);
   return [...Map.groupBy(rooms.filter(matters), describe)].map(([problem, group]) => [nameRooms(group), `: ${problem}.`]);
 }

@@ -1,4 +1,4 @@
-// The processes that agents run for rooms.
+// Shows the processes that agents run for rooms: a table for one room, a notice about a full agent, and the overview's problems.
 
 import { h } from "./dom.js";
 import { backendLink, count, formatNumber, formatValue, roomHref, table, timestamp } from "./widgets.js";
@@ -55,7 +55,11 @@ function headline({ kind, reason, count: n }) {
   return `${n === 1 ? "A room's process has" : `${formatNumber(n)} processes of rooms have`} ${kind === "crash" ? "crashed" : "failed to start"} (${reason})`;
 }
 
-/** Returns one line of the overview for each problem. @param {Problem[]} [problems] */
+/**
+ * Returns one line of the overview for each problem with rooms' processes: crashes, failed starts or full agents. It has their number in
+ * ten minutes, and the time, room and agent of the last one.
+ * @param {Problem[]} [problems]
+ */
 export function processProblems(problems = []) {
   return problems.map((problem) => [
     headline(problem), " in ten minutes, last at ", timestamp(problem.time), " in room ", h("a", { href: roomHref(problem) }, problem.roomName || problem.room),

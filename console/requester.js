@@ -13,7 +13,7 @@ const MAX_TEXT = 8000; // characters shown of a response
 /** @type {Exchange | undefined} */
 let last;
 
-/** Ends the running request, and forgets its response. */
+/** Aborts the playground's running HTTP request, if any, and removes the last request and response from what the page shows. */
 export function clearRequest() {
   last?.running?.abort();
   last = undefined;

@@ -13,13 +13,13 @@ import { h } from "./dom.js";
 /** Reports whether a room's backend has failed, or has shut down while players still need the room. @param {Room} room */
 export const hasLostBackend = ({ status, cause, sessions }) => status === "free" && (cause !== "backend-shutdown" || sessions > 0);
 
-/** Explains an admin.RoomFailure. @param {{ step: string }} failing */
+/** Says why a room is failing: its load, its commits or a handler. It takes an admin.RoomFailure. @param {{ step: string }} failing */
 export function failingText({ step }) {
   if (step === "load") return "it cannot be loaded";
   return step === "commit" ? "its store rejects its commits" : `the handler "${step}" fails after each load`;
 }
 
-/** Names what keeps a room from running, if anything does. @param {Room} room */
+/** Returns what keeps a room from running: "quarantined", "failing", "backend gone" or "waiting", or else "". @param {Room} room */
 export function roomProblem(room) {
   const { crash, failing, waiting } = room;
   if (crash?.action === "quarantined") return "quarantined";
@@ -35,7 +35,11 @@ export function roomStatus(room) {
   return room.status === "firm" ? h("span.dot.good", "running") : h("span.dot", "starting");
 }
 
-/** Names a backend's problem, if it has one. A stopping backend reports itself as degraded, which is ignored. @param {Backend} backend */
+/**
+ * Returns a backend's problem as text, or "": it is detached, is unhealthy or lacks the app's store. A stopping backend reports itself as
+ * degraded, which is ignored.
+ * @param {Backend} backend
+ */
 export function backendProblem({ nodeId, draining, health, otherStore }) {
   if (!nodeId) return "detached";
   if (health && !(draining && health === "degraded")) return `${health}, see its log`;

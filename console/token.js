@@ -1,9 +1,9 @@
-// The playground's tokens.
+// Gets the tokens with which the playground's users enter rooms from the admin API.
 
 import { request } from "./state.js";
 
 /**
- * Returns a token that opens a room. The token is valid for all rooms, unless the app requires tokens that name one room.
+ * Asks the admin API for a user's token that opens a room. It is valid for all rooms, unless the app requires tokens that name one room.
  * @param {string} app
  * @param {string} room
  * @param {{ user: string, name?: string }} identity
