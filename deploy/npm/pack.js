@@ -41,7 +41,10 @@ function complete(folder, manifest, directory) {
   }
 }
 
-/** Stages the program of a platform, and returns the name of its package. @param {string} platform */
+/**
+ * Builds the folder of a platform's npm package, with the program, its licences, a README and a package.json. Returns the package's name.
+ * @param {string} platform
+ */
 function stageProgram(platform) {
   const [os, cpu] = platform.split("_").map((name) => NODE_NAMES[name] ?? name);
   const folder = join(staging, platform);
@@ -52,12 +55,16 @@ function stageProgram(platform) {
   const name = `@trunkline/cli-${os}-${cpu}`;
   const description = `The program trunkline for ${os} on ${cpu}. Install @trunkline/cli, which chooses the package for your system.`;
   writeFileSync(join(folder, "README.md"), `# ${name}\n\n${description}\n`);
-  // preferUnplugged keeps Yarn from leaving the program in a zip file.
+  // Add the package.json and the licence. preferUnplugged keeps Yarn from leaving the program in a zip file.
   complete(folder, { name, description, os: [os], cpu: [cpu], preferUnplugged: true }, "cmd/trunkline");
   return name;
 }
 
-/** Stages a folder of the repository, with more fields in its package.json. @param {string} directory @param {object} [fields] */
+/**
+ * Copies a package's folder from the repository to the staging folder. Its package.json gets the release's version, also for its peers from
+ * Trunkline, and the given fields.
+ * @param {string} directory @param {object} [fields]
+ */
 function stageSource(directory, fields) {
   const folder = join(staging, directory.replaceAll("/", "-"));
   cpSync(join(ROOT, directory), folder, { recursive: true });

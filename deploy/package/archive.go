@@ -16,14 +16,14 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// A member is a file in an archive. Its owner, mode and date on this computer stay out of the archive.
+// A member is the name, mode and content of a file in an archive. Its owner, mode and date on this computer stay out of the archive.
 type member struct {
 	name    string
 	mode    fs.FileMode
 	content []byte
 }
 
-// writeArchive packs a staged platform's programs and licences.
+// writeArchive packs a platform's compiled programs and licences into an archive in dist: a .zip for Windows, and otherwise a .tar.gz.
 func (b *build) writeArchive(p platform) error {
 	licences, err := readMembers(0o644, "LICENSE", path.Join(p.folder(), licencesFile))
 	if err != nil {
@@ -87,7 +87,7 @@ func writeZip(w io.Writer, members []member, date time.Time) error {
 	return archive.Close()
 }
 
-// writeChecksums lists the files of a folder in SHA256SUMS, as `sha256sum --check` reads them, and prints the list.
+// writeChecksums writes the SHA-256 of each visible file of a folder to its SHA256SUMS, as `sha256sum --check` reads it, and prints them.
 func writeChecksums(folder string) error {
 	entries, err := os.ReadDir(folder)
 	if err != nil {

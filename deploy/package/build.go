@@ -33,7 +33,8 @@ type build struct {
 	date     time.Time // of all packed files
 }
 
-// newBuild reads the clone's version and last commit. A clone without git, such as an unpacked archive, gets today's date.
+// newBuild returns a build with the version from the file VERSION, and the hash and date of the clone's last commit. A clone without git,
+// such as an unpacked archive, gets today's date.
 func newBuild() (*build, error) {
 	version, err := os.ReadFile("VERSION")
 	if err != nil {
@@ -48,7 +49,7 @@ func newBuild() (*build, error) {
 	return b, nil
 }
 
-// askGit returns the output of a git command, or "" after a failure. The clone may belong to another user.
+// askGit returns the trimmed output of a git command, or "" after a failure. It tells git to trust the clone, which another user may own.
 func askGit(args ...string) string {
 	clone, _ := os.Getwd()
 	out, _ := exec.Command("git", append([]string{"-c", "safe.directory=" + filepath.ToSlash(clone)}, args...)...).Output()
@@ -64,7 +65,7 @@ func command(name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// packPlatform writes a platform's archive, and for Linux its packages.
+// packPlatform compiles a platform's programs, and writes their archive to dist, and for Linux also a .deb and an .rpm.
 func (b *build) packPlatform(p platform) error {
 	if err := b.stage(p); err != nil {
 		return err
@@ -126,7 +127,8 @@ func compress(text []byte) []byte {
 	return packed.Bytes()
 }
 
-// packLinux writes a staged platform's packages. If the target is a folder, each package gets the usual name of its format.
+// packLinux generates the manual page and the completions, builds nFPM, and runs it to pack a compiled platform in each format, such as
+// "deb". If the target is a folder, each package gets the usual name of its format.
 func (b *build) packLinux(p platform, target string, formats ...string) error {
 	if err := b.writeTexts(); err != nil {
 		return err
@@ -147,7 +149,8 @@ func (b *build) packLinux(p platform, target string, formats ...string) error {
 	return nil
 }
 
-// packNPM writes the npm packages for some staged platforms.
+// packNPM runs pack.js, which writes the npm packages for some compiled platforms to dist/npm. It also copies the tarballs of the three
+// libraries to dist.
 func (b *build) packNPM(platforms []string) error {
 	pack := command("node", append([]string{"deploy/npm/pack.js", b.version, staging, npmDist}, platforms...)...)
 	if err := pack.Run(); err != nil {

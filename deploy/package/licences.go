@@ -20,7 +20,7 @@ const goLicensed = "golang.org/x/sys"
 
 var licenceName = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice)`)
 
-// collectLicences returns the licences of Go and of the modules in some programs.
+// collectLicences returns one text with the licence and notice files of Go and of every module that is built into the given programs.
 func collectLicences(programs []string) ([]byte, error) {
 	versions := map[string]string{}
 	for _, program := range programs {
@@ -52,7 +52,7 @@ func collectLicences(programs []string) ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// findModules returns the folder of each module.
+// findModules asks `go list` for the source folder of each Go module, and returns the folders by module path.
 func findModules(modules []string) (map[string]string, error) {
 	out, err := command("go", append([]string{"list", "-m", "-f", "{{.Path}} {{.Dir}}"}, modules...)...).Output()
 	if err != nil {

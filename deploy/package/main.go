@@ -37,7 +37,8 @@ func run(args []string) error {
 	}
 }
 
-// buildDeb builds the Debian package. Its file name has no version, so that a command can name it in a shell without wildcards.
+// buildDeb compiles the programs for Linux on amd64 or arm64, and packs them as dist/trunkline.deb. That name has no version, so that a
+// command can name it in a shell without wildcards.
 func buildDeb(arch string) error {
 	const file = dist + "/trunkline.deb"
 	if arch != "amd64" && arch != "arm64" {

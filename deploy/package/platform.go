@@ -34,7 +34,7 @@ func (p platform) String() string { return p.system + "_" + p.arch }
 // folder returns the path of the folder with the platform's programs and licences. deploy/Dockerfile and deploy/npm/pack.js read it too.
 func (p platform) folder() string { return path.Join(staging, p.String()) }
 
-// executable returns the file name of a program.
+// executable returns the file name of a program on the platform, which ends in .exe on Windows.
 func (p platform) executable(program string) string {
 	if p.system == "windows" {
 		return program + ".exe"
@@ -47,7 +47,8 @@ func (p platform) programs() []string {
 	return []string{path.Join(p.folder(), p.executable("trunkline")), path.Join(p.folder(), p.executable("trunkline-bench"))}
 }
 
-// compile builds packages into a folder. The flags are those of the Makefile, so that both share Go's cache.
+// compile runs `go build` in a module, to cross-compile packages for the platform into a folder, without cgo. The flags are those of the
+// Makefile, so that both share Go's cache.
 func (p platform) compile(module, folder string, args ...string) error {
 	cmd := command("go", slices.Concat([]string{"build", "-C", module, "-trimpath", "-buildvcs=false", "-o", folder + "/"}, args)...)
 	cmd.Env = append(cmd.Env, "CGO_ENABLED=0", "GOOS="+p.system, "GOARCH="+p.arch)

@@ -1,10 +1,14 @@
-// Finds the program. Each platform has a package of its own, and a package manager installs only the one whose `os` and `cpu` fit.
+// Finds the program `trunkline`. Each platform has a package of its own, and only the one whose `os` and `cpu` fit is installed.
 
 import { createRequire } from "node:module";
 
 const require = createRequire(import.meta.url);
 
-/** Returns the path of the program, or the value of TRUNKLINE if that is set. @returns {string} */
+/**
+ * Returns the value of TRUNKLINE if that is set, or else the path of the program in this platform's package. Throws if there is no such
+ * package, or if it is not installed.
+ * @returns {string}
+ */
 export function binaryPath() {
   if (process.env.TRUNKLINE) return process.env.TRUNKLINE;
 

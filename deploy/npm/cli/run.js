@@ -8,7 +8,11 @@ import { binaryPath } from "./binary.js";
 
 const isWindows = process.platform === "win32";
 
-/** Runs the program with these arguments. It serves the commands `trunkline` and `create-trunkline`. @param {string[]} args */
+/**
+ * Starts the program `trunkline` with these arguments, passes signals on to it, and ends this process as the program ends. If it cannot
+ * start, this prints why and sets the exit status to 1. It serves the commands `trunkline` and `create-trunkline`.
+ * @param {string[]} args
+ */
 export function run(args) {
   try {
     start(binaryPath(), args);
@@ -28,7 +32,7 @@ function start(path, args) {
     });
   }
 
-  // Unset TRUNKLINE for the child. If the variable names this launcher, it would otherwise start launchers endlessly.
+  // Start the program with this process's streams, and without TRUNKLINE. If that names this launcher, launchers would start endlessly.
   const program = spawn(path, args, { stdio: "inherit", env: { ...process.env, TRUNKLINE: undefined } });
   program.on("error", (error) => fail(`cannot run ${path}: ${error.message}`));
   program.on("exit", endLikeProgram);

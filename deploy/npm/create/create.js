@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// `npm create trunkline [FOLDER] -- [--template NAME]`. The program has the templates, so this only chooses the folder and the
-// package manager.
+// `npm create trunkline [FOLDER] -- [--template NAME]`. It chooses the package manager, asks for the folder if none is given, and runs
+// `trunkline new`, which has the templates.
 
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
