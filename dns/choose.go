@@ -27,10 +27,10 @@ type Override struct {
 	why     string
 }
 
-// Overrides holds the values of --dns-region. The longest matching prefix wins.
+// Overrides holds the values of --dns-region, each of which routes a network's clients to a region. The longest matching prefix wins.
 type Overrides []Override
 
-// ParseOverride parses CIDR=REGION.
+// ParseOverride parses a value of --dns-region, CIDR=REGION, into a rule that routes that network's clients to the region.
 func ParseOverride(text string) (Override, error) {
 	network, region, ok := strings.Cut(text, "=")
 	if !ok || region == "" {
@@ -43,7 +43,8 @@ func ParseOverride(text string) (Override, error) {
 	return Override{p.Masked(), strings.ToLower(region), "--dns-region " + text}, nil
 }
 
-// Nearest returns the region of the longest prefix that contains addr.
+// Nearest returns the region of the longest override that contains addr, and an explanation. ok is false if none does. In both cases,
+// length is the prefix length of the network around addr that gets the same result.
 func (o Overrides) Nearest(addr netip.Addr) (region string, length int, why string, ok bool) {
 	best := -1
 	for i, each := range o {
@@ -78,7 +79,8 @@ func commonPrefixLen(a, b netip.Addr) int {
 	return a.BitLen()
 }
 
-// view is a snapshot of the cluster's nodes and DNS names.
+// view is a snapshot of the cluster from which queries are answered: its nodes, its regions and their positions, the zone's names and name
+// servers, and the nodes that answers may contain.
 type view struct {
 	builtAt      time.Time
 	names        map[string]*Node
@@ -92,7 +94,7 @@ type view struct {
 	ns           []NameServer
 }
 
-// pool holds the nodes that DNS answers may contain, grouped by region.
+// pool holds the nodes that DNS answers may contain, grouped by region, and says which of those regions is nearest to this node.
 type pool struct {
 	regions       map[string][]*Node
 	nearestRegion string // the region with the lowest round-trip time from this node
@@ -167,7 +169,8 @@ func (s *Server) distance(n *Node) time.Duration {
 	return n.RTT
 }
 
-// choice is the result of routing a client: a region, and the nodes that the answer may contain.
+// choice is the result of routing a client: a region, the nodes that the answer may contain, the size of the network to which it applies,
+// and the rule that has chosen it.
 type choice struct {
 	region    string
 	nodes     []*Node
@@ -231,7 +234,7 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 	return c
 }
 
-// Explain returns the region and nodes that DNS would choose for addr, with the reasons for that choice.
+// Explain returns the region and nodes that DNS would choose for a client at addr, the network that gets the same choice, and the reasons.
 func (s *Server) Explain(addr netip.Addr) admin.DNSRoute {
 	v := s.currentView()
 	p := v.all

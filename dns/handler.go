@@ -21,8 +21,9 @@ type query struct {
 	subnet    *dns.EDNS0_SUBNET
 }
 
-// ServeDNS answers one query. Above the rate limit, it alternates between dropping the query and sending an empty, truncated
-// answer. Truncation makes a real client retry over TCP, which a sender with a forged address cannot do.
+// ServeDNS answers one query from the zone, and counts it. A sender that neither TCP nor a cookie has validated has a rate limit. Above it,
+// ServeDNS alternates between dropping the query and sending an empty, truncated answer. Truncation makes a real client retry over TCP,
+// which a sender with a forged address cannot do.
 func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -78,7 +79,8 @@ func sourceAddr(a net.Addr) (from netip.Addr, tcp bool) {
 	return netip.IPv4Unspecified(), false
 }
 
-// readOptions parses the query's EDNS options into q, adds the matching options to q.answer, and returns the response code.
+// readOptions parses the query's EDNS options into q: the largest answer, the client's subnet, and a cookie, which may validate the sender.
+// It adds the subnet and a fresh cookie to q.answer, and returns the response code, which is an error for invalid options.
 func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 	opt := msg.IsEdns0()
 	if opt == nil {
@@ -126,7 +128,8 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 	return dns.RcodeSuccess
 }
 
-// parseClientSubnet parses an EDNS client subnet. RFC 7871 requires a known family, a valid prefix length, no host bits and a scope of 0.
+// parseClientSubnet returns the prefix of an EDNS client subnet, and whether it is valid. RFC 7871 requires a known family, a valid prefix
+// length, no host bits and a scope of 0. An empty option is valid too.
 func parseClientSubnet(o *dns.EDNS0_SUBNET) (netip.Prefix, bool) {
 	if o.Family == 0 && o.SourceNetmask == 0 && o.SourceScope == 0 {
 		return netip.Prefix{}, true

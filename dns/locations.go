@@ -34,8 +34,8 @@ func OpenLocations(paths []string) (*Locations, error) {
 	return l, nil
 }
 
-// Reload rereads the database files. After an error, lookups keep using the previous databases. The files are copied into
-// memory, because overwriting a memory-mapped file could crash the process.
+// Reload rereads the database files, and rejects one without coordinates. After an error, lookups keep using the previous databases. The
+// files are copied into memory, because overwriting a memory-mapped file could crash the process.
 func (l *Locations) Reload() error {
 	readers := make([]*maxminddb.Reader, len(l.paths))
 	for i, path := range l.paths {
@@ -68,8 +68,8 @@ func hasCoordinates(reader *maxminddb.Reader) bool {
 	return false
 }
 
-// coordinatesOf reads the coordinates of a network. MaxMind nests them under "location", and ip-location-db stores them at the top
-// level.
+// coordinatesOf reads the coordinates in a network's database record, and reports whether it has valid ones. MaxMind nests them under
+// "location", and ip-location-db stores them at the top level.
 func coordinatesOf(network maxminddb.Result) (coordinates, bool) {
 	type latLong struct {
 		Latitude  *float64 `maxminddb:"latitude"`
@@ -91,13 +91,14 @@ func coordinatesOf(network maxminddb.Result) (coordinates, bool) {
 	return coordinates{}, false
 }
 
-// Position returns the coordinates of addr in degrees.
+// Position returns the coordinates of addr in degrees. ok is false if no database has them.
 func (l *Locations) Position(addr netip.Addr) (latitude, longitude float64, ok bool) {
 	at, _, ok := l.lookup(addr)
 	return at.latitude, at.longitude, ok
 }
 
-// lookup returns the coordinates of addr, and the prefix length of the network to which the result applies.
+// lookup returns the coordinates of addr from the first database that has them, and the prefix length of the network to which the result
+// applies. ok is false if none has them.
 func (l *Locations) lookup(addr netip.Addr) (at coordinates, bits int, ok bool) {
 	for _, reader := range *l.readers.Load() {
 		network := reader.Lookup(addr)
@@ -112,8 +113,8 @@ func (l *Locations) lookup(addr netip.Addr) (at coordinates, bits int, ok bool) 
 	return at, bits, ok
 }
 
-// nearestRegion returns the region that is geographically closest to addr. It skips regions that have no nodes or no known
-// coordinates.
+// nearestRegion returns the region that is geographically closest to addr, its distance, and the prefix length of the network that gets the
+// same result. It skips regions that have no nodes or no known coordinates. ok is false if none is left, or addr has no coordinates.
 func (l *Locations) nearestRegion(addr netip.Addr, places map[string]coordinates, nodes map[string][]*Node) (region string, km float64, bits int, ok bool) {
 	at, bits, found := l.lookup(addr)
 	if !found {

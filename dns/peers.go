@@ -43,9 +43,9 @@ func (p *Peers) MarkUsed() {
 	p.usedAt = time.Now()
 }
 
-// StartProbes returns the peers to probe in this round. While clients use the results (see MarkUsed), that is all peers. Otherwise it is
-// the peers with an unknown URL or an unanswered probe. A name server also probes one peer per region, and every peer of a region that has
-// an unanswered probe. turn selects the one peer, and should differ between nodes.
+// StartProbes returns the peers to probe in this round, and records that each owes an answer. While clients use the results (see MarkUsed),
+// that is all peers. Otherwise it is the peers with an unknown URL or an unanswered probe. A name server also probes one peer per region,
+// and every peer of a region that has an unanswered probe. turn selects the one peer, and should differ between nodes.
 func (p *Peers) StartProbes(peers []Peer, nameServer bool, turn int) (due []Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,7 +86,7 @@ func (p *Peers) RecordResponse(peer Peer, url string) {
 	p.store(peer.Name, peerReport{url: url, start: peer.Start})
 }
 
-// IsUnresponsive reports whether a node has stopped responding to probes. It returns false for a node that has never responded.
+// IsUnresponsive reports whether a node has left a probe unanswered for probeTimeout. It is false for a node that has never responded.
 func (p *Peers) IsUnresponsive(node string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

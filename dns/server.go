@@ -29,7 +29,7 @@ const (
 	NodeCacheTTL = 100 * time.Millisecond
 )
 
-// Node holds the public addresses and health of a cluster node.
+// Node describes a cluster node to the name server: its name, region, public addresses, health and round trip, and whether it serves DNS.
 type Node struct {
 	Name, Region string
 	IPv4, IPv6   netip.Addr // zero if the node has no such address
@@ -43,7 +43,7 @@ type Node struct {
 	RTT       time.Duration // round trip from this node; 0 if unknown
 }
 
-// Config configures a Server.
+// Config configures a name server: its zone, the cluster's nodes, the sources that route clients to regions, and the key for cookies.
 type Config struct {
 	Zone string // the zone's domain name, such as play.example.com
 	Node string // the name of this node
@@ -65,7 +65,7 @@ type Config struct {
 	Now    func() time.Time
 }
 
-// Server answers queries. It is safe for concurrent use.
+// Server answers the DNS queries for a cluster's zone, and leads each client to a nearby node. It is safe for concurrent use.
 type Server struct {
 	cfg     Config
 	zone    string // lowercase, with a trailing dot
@@ -139,7 +139,8 @@ func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	return <-ended
 }
 
-// filterMessage rejects any message that is not a standard query. It needs only the header, so rejected messages are never parsed.
+// filterMessage ignores DNS responses, and rejects any other message that is not a standard query with one question. It needs only the
+// header, so rejected messages are never parsed.
 func filterMessage(h dns.Header) dns.MsgAcceptAction {
 	const response = 1 << 15
 	switch {
@@ -173,7 +174,7 @@ func (s *Server) currentView() *view {
 // Queries returns the number of queries since the start.
 func (s *Server) Queries() uint64 { return s.counts.UDP.Load() + s.counts.TCP.Load() }
 
-// Collect emits the server's counters.
+// Collect emits the name server's metrics: its counters, with every rule for choosing a region, and the current number of ready nodes.
 func (s *Server) Collect(emit metrics.Emit) {
 	for by := range numReasons {
 		s.counts.Choices.Add(by.String(), 0) // Prometheus sees an increase only after an earlier sample

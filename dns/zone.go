@@ -26,7 +26,7 @@ type NameServer struct {
 	Addrs []netip.Addr
 }
 
-// ParseNameServer parses LABEL=ADDRESS.
+// ParseNameServer parses LABEL=ADDRESS into a name server with that one DNS label, in lower case, and that IP address.
 func ParseNameServer(text string) (NameServer, error) {
 	name, address, ok := strings.Cut(text, "=")
 	if !ok {
@@ -164,8 +164,8 @@ func (s *Server) answerApex(q *query, v *view) {
 	}
 }
 
-// answerWithNode answers with the address of a random ready node in region. If region is empty or has no ready node,
-// chooseRegion picks a region for the client. The answer has a single address, because resolvers reorder lists.
+// answerWithNode answers an A or AAAA query with the address of a random ready node in region. If region is empty or has no ready node,
+// chooseRegion picks one for the client, and the answer says for which subnet that holds. It has one address, as resolvers reorder lists.
 func (s *Server) answerWithNode(q *query, v *view, region string) {
 	p := v.all
 	switch q.question.Qtype {

@@ -34,7 +34,8 @@ func (m *Map) PollRequest(node string) []byte {
 // EmptyPollRequest returns a poll request whose response has no measurements, for a caller that only probes the peer.
 func EmptyPollRequest() []byte { return binary.BigEndian.AppendUint64(nil, math.MaxInt64) }
 
-// ServePoll returns up to maxPerResponse of this node's measurements, starting at the requested sequence number.
+// ServePoll answers a peer's poll. The response has the next sequence number to ask for, and up to maxPerResponse of this node's measured
+// round trips, from the requested sequence number or the oldest one that is still kept.
 func (m *Map) ServePoll(request []byte) ([]byte, error) {
 	if len(request) != 8 {
 		return nil, fmt.Errorf("invalid poll request: got %d bytes, want 8", len(request))
@@ -54,7 +55,8 @@ func (m *Map) ServePoll(request []byte) ([]byte, error) {
 	return out, nil
 }
 
-// Merge stores the measurements from a node's ServePoll response. It ignores nodes that were not passed to SetNodes.
+// Merge validates a node's ServePoll response, stores its measurements, and remembers where the next poll must begin. It ignores nodes that
+// were not passed to SetNodes.
 func (m *Map) Merge(node string, response []byte) error {
 	if len(response) < 8 || len(response) > 8+measurementSize*maxPerResponse || (len(response)-8)%measurementSize != 0 {
 		return fmt.Errorf("invalid poll response: got %d bytes, want an 8-byte header and at most %d measurements of %d bytes", len(response), maxPerResponse, measurementSize)
@@ -87,8 +89,8 @@ func (m *Map) Merge(node string, response []byte) error {
 // nodeRetention is how long the Map keeps the measurements of a departed node.
 const nodeRetention = 24 * time.Hour
 
-// SetNodes updates the list of nodes and their round-trip times. It deletes the measurements of nodes that have been absent
-// for a day. Call SetNodes every few seconds.
+// SetNodes updates the list of nodes, their round-trip times, and which regions are ready and how far apart. It deletes the measurements of
+// nodes that have been absent for a day. Call SetNodes every few seconds.
 func (m *Map) SetNodes(nodes []Node) {
 	now := m.now()
 	m.mu.Lock()
@@ -115,8 +117,8 @@ func (m *Map) SetNodes(nodes []Node) {
 	m.setRegions(ready)
 }
 
-// recordRegionRTTs records the round trips to other nodes. Only the smallest round trip to a region is used, so it skips any that is not
-// clearly smaller than the known one. Otherwise the jitter of an idle cluster would keep producing measurements for the peers.
+// recordRegionRTTs stores the round trips to the nodes of other regions as measurements. Only the smallest one to a region is used, so it
+// skips any that is not clearly smaller than the known one. Otherwise an idle cluster's jitter would keep producing news for the peers.
 func (m *Map) recordRegionRTTs(nodes []Node) {
 	own := m.samples[m.node]
 	hour := m.currentHour()

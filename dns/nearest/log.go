@@ -55,7 +55,8 @@ func (l Log) Read(seen spread.Vector, _ bool) (spread.Page, error) {
 	return spread.Page{Data: append(binary.BigEndian.AppendUint64(nil, l.Origin()), response...), Last: last, More: last < l.Seen(l.Origin())}, nil
 }
 
-// Write stores a peer's measurements. It fails for a node that was not passed to SetNodes, so that the measurements are sent again.
+// Write stores a page of a peer's measurements, and restarts the count of what was seen from that peer if its process is new. It fails for
+// a node that was not passed to SetNodes, so that the measurements are sent again.
 func (l Log) Write(node string, data []byte) error {
 	if len(data) < 8 {
 		return fmt.Errorf("invalid measurements: got %d bytes, want at least 8", len(data))

@@ -75,14 +75,15 @@ type nodeSamples struct {
 	lastSeen time.Time
 }
 
-// Node describes a cluster member for [Map.SetNodes].
+// Node describes a cluster member for [Map.SetNodes]: its name, its region, its round trip from this node, and whether it is ready.
 type Node struct {
 	Name, Region string
 	RTT          time.Duration // round trip from this node; 0 if unknown
 	Ready        bool          // the node accepts clients
 }
 
-// Map holds the measurements of all nodes. It is safe for concurrent use.
+// Map holds the round trips that all nodes have measured to clients' networks, and finds the region nearest to a client. It is safe for
+// concurrent use.
 type Map struct {
 	node   string
 	now    func() time.Time
@@ -109,7 +110,8 @@ func New(node string, now func() time.Time) *Map {
 	return &Map{node: node, now: now, origin: rand.Uint64() | 1, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, nextSeq: first, firstSeq: first}
 }
 
-// Record stores the round-trip time between this node and a client. It ignores private addresses and an rtt of 0.
+// Record stores the round-trip time between this node and a client's network, and keeps it for the peers to fetch. It ignores private
+// addresses, an rtt of 0, and one that is no faster than a recent measurement of that network.
 func (m *Map) Record(client netip.Addr, rtt time.Duration) {
 	if client = client.Unmap(); !client.IsGlobalUnicast() || client.IsPrivate() {
 		return

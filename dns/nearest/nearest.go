@@ -16,7 +16,7 @@ const (
 	minBlockSamples = 3
 )
 
-// region groups the measurements of a region's nodes.
+// region groups the measurements of a region's nodes, with whether it has a ready node, and its round trips to the other regions.
 type region struct {
 	name    string
 	ready   bool
@@ -87,8 +87,9 @@ func (r *region) blockMedian(n network, hour uint16) (rtt uint16, hasSamples boo
 	return list[len(list)/2], true
 }
 
-// Nearest returns the ready region nearest to addr, and a human-readable explanation in why. ok is false if the measurements
-// are inconclusive. bits is the prefix length of the network that gets the same result.
+// Nearest returns the ready region with the smallest round trip to addr, and a human-readable explanation in why. It uses the measurements
+// of addr's network, or else estimates from adjacent networks. ok is false if those are inconclusive too. bits is the prefix length of the
+// network that gets the same result.
 func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok bool) {
 	n, bits, block := networkOf(addr)
 	m.mu.RLock()
