@@ -38,7 +38,7 @@ import (
 // DefaultLogins is the default value of Config.LoginsPerSecond.
 const DefaultLogins = 20
 
-// Config configures the API.
+// Config configures the public HTTP API: whether only listed apps are served, the advertised URL, and the rate limit for logins.
 type Config struct {
 	// Listed restricts the node to apps that an operator has created (--apps listed). It disables POST /registerApp.
 	Listed bool
@@ -52,7 +52,7 @@ type Config struct {
 	ExemptLoopback bool
 }
 
-// API is the http.Handler that serves all endpoints. New sets its fields, and each part is safe for concurrent use.
+// API is the http.Handler for all endpoints of a node's public HTTP API. New sets its fields, and each part is safe for concurrent use.
 type API struct {
 	cfg          Config                // with its defaults
 	deps         Deps                  // has all required fields
@@ -64,7 +64,7 @@ type API struct {
 	sizeWarning  *loglimit.Logger      // for each response with status 413
 }
 
-// consumerOf returns the consumer that a request counts against in all shared budgets.
+// consumerOf returns the consumer that a request counts against in all shared budgets: its app, its user and its client's address.
 func (a *API) consumerOf(r *http.Request, app wire.AppID, user string) ratelimit.Consumer {
 	listed := a.deps.IsListed == nil || a.deps.IsListed(app)
 	return ratelimit.AppConsumer(app, listed).AsUser(user).From(clientAddr(r))
@@ -139,7 +139,8 @@ func (a *API) registerRoutes() {
 	}
 }
 
-// forApp adapts the handler of a route with {app} in its path. It rejects apps that the node does not serve.
+// forApp wraps the handler of a route with {app} in its path, and passes it the parsed app ID. It rejects an invalid ID, and apps that the
+// node does not serve.
 func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		app, err := wire.ParseAppID(r.PathValue("app"))
@@ -191,7 +192,8 @@ func (a *API) wrapHandler(name string, handle func(http.ResponseWriter, *http.Re
 	})
 }
 
-// handlePanic logs a handler's panic, and responds with status 500 unless the response has already begun.
+// handlePanic counts and logs a handler's panic, and responds with status 500 unless the response has already begun. It panics again with
+// http.ErrAbortHandler.
 func (a *API) handlePanic(w *statusRecorder, name string, v any) {
 	if v == http.ErrAbortHandler {
 		panic(v)

@@ -52,8 +52,9 @@ func (m *bodyMemory) growTo(size int) bool {
 
 func (m *bodyMemory) isEvicted() bool { return m != nil && m.Evicted() }
 
-// readBody reads a request body within limit. If Content-Length exceeds that, the request is rejected unread and its
-// connection is closed. The buffer grows as bytes arrive, and counts against memory unless that is nil.
+// readBody reads and returns a request's body. It fails if the body exceeds limit, arrives too slowly or finds no memory. If Content-Length
+// exceeds limit, the request is rejected unread and its connection is closed. The buffer grows as bytes arrive, and counts against memory
+// unless that is nil.
 func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *bodyMemory) (body []byte, err error) {
 	max := limit.bytes + limit.overhead
 	if r.ContentLength > int64(max) {
@@ -95,7 +96,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 	return nil, bodyProblem(err)
 }
 
-// bodyLimit is the size limit of a request's content.
+// bodyLimit is the size limit of a request's content, with an allowance for the JSON around it, and the name of its setting for errors.
 type bodyLimit struct {
 	bytes    int    // the maximum size of the content
 	overhead int    // further bytes, for the JSON around the content
@@ -117,8 +118,8 @@ func bodyText(body []byte) ([]byte, error) {
 	return text, nil
 }
 
-// nextBufferSize returns the next size of a growing body buffer. The size is capped at announced+1, or at max+1 if the
-// length is unknown. The extra byte lets readBody detect an oversized body.
+// nextBufferSize returns the next size of a growing body buffer, about twice the last. The size is capped at announced+1, or at max+1 if
+// the length is unknown. The extra byte lets readBody detect an oversized body.
 func nextBufferSize(size, announced, max int) int {
 	limit := max + 1
 	if announced >= 0 {

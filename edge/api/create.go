@@ -22,7 +22,8 @@ const (
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
 )
 
-// handleCreate creates a room and forwards the request body to its backend.
+// handleCreate authenticates the caller, creates a room with the request's body as the data for its backend, and responds with the room's
+// ID as "stateId".
 func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	claims, err := a.authenticateCreator(r, app, problemForbidden)
 	if err != nil {
@@ -67,8 +68,8 @@ func (a *API) roomDataLimit(app wire.AppID) bodyLimit {
 	return bodyLimit{bytes: maxMessage, setting: "--max-message"}
 }
 
-// homeOf returns the home region that a create request names in its header or its query. It ignores an invalid query parameter, because a
-// client of version 0.4.0 may use that parameter for something else.
+// homeOf returns the home region that a create request names in its header, or else its query. An invalid header is an error. It ignores an
+// invalid query parameter, because a client of version 0.4.0 may use that parameter for something else.
 func homeOf(r *http.Request) (string, error) {
 	if header := r.Header.Get(gateway.RegionHeader); header != "" {
 		return gateway.ParseRegion(header)
@@ -81,8 +82,9 @@ func homeOf(r *http.Request) (string, error) {
 	return region, nil
 }
 
-// createOnce creates a room, or returns the room of an earlier request with the same Idempotency-Key. With a key, creation continues after
-// the client disconnects, because a retry may be waiting for the result. Any creation is canceled if the memory budget evicts its body.
+// createOnce adds the caller, and the backend version and home region that r asks for, to q. It then creates the room, or returns that of
+// an earlier request with the same Idempotency-Key. With a key, creation continues after the client disconnects, because a retry may be
+// waiting for the result. Any creation is canceled if the memory budget evicts its body.
 func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {
@@ -170,8 +172,8 @@ func lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
 	}
 }
 
-// handleCreateLobby creates a room, sends initialConfig to the room's backend, and records the room as a lobby. The lobby
-// keeps initialConfig only if the lobby is public and the value fits in MaxLobbyConfig bytes.
+// handleCreateLobby authenticates the caller, creates a room with initialConfig as the data for its backend, records it as a lobby, and
+// responds with that lobby. The record keeps initialConfig only if the lobby is public and the value fits in MaxLobbyConfig bytes.
 func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	claims, err := a.authenticateCreator(r, app, problemToken)
 	if err != nil {
@@ -234,7 +236,7 @@ func validRegion(s string) bool {
 	return len(s) <= maxRegion && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// handleListLobbies lists the newest public lobbies. It requires no token.
+// handleListLobbies responds with an app's newest public lobbies, of one region if the query names one. It requires no token.
 func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	region := r.URL.Query().Get("region")
 	if !validRegion(region) {
@@ -249,8 +251,8 @@ func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request, app wire
 	return nil
 }
 
-// handleConnectionInfo responds with the address at which clients can join a room. It also succeeds for an unknown room, because
-// the first join assigns that room to a backend.
+// handleConnectionInfo responds with the address at which clients can join a room, or with the status "starting" while they cannot yet. It
+// also succeeds for an unknown room, because the first join assigns that room to a backend.
 func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	room, err := wire.ParseRoomID(r.PathValue("room"))
 	if err != nil {
@@ -279,8 +281,8 @@ func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request, app w
 	return nil
 }
 
-// handleRegisterApp responds with a new app ID and secret, unless Config.Listed is set. It stores nothing, because the ID is the
-// hash of the secret.
+// handleRegisterApp responds with a new app ID and secret, within the rate limit for logins. It refuses if Config.Listed is set. It stores
+// nothing, because the ID is the hash of the secret.
 func (a *API) handleRegisterApp(w http.ResponseWriter, r *http.Request) error {
 	if a.cfg.Listed {
 		return problemRegister

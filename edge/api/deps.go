@@ -38,19 +38,19 @@ type KindError string
 
 func (e KindError) Error() string { return string(e) }
 
-// Tokens issues and renews tokens. *auth.Tokens implements it.
+// Tokens issues tokens, and verifies a guest's token for its renewal. *auth.Tokens implements it.
 type Tokens interface {
 	Mint(app string, id auth.Identity) (string, error)
 	VerifyGuest(app, token string) (auth.Identity, error)
 }
 
-// Providers authenticates logins. *auth.Providers implements it.
+// Providers authenticates logins, and looks up an anonymous user's identity by its ID. *auth.Providers implements it.
 type Providers interface {
 	Login(ctx context.Context, r auth.LoginRequest) (auth.Identity, error)
 	LookupAnonymous(id, separator string) (auth.Identity, bool)
 }
 
-// Logins stores user identities. *logins.Store implements it.
+// Logins stores and finds the identities of users who have logged in, and knows which were deleted. *logins.Store implements it.
 type Logins interface {
 	Put(app string, id auth.Identity) bool // returns false if the write queue is full
 	Get(app, id string) (auth.Identity, bool)
@@ -58,7 +58,7 @@ type Logins interface {
 	IsDeleted(app, id string) bool
 }
 
-// Apps provides the settings of apps. Its methods are cheap and do not block.
+// Apps provides each app's login configuration, and checks its secrets. Its methods are cheap and do not block.
 type Apps interface {
 	// Login returns the app's login configuration. An operator's setting takes precedence. Otherwise Login merges the
 	// configurations of the live backends, or uses the last backend's configuration if none is live.
@@ -67,7 +67,7 @@ type Apps interface {
 	HasSecret(app wire.AppID, secret wire.Secret) bool
 }
 
-// Lobby is a room's entry in the lobby list.
+// Lobby is a room's entry in the lobby list: its visibility and region, who has created it and when, and its initial configuration.
 type Lobby struct {
 	Room                          wire.RoomID
 	Visibility, Region, CreatedBy string
@@ -78,7 +78,8 @@ type Lobby struct {
 // MaxLobbyConfig is the size in bytes of the largest initialConfig that lobby listings include.
 const MaxLobbyConfig = 4 << 10
 
-// CreateRequest describes a room to create. Data is valid only until Rooms.Create returns.
+// CreateRequest describes a room to create: its app, who asks for it, the data for its backend, and the region and backend version that it
+// needs. Data is valid only until Rooms.Create returns.
 type CreateRequest struct {
 	App            wire.AppID
 	User           string
@@ -94,7 +95,7 @@ type CreateRequest struct {
 	Consumer ratelimit.Consumer
 }
 
-// Rooms creates and lists rooms.
+// Rooms creates rooms, lists the public lobbies, and says whether a user is banned and whether a room can be joined.
 type Rooms interface {
 	// Create creates a room and returns once it exists. The API responds with status 500 to errors other than ErrNoBackend,
 	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled, BanError, KindError, RefusedError and context errors.

@@ -26,7 +26,7 @@ func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
 	return a.handleLivez(w, r)
 }
 
-// handlePing lists one node per region, so that clients can measure which region is nearest.
+// handlePing responds with the host, port and path prefix of one node per region, so that clients can measure which region is nearest.
 func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 	type region struct {
 		Region string `json:"region"`
@@ -62,7 +62,7 @@ func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// handleMissingUpgrade rejects a plain HTTP request to a WebSocket endpoint.
+// handleMissingUpgrade rejects a plain HTTP request to a WebSocket endpoint. For GET /registerApp, it answers that only POST is allowed.
 func (a *API) handleMissingUpgrade(w http.ResponseWriter, r *http.Request) error {
 	if r.PathValue("segment") == "registerApp" {
 		w.Header().Set("Allow", http.MethodPost)
@@ -71,8 +71,8 @@ func (a *API) handleMissingUpgrade(w http.ResponseWriter, r *http.Request) error
 	return problemUpgrade
 }
 
-// handleWebTransportInfo serves the WebTransport URL and the certificate hash that browsers must pin. The response is an
-// empty object if pinning is unnecessary.
+// handleWebTransportInfo serves the WebTransport URL and the certificate hash that browsers must pin. The response is an empty object if
+// pinning is unnecessary, and "not found" if WebTransport is disabled.
 func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) error {
 	if a.deps.WebTransport == nil {
 		return problemNotFound

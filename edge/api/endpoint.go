@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/forwarded"
 )
 
-// endpoint is the address that clients connect to.
+// endpoint is the address that clients connect to: a host, a port, whether it uses TLS, and a path prefix.
 type endpoint struct {
 	host      string // an IPv6 address is in brackets
 	port      int    // from 1 to 65535
@@ -130,8 +130,8 @@ func (a *API) withoutPrefix(r *http.Request) *http.Request {
 
 var hostNamePattern = regexp.MustCompile(`^[A-Za-z0-9.-]{1,253}$`)
 
-// parseHost parses a host with an optional port. Validation is strict, because the untrusted Host header is echoed in
-// responses.
+// parseHost parses a host with an optional port into an endpoint, and reports whether it is valid. secure selects TLS and the default port
+// 443 instead of 80. Validation is strict, because the untrusted Host header is echoed in responses.
 func parseHost(hostport string, secure bool) (*endpoint, bool) {
 	e := &endpoint{host: hostport, port: 80, transport: "tcp"}
 	if secure {
