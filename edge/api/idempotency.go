@@ -22,13 +22,14 @@ const (
 	evictionSample = 32
 )
 
-// createResult is the cached result that a retried create request receives.
+// createResult is the cached result that a retried create request receives: the new room's ID and, for a lobby, its creation time.
 type createResult struct {
 	room wire.RoomID // the new room
 	at   time.Time   // when the lobby was created; zero for another room
 }
 
-// keyedCreate is a create request that has an Idempotency-Key. The fields up to done are constant.
+// keyedCreate is the cache's entry for a create request that has an Idempotency-Key. It identifies the request and its sender, and gets
+// the result or error that retries wait for. The fields up to done are constant.
 type keyedCreate struct {
 	key         [sha256.Size]byte  // the hash of app, user and Idempotency-Key
 	requestHash [sha256.Size]byte  // a retry must have the same hash
@@ -68,8 +69,8 @@ func hashParts(parts ...[]byte) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// runOnce calls run and caches the result under key. If key already has an entry, runOnce waits for that result instead,
-// and sets replayed. request is a hash of the request, and detects a key reused for different content.
+// runOnce calls run and caches a successful result under key. If key already has an entry, runOnce waits for that result instead, and
+// sets replayed. request is a hash of the request: runOnce fails if key was used with another hash, or if the cache has no space.
 func (c *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
 	create, first, err := c.findOrAdd(consumer, key, request, now)
 	if err != nil {
@@ -96,8 +97,8 @@ func (c *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consu
 	return create.result, false, create.err
 }
 
-// findOrAdd returns the entry for a key, and reports whether the entry is new. It fails if the key belongs to a
-// different request or the cache has no space.
+// findOrAdd drops expired entries, and returns the entry for a key. If there is none, it adds one, evicting another from a full cache,
+// and sets first. It fails if the key belongs to a different request, or if no entry can be evicted.
 func (c *idempotencyCache) findOrAdd(consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time) (create *keyedCreate, first bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,7 +15,8 @@ const (
 	maxUserID    = 255
 )
 
-// chargeLogin counts the request against the login rate of the client's address, and fails if that is exceeded.
+// chargeLogin counts the request against the login rate of the client's address, and fails if that is exceeded. With ExemptLoopback,
+// a loopback address is not limited.
 func (a *API) chargeLogin(r *http.Request) error {
 	from := clientAddr(r)
 	if a.cfg.ExemptLoopback && from.IsLoopback() {
@@ -29,7 +30,8 @@ func (a *API) chargeLogin(r *http.Request) error {
 	return nil
 }
 
-// handleLogin authenticates a user and responds with a token.
+// handleLogin authenticates a user with the login method in the path and the credentials in the body, and responds with a token. It
+// refuses the login if the address exceeds its login rate, the node is overloaded, or the app has not enabled the method.
 func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	if err := a.chargeLogin(r); err != nil {
 		return err
@@ -123,7 +125,7 @@ func (a *API) renewableGuest(r *http.Request, app wire.AppID) (auth.Identity, er
 	return id, nil
 }
 
-// writeToken responds with a new token for the user, and records the login.
+// writeToken mints a token for the user, and responds with it. Unless the user is anonymous, it also stores the identity for user lookups.
 func (a *API) writeToken(w http.ResponseWriter, app wire.AppID, id auth.Identity) error {
 	slot := a.deps.Slots.Take()
 	token, err := a.deps.Tokens.Mint(app.String(), id)
@@ -145,7 +147,7 @@ func (a *API) writeToken(w http.ResponseWriter, app wire.AppID, id auth.Identity
 	return nil
 }
 
-// publicIdentity is the response to a user lookup.
+// publicIdentity is the JSON response to a user lookup: the user's login type, ID and name.
 type publicIdentity struct {
 	Type string `json:"type"`
 	ID   string `json:"id"`

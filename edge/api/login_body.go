@@ -77,7 +77,8 @@ type foldedForm map[string]string
 
 func (f foldedForm) Get(name string) string { return f[strings.ToLower(name)] }
 
-// parseFormBool accepts what common languages print for a boolean, and what a checkbox sends.
+// parseFormBool parses a form's boolean, ignoring case: true, 1, on and yes are true, and false, 0, off and no are false. Common languages
+// and checkboxes send these. Any other text is an error.
 func parseFormBool(text string) (bool, error) {
 	switch strings.ToLower(text) {
 	case "true", "1", "on", "yes":

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/overload"
 )
 
-// problem is an error with an HTTP status. The API sends it to the client as JSON.
+// problem is an error that the API sends to the client as JSON. It has an HTTP status, a code, a message and an optional Retry-After.
 type problem struct {
 	status     int    // 400 or above
 	code       string // for programs
@@ -26,7 +26,7 @@ type problem struct {
 
 func (p *problem) Error() string { return p.code }
 
-// withMessage returns a copy of p with a more specific message.
+// withMessage returns a copy of p whose message is replaced by the formatted text.
 func (p problem) withMessage(format string, args ...any) *problem {
 	p.message = fmt.Sprintf(format, args...)
 	return &p
@@ -72,7 +72,8 @@ var (
 	problemVersionsDisabled = &problem{503, "versions_disabled", "Backend versions need feature level 2. Upgrade all nodes, wait an hour, and see 'trunkline status'.", 10}
 )
 
-// writeProblem writes an error response. It adds jitter to Retry-After, which spreads out the retries.
+// writeProblem responds with a problem's status, and with its code and message as JSON. If the problem has a retry delay, it sets
+// Retry-After to a random value of up to twice that delay, which spreads out the retries. Status 426 also gets the Upgrade headers.
 func writeProblem(w http.ResponseWriter, p *problem) {
 	if p.retryAfter > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(p.retryAfter+rand.IntN(p.retryAfter+1)))
@@ -87,7 +88,8 @@ func writeProblem(w http.ResponseWriter, p *problem) {
 	}{p.code, p.message})
 }
 
-// writeJSON writes a JSON response. It disables caching unless Cache-Control is already set.
+// writeJSON responds with the status and with v as JSON, or with status 500 if v cannot be encoded. It disables caching unless
+// Cache-Control is already set.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -111,7 +113,8 @@ func writeRaw(w http.ResponseWriter, status int, body []byte) {
 // TooBigReason is the message that a client gets for ErrTooBig: the new room's data exceeds the backends' limit.
 const TooBigReason = "The room's data exceeds the limit that the app's backends have set with their option MaxMessage"
 
-// writeError writes the error response that matches err. If err is unexpected, it logs err and responds with status 500.
+// writeError writes the error response that matches err. If err is unexpected, it logs err and responds with status 500. It also logs a
+// warning for input that exceeds a size limit.
 func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	p := problemOf(err)
 	if p == nil {
@@ -162,7 +165,8 @@ func problemOf(err error) *problem {
 
 func truncateForLog(s string) string { return s[:min(len(s), 256)] }
 
-// statusRecorder notes the status of a response for the metrics. Only the request's goroutine uses it.
+// statusRecorder wraps a ResponseWriter, and keeps the response's status for the metrics, and whether WriteHeader has run. Only the
+// request's goroutine uses it.
 type statusRecorder struct {
 	http.ResponseWriter
 	status int  // 200 until WriteHeader
@@ -188,7 +192,8 @@ func (d *headerRecorder) Header() http.Header         { return d.header }
 func (d *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
 func (d *headerRecorder) WriteHeader(status int)      { d.status = status }
 
-// counters has the API's metrics. Endpoint names and statuses come from fixed sets, so the responses map stays small.
+// counters has the API's metrics, including a count of responses for each endpoint and status. Both come from fixed sets, so the responses
+// map stays small.
 type counters struct {
 	metrics.API
 	responses sync.Map // responseKey -> *metrics.Responses
@@ -207,7 +212,7 @@ func (c *counters) add(endpoint string, status int) {
 	n.(*metrics.Responses).Count.Add(1)
 }
 
-// Collect emits the API's request metrics.
+// Collect emits the API's metrics: the responses for each endpoint and status, the number of cached idempotency keys, and its counters.
 func (a *API) Collect(emit metrics.Emit) {
 	for key, responses := range a.counters.responses.Range {
 		k := key.(responseKey)

@@ -12,9 +12,9 @@ import (
 // Without credentials, the API could answer all but GET /users/{id} only with an error.
 var sharedPatterns = []string{"GET /users/{id}", "GET /{app}/users/{id}", "GET /connect/{app}", "GET /{segment}"}
 
-// SitePath returns the unescaped path of a GET or HEAD request without PathPrefix, for a site that shares the API's host. ok is false if
-// the node itself must answer the request. If isShared is true, the node answers whenever the site does not. The caller must not pass
-// a request for a room to the site if that request has a token.
+// SitePath decides whether a static site that shares the API's host may answer a GET or HEAD request, and returns the unescaped path
+// without PathPrefix. ok is false if the node itself must answer. If isShared is true, the node answers whenever the site does not. The
+// caller must not pass a request for a room to the site if that request has a token.
 func (a *API) SitePath(r *http.Request) (path string, isShared, ok bool) {
 	if prefix := a.PathPrefix(); prefix != "" && r.URL.EscapedPath() == prefix {
 		return "", false, true // the site's own folder, without a slash
@@ -51,5 +51,5 @@ func isRouteFor(pattern, path string) bool {
 	return err == nil
 }
 
-// CountSiteResponse adds a response of the site to the API's response counters.
+// CountSiteResponse counts a response of the static site in the API's metrics, under its status and the endpoint name "static".
 func (a *API) CountSiteResponse(status int) { a.counters.add("static", status) }
