@@ -62,7 +62,8 @@ func (p Policy) CheckName(app wire.AppID, name string) error {
 	return nil
 }
 
-// CheckLimits validates an app's limits for rooms, messages and request bodies.
+// CheckLimits returns an error if an app's limit for rooms, messages or request bodies is negative, or if the limit for messages or bodies
+// is above the highest that an app can set.
 func CheckLimits(maxRooms, maxMessage, maxBody int) error {
 	switch {
 	case maxRooms < 0:
@@ -75,7 +76,7 @@ func CheckLimits(maxRooms, maxMessage, maxBody int) error {
 	return nil
 }
 
-// CheckLogin validates a login configuration, which may be empty.
+// CheckLogin returns an error if a login configuration is too large, does not parse, or has parts that would be ignored. It may be empty.
 func CheckLogin(raw json.RawMessage) error {
 	if len(raw) > placement.MaxLogin {
 		return fmt.Errorf("login configuration must be at most %d bytes, got %d", placement.MaxLogin, len(raw))

@@ -16,7 +16,8 @@ import (
 // a legacy frame must start with a zero byte.
 const MaxMessageLimit = 15 << 20
 
-// Policy combines the app settings in the table with the node's defaults.
+// Policy decides which apps may use a node, and looks up their limits, secrets and login methods. It combines the app settings in the
+// table with the node's defaults.
 type Policy struct {
 	Table *placement.Table
 	// Open allows any app to use the node, even if no operator has created the app.
@@ -25,19 +26,20 @@ type Policy struct {
 	NodeMaxMessage, NodeMaxBody int
 }
 
-// Limits reports whether the app may use the node, and returns its maximum message size in bytes.
+// Limits reports whether the app may use the node, and returns its maximum message size in bytes: the app's own limit, or else the node's,
+// or else the default.
 func (p Policy) Limits(app wire.AppID) (allowed bool, maxMessage int) {
 	a, _ := p.Table.App(app)
 	return p.Open || a.Listed, cmp.Or(int(min(a.Settings.MaxMessage, MaxMessageLimit)), p.NodeMaxMessage, defaultMaxMessage)
 }
 
-// Allowed reports whether the app may use the node.
+// Allowed reports whether the app may use the node, which it may if the table lists it or the node is open to all apps.
 func (p Policy) Allowed(app wire.AppID) bool {
 	allowed, _ := p.Limits(app)
 	return allowed
 }
 
-// Login returns the app's login configuration.
+// Login returns the app's parsed login configuration from the table. If that is invalid, the result disables all logins.
 func (p Policy) Login(app wire.AppID) auth.LoginConfig { return parseLogin(p.Table.Login(app)) }
 
 // parseLogin parses a login configuration and fails closed: invalid input disables all logins. The zero LoginConfig would
@@ -60,7 +62,7 @@ func (p Policy) HasSecret(app wire.AppID, secret wire.Secret) bool {
 	return p.Open && app == hash
 }
 
-// TokenKeys returns the public keys that verify tokens issued by the app's own servers.
+// TokenKeys returns the public keys of the app's secrets, which verify tokens issued by the app's own servers. It omits zero keys.
 func (p Policy) TokenKeys(app string) []ed25519.PublicKey {
 	id, err := wire.ParseAppID(app)
 	if err != nil {

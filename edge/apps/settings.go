@@ -21,7 +21,8 @@ type Settings struct {
 	Compression     bool
 }
 
-// Settings returns the settings that apply to an app on this node.
+// Settings returns the size limits and the choice of compression that apply to an app on this node. It combines the app's own settings
+// in the table with the node's flags and defaults.
 func (p Policy) Settings(app wire.AppID) Settings {
 	a, _ := p.Table.App(app)
 	return p.combine(a.Settings)
@@ -36,8 +37,9 @@ func (p Policy) combine(own placement.AppSettings) Settings {
 	return s
 }
 
-// maxBody returns the size limit of a request body, and the flag that has set it. Without --max-body it falls back to an explicit
-// --max-message, because operators of older releases have limited bodies with that flag.
+// maxBody returns the size limit of a request body, and the flag that has set it. It takes the first that is set of the app's --max-body,
+// the node's --max-body, the app's --max-message and the node's --max-message, or else the default. --max-message counts because
+// operators of older releases have limited bodies with that flag.
 func (p Policy) maxBody(own placement.AppSettings) (limit int64, flag string) {
 	switch {
 	case own.MaxBody != 0:
