@@ -18,7 +18,7 @@ const (
 	maxStandbyPeers = 8
 )
 
-// peerView tells which nodes are peers, and where they are.
+// peerView lists this node's peers, and tells whether a node is a peer and whether it is in this node's region.
 type peerView interface {
 	IsPeer(wire.LeaseID) bool
 	peers() []wire.LeaseID
@@ -36,7 +36,8 @@ type linksAhead struct {
 	openedAt   time.Time   // when sweep last opened the links; only sweep uses it
 }
 
-// backendChanged opens the link to a live backend's owner node at once, if that is in another region, and has the next sweep run in full.
+// backendChanged opens the link to a live backend's owner node at once, if that is in another region, and makes the next sweep open all
+// links without waiting for aheadInterval. It ignores a backend that is gone.
 func (a *linksAhead) backendChanged(entry *placement.Backend) {
 	if !entry.Gone {
 		a.open(entry.Node, entry.ID)
@@ -47,7 +48,8 @@ func (a *linksAhead) backendChanged(entry *placement.Backend) {
 func (a *linksAhead) peersChanged() { a.isOutdated.Store(true) }
 
 // sweep opens the link that each live backend needs at its owner node, if that is in another region. If at most maxStandbyPeers peers are
-// in other regions, it also opens that link to each of them, because the backend may attach there next.
+// in other regions, it also opens that link to each of them, because the backend may attach there next. It does so only once in each
+// aheadInterval, unless the peers or the backends have changed.
 func (a *linksAhead) sweep() {
 	wasOutdated := a.isOutdated.Swap(false)
 	if !wasOutdated && time.Since(a.openedAt) < aheadInterval {

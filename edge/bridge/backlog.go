@@ -35,7 +35,8 @@ const (
 	requestDrained
 )
 
-// request is an operation that a peer asks this node to apply to a room or session.
+// request is an operation that a peer asks this node to apply: to open or close a session, to forward its message, to create or release a
+// room, or to confirm that the room has drained. It has the operation's arguments, and the times that limit its wait in a backlog.
 type request struct {
 	kind     requestKind
 	code     wire.Code
@@ -59,8 +60,8 @@ type backlog struct {
 	drains []chan struct{} // results of Drain that the peer has yet to confirm, oldest first
 }
 
-// handleOrEnqueue handles a request immediately if possible, and otherwise adds the request to the backlog. Only the link's
-// reader may call this method.
+// handleOrEnqueue handles a peer's request immediately, unless it has to wait or must stay behind queued requests, and otherwise adds it
+// to the room's backlog. Only the link's reader may call this method.
 func (rr *remoteRoom) handleOrEnqueue(q request) {
 	rr.mu.Lock()
 	behind := len(rr.queue) > 0 && (q.session == nil || q.session.backlog.Load() > 0)
@@ -102,7 +103,8 @@ func (rr *remoteRoom) enqueue(q request) {
 	}
 }
 
-// dequeue removes the oldest request from the backlog, and returns the following request without removing it.
+// dequeue removes the oldest request from the backlog, releases its charge against the limits, and returns the following request, if any,
+// without removing it. If the backlog had paused a session that now has no queued request, dequeue tells the peer to resume it.
 func (rr *remoteRoom) dequeue() (next request, ok bool) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
@@ -132,12 +134,14 @@ func (in *Inbound) charge(bytes, requests int) {
 	in.flow.Charge(bytes + requests*requestOverhead)
 }
 
-// QueuedBytes returns the number of bytes queued in each direction, excluding the link's buffer.
+// QueuedBytes returns the payload bytes that wait for the backend in the rooms' backlogs, and the bytes that wait for the peer, excluding
+// the link's buffer.
 func (in *Inbound) QueuedBytes() (toBackend, toPeer int) {
 	return int(in.backlogBytes.Load()), in.far.Queued() - in.flow.Pending()
 }
 
-// drain handles the queued requests in order until the backlog is empty. q is the first request in the backlog.
+// drain handles a room's queued requests in order until the backlog is empty, and flushes the tunnels and the flow. It waits while the node
+// has no permit for the app, and retries a request that cannot be handled yet. q is the first request in the backlog.
 func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	defer rr.in.env.Recover(rr.in.Cut)
 	var f pendingFlush

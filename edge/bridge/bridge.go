@@ -58,7 +58,7 @@ const (
 
 var errCut = errors.New("flow exceeded its queue limit")
 
-// Deps describes how a Bridge reaches its peers.
+// Deps has the functions with which a Bridge dials its peers, and asks them whether a backend's tunnel is alive.
 type Deps struct {
 	// Dial connects to a peer. If it is nil, the node has no peers.
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
@@ -68,14 +68,15 @@ type Deps struct {
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 }
 
-// Bridge has the flows of a node. It implements owner.Remote and is safe for concurrent use.
+// Bridge has a node's links to its peers, and the flows on them in both directions. It also sends and receives the notices between nodes.
+// It implements owner.Remote and is safe for concurrent use.
 type Bridge struct {
 	// Links carries the flows and notices. It never changes.
 	Links *link.Links
 	// OnNotice handles the notices of other kinds than the bridge's own. It must be set before the Bridge is used.
 	OnNotice func(from wire.LeaseID, notice []byte)
 
-	// These fields never change.
+	// These fields, the Bridge's dependencies and the node's name, never change.
 	env   *env.Env
 	deps  Deps
 	rooms *room.Registry
@@ -85,7 +86,7 @@ type Bridge struct {
 	leases []wire.LeaseID // the peers at the last call of NodesChanged; only NodesChanged uses it
 	ahead  linksAhead
 
-	// These parts are safe for concurrent use.
+	// These parts track peers, inbound flows and what waits on them. Each is safe for concurrent use.
 	peersChanged chans.Signal  // signaled at each lease change or call of OnNotice
 	inbound      sync.Map      // set of each *Inbound that has not ended
 	postponed    postponed     // the events of flows that wait for this node's lease
@@ -97,7 +98,7 @@ type Bridge struct {
 	unreachable []wire.LeaseID               // the peers that the last Sweep found unreachable
 }
 
-// New returns a Bridge. The caller must call Links.Run on the result.
+// New returns a Bridge without flows, and sets up its Links to accept the peers' flows and notices. The caller must call Links.Run.
 func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 	self, _ := e.Table.Lease(e.Node)
 	b := &Bridge{
@@ -124,7 +125,8 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 	return b
 }
 
-// IsPeer reports whether a lease is valid and belongs to another node.
+// IsPeer reports whether a lease is valid and belongs to another node. An earlier lease of this node is no peer, and without Deps.Dial
+// there are none.
 func (b *Bridge) IsPeer(node wire.LeaseID) bool {
 	if b.deps.Dial == nil || node == b.env.Node {
 		return false
@@ -210,10 +212,11 @@ func (b *Bridge) HasQueued(id wire.BackendID) bool {
 	})
 }
 
-// UnreachablePeers returns the peers that this node needs but cannot connect to.
+// UnreachablePeers returns the peers that this node needs, but whose link has been disconnected for unreachableAfter.
 func (b *Bridge) UnreachablePeers() []wire.LeaseID { return b.Links.Unreachable(unreachableAfter) }
 
-// NodesChanged closes the links to peers that no longer have a lease. It is not safe for concurrent use.
+// NodesChanged rereads the peers from the table, and closes the links to those that no longer have a lease. It passes the change on to
+// Links and linksAhead, and wakes the goroutines that wait for a change of peers. It is not safe for concurrent use.
 func (b *Bridge) NodesChanged() {
 	current := b.peers()
 	for _, node := range b.leases {
@@ -250,7 +253,7 @@ func (b *Bridge) Sweep() {
 	}
 }
 
-// Find returns the flow to a backend, or nil.
+// Find returns this node's outbound flow to a backend on a peer, even a broken one, or nil if there is none. It opens no flow.
 func (b *Bridge) Find(id wire.BackendID) *Outbound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -286,7 +289,8 @@ type meteredFlow struct {
 	memory *memory.StandaloneAccount
 }
 
-// newMeteredFlow registers a flow with the memory budget. The budget calls cut if it must close the flow to free memory.
+// newMeteredFlow wraps a flow together with a new account in the memory budget, and returns the wrapper. The budget calls cut if it must
+// close the flow to free memory.
 func (b *Bridge) newMeteredFlow(flow Flow, cut func()) meteredFlow {
 	return meteredFlow{flow, b.env.Memory.Account(cut)}
 }

@@ -31,26 +31,27 @@ func (out *Outbound) Disown(id wire.RoomID, epoch wire.Epoch) {
 // Done returns a channel that is closed when the flow has ended.
 func (out *Outbound) Done() <-chan struct{} { return out.done }
 
-// RoomAccepted reports success to the pending Create call for the room.
+// RoomAccepted reports success to the pending Create call for the room. If the room has no path on this flow, it also releases it there.
 func (out *Outbound) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	out.leaveIfUnused(id, epoch)
 	out.creates.Finish(id, epoch, 0)
 }
 
-// RoomRefused reports the backend's close code to the pending Create call for the room.
+// RoomRefused fails the pending Create call for the room with the backend's close code and reason. A code of 0 becomes CodeTryLater.
 func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
 	out.creates.Refuse(id, epoch, owner.CreateReply{Code: cmp.Or(code, wire.CodeTryLater), Reason: string(reason)})
 }
 
-// remoteCreate is a room that a peer is creating on one of this node's backends. Its fields never change.
+// remoteCreate is a room that a peer is creating on one of this node's backends, with the tunnel that it was sent on and the time when
+// that began. Its fields never change.
 type remoteCreate struct {
 	room    *remoteRoom
 	tunnel  *owner.Tunnel // the tunnel on which the room was sent to the backend
 	started time.Time
 }
 
-// remoteCreates has each remoteCreate until its pending row is confirmed or removed. Rows are pending only below
-// placement.FinalCreateLevel. It is safe for concurrent use.
+// remoteCreates tracks, by key, the rooms that peers are creating on this node's backends, each until its pending row is confirmed or
+// removed. Rows are pending only below placement.FinalCreateLevel. It is safe for concurrent use.
 type remoteCreates struct {
 	byKey sync.Map // maps room.Key to *remoteCreate
 }
@@ -77,7 +78,8 @@ func (cs *remoteCreates) keys(yield func(room.Key) bool) {
 	cs.byKey.Range(func(key, _ any) bool { return yield(key.(room.Key)) })
 }
 
-// NewRoom passes a peer's new room to the backend.
+// NewRoom passes a peer's new room to the backend, at once or through the room's backlog. If the flow already knows a later epoch of the
+// room, it refuses the room with CodeTryLater.
 func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte) {
 	rr := in.findOrAddRoom(id, epoch)
 	if rr != nil {

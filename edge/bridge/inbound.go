@@ -26,9 +26,10 @@ const (
 	throttlePoll    = 5 * time.Millisecond
 )
 
-// Inbound is a flow from a peer to a backend on this node. It implements link.Receiver and tunnel.FarHandler.
+// Inbound is the owner node's end of a flow from a peer to a backend on this node. It keeps the peer's rooms and sessions, and passes their
+// messages in both directions. It implements link.Receiver and tunnel.FarHandler.
 type Inbound struct {
-	// These fields never change.
+	// These fields identify the flow's two ends, and have what it needs to send to the peer. They never change.
 	bridge *Bridge
 	env    *env.Env
 	permit lease.Permit   // this node's right to pass the frames of the backend's app
@@ -55,7 +56,7 @@ type Inbound struct {
 	sessions map[uint32]*remoteSession   // by channel; a session may belong to a room that is no longer in the map above
 }
 
-// Receive handles a batch of frames from the peer.
+// Receive counts a batch of frames from the peer, decodes it, and calls the Inbound's method for each frame.
 func (in *Inbound) Receive(batch []byte) error {
 	in.env.Stats.BatchesToOwner.Add(1)
 	return in.far.Receive(batch, in)
@@ -90,8 +91,8 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 	}
 }
 
-// forward tries to send a message to the backend, and returns false if the message must wait. Once the message is sent or
-// dropped, the peer regains the message's flow-control credit.
+// forward tries to send a session's message to the backend, and returns false if the message must wait. If the room refuses the message, it
+// kicks the session. Once the message is sent or dropped, the peer regains the message's flow-control credit.
 func (s *remoteSession) forward(seq uint64, payload []byte, a *room.SendState, f *pendingFlush) bool {
 	if r := s.room.Load(); r != nil {
 		done := s.trySend(r, seq, payload, a, f)
@@ -160,7 +161,7 @@ func (in *Inbound) Acked(channel uint32, seq uint64) {
 	in.updateHosted(channel, func(s *owner.HostedSession) { s.Ack(seq) })
 }
 
-// Repeat asks the backend to resend its messages to a session.
+// Repeat passes on a peer's request that the backend resend its messages to a channel's session, from number first on.
 func (in *Inbound) Repeat(channel uint32, first uint64) {
 	in.updateHosted(channel, func(s *owner.HostedSession) { s.Repeat(first) })
 }
@@ -231,7 +232,7 @@ func (in *Inbound) Flush() {
 	}
 }
 
-// TryFlush flushes the queued frames and always returns true, because an inbound flow's Flush never waits for the node's lease.
+// TryFlush calls Flush and always returns true, because an inbound flow's Flush never waits for the node's lease.
 func (in *Inbound) TryFlush() bool {
 	in.Flush()
 	return true
@@ -302,7 +303,8 @@ func (in *Inbound) throttle(deadline time.Time) time.Time {
 	return deadline
 }
 
-// flushSoon flushes the flow in the background, so that the control frames of many sessions share a write.
+// flushSoon flushes the flow in a goroutine, unless one is about to do so, so that the control frames of many sessions share a write. That
+// goroutine then closes the flow if its queue stays full.
 func (in *Inbound) flushSoon() {
 	wasScheduled := in.flushScheduled.Swap(true)
 	if wasScheduled {

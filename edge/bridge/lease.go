@@ -37,7 +37,8 @@ type gatedFlow struct {
 }
 
 func (f *gatedFlow) Receive(batch []byte) error {
-	// Frames also queue behind other flows' postponed events, which may concern the same backend, unless the app needs no quorum.
+	// Decide whether these frames may skip the queue of postponed events. They may if it is idle, or if the app needs no quorum and this
+	// flow has nothing in it. Otherwise they queue even behind other flows' events, which may concern the same backend.
 	mayOvertake := !f.later.active.Load() || f.queued.Load() == 0 && f.permit.Exempt()
 	switch {
 	case f.failed.Load():
@@ -111,8 +112,9 @@ type postponedEvent struct {
 
 func (p *postponed) full() bool { return p.bytes.Load() >= maxPostponedBytes }
 
-// add queues an event that waits for the node's lease, and blocks the link's reader until the queue is empty, which slows the peer down.
-// If any app serves without a quorum, add stops blocking when the node's lease ends.
+// add queues an event that waits for the node's lease, and starts the goroutine that runs the events if necessary. It then blocks the
+// link's reader until the queue is empty, which slows the peer down. If any app serves without a quorum, add stops blocking when the
+// node's lease ends.
 func (p *postponed) add(size int, run func()) {
 	e := postponedEvent{int64(size) + requestOverhead, run}
 	p.bytes.Add(e.size)

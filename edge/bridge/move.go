@@ -5,7 +5,8 @@ import "github.com/trunkline-edge/trunkline/wire"
 // This file stops a room's messages on the clients' nodes while the room moves. Pause cannot do that, because the backend's
 // next acknowledgement ends a pause.
 
-// Drain asks the peer to pause its clients' messages to the room. The channel is closed once the peer confirms, or the room is closed.
+// Drain asks the peer to pause its clients' messages to a moving room. It returns a channel that is closed once the peer confirms, or the
+// room is closed.
 func (rr *remoteRoom) Drain() <-chan struct{} {
 	drained := make(chan struct{})
 	rr.mu.Lock()
@@ -57,7 +58,7 @@ func (out *Outbound) DrainRoom(id wire.RoomID, epoch wire.Epoch) {
 	})
 }
 
-// ResumeRoom forwards the clients' messages again after a canceled move.
+// ResumeRoom ends the pause that DrainRoom began, and wakes the room's waiting clients, so that their messages flow after a canceled move.
 func (out *Outbound) ResumeRoom(id wire.RoomID, epoch wire.Epoch) {
 	out.updatePath(id, epoch, func(p *path) {
 		p.draining = false

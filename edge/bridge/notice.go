@@ -17,14 +17,15 @@ import (
 // This file sends and receives notices, which are small messages between nodes outside any flow. A notice starts with its
 // kind. Kinds 1 and 2 belong to the receiver of Bridge.OnNotice.
 
-// Notify sends a notice to a peer, in order with the flushed frames of the flow to the backend.
+// Notify sends a notice to a peer, in order with the flushed frames of the flow to the backend. A failure is only logged.
 func (b *Bridge) Notify(to wire.LeaseID, backend wire.BackendID, notice []byte) {
 	if err := b.Links.Notify(to, backend, notice); err != nil {
 		b.env.Log.Debug("sending a notice failed", "node", uint64(to), "backend", uint64(backend), "err", err)
 	}
 }
 
-// FlushFlow writes the queued frames for a backend on a peer. It returns false while the flow is being replaced.
+// FlushFlow writes the queued frames of the flow to a backend on a peer, if there is such a flow. It returns false, and writes nothing,
+// only while the flow is being replaced, because it has ended or leads to the backend's former node.
 func (b *Bridge) FlushFlow(entry *placement.Backend) bool {
 	if out := b.Find(entry.ID); out != nil {
 		if !out.isOpenTo(entry.Node) {
@@ -49,7 +50,8 @@ func (b *Bridge) receiveNotice(from wire.LeaseID, notice []byte) {
 	b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
 }
 
-// HandleNotice handles a notice from a peer without blocking.
+// HandleNotice handles a notice from a peer without blocking. It passes reports of unacknowledged messages and of crashes to the room
+// registry. Any other notice goes to OnNotice, and then wakes the callers of AwaitPeers.
 func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	if app, backend, report, ok := decodeInFlight(notice); ok {
 		b.rooms.InFlight.Add(app, backend, report)
@@ -72,7 +74,7 @@ func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing 
 	return chans.WaitUntil(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
 }
 
-// An "in flight" notice lists the messages that a native backend had not acknowledged when its tunnel ended.
+// An "in flight" notice lists the messages that a native backend had not acknowledged when its tunnel ended. These are its kind and sizes.
 //
 //	in flight  u8 3 | 32 bytes app | u64 backend | repeated: 16 bytes sender, u64 epoch, u64 first, u64 last
 const (

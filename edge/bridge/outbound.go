@@ -37,9 +37,10 @@ const (
 	flowClosed // the backend has moved, or the flow was idle
 )
 
-// Outbound is a flow from this node to a backend on a peer. It implements link.Receiver, tunnel.NearSink and owner.Creator.
+// Outbound is the client's node's end of a flow to a backend on a peer. It has a path for each room that uses the flow, and passes the
+// backend's frames to this node's clients. It implements link.Receiver, tunnel.NearSink and owner.Creator.
 type Outbound struct {
-	// These fields never change.
+	// These fields describe the backend and its owner node, and have the flow's dependencies. They never change.
 	Process  owner.Process
 	Backend  wire.BackendID
 	bridge   *Bridge
@@ -53,7 +54,7 @@ type Outbound struct {
 	near   *tunnel.Near
 	done   chan struct{} // closed when the flow has shut down
 
-	// These parts are safe for concurrent use.
+	// These parts have the flow's channels, pending creates, wait reasons and isolator. Each is safe for concurrent use.
 	channels room.Channels[channel] // the open channels of all open paths
 	creates  owner.PendingCreates   // the creates that await the backend's answer
 	waits    announcedWaits         // why the backend's rooms wait, as far as the peer has said
@@ -64,7 +65,7 @@ type Outbound struct {
 	peerUnreachable   atomic.Bool   // the last sweep has found the link disconnected for unreachableAfter
 	hasBlockedClients atomic.Bool   // a client waits for the link to reconnect; cleared by Resumed
 
-	// These flags are never cleared.
+	// These flags record that the backend is shutting down, is gone or has moved. They are never cleared.
 	shuttingDown atomic.Bool // the backend has announced its shutdown
 	gone         atomic.Bool // the table has marked the backend as gone
 	moved        atomic.Bool // the table has the backend on another node, and closeAfterResponses has started
@@ -75,7 +76,7 @@ type Outbound struct {
 	paths           map[wire.RoomID]*path      // those that have not finished closing
 	pendingReleases map[wire.RoomID]wire.Epoch // rooms with no path, to be released once their queued frames are sent
 
-	// Only the link's reader uses these fields.
+	// These fields have the state for delivering a batch of frames to clients. Only the link's reader uses them.
 	batch    room.Batch // the clients that have unflushed messages
 	lastPath *path      // the result of lockRoom's last lookup; may be nil or closed
 }
@@ -137,7 +138,8 @@ func (out *Outbound) isOpenTo(node wire.LeaseID) bool {
 	return out.node == node && out.state.Load() == flowOpen
 }
 
-// Path returns a path from r to its backend on a peer, or nil if no flow is available. The caller must hold r's lock.
+// Path creates, registers and returns a path from r to its backend on a peer, opening the flow if necessary. It also sends the backend the
+// room's pending leave notifications. It returns nil if no flow is available. The caller must hold r's lock.
 func (b *Bridge) Path(r *room.Room, row room.Row) room.Path {
 	out := b.Connect(row.Backend)
 	if out == nil {
@@ -185,7 +187,9 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	}
 }
 
-// Reconcile updates the flow to a backend after a table change. It closes the flow if the backend has moved or is gone.
+// Reconcile updates the flow to a backend after a table change, and opens the link to its owner node in advance if that is in another
+// region. If the backend is still on the same node, it records the tunnel's generation. If the backend has moved or is gone, it closes the
+// flow, after a short wait if responses or last frames may still arrive.
 func (b *Bridge) Reconcile(id wire.BackendID) {
 	out := b.Find(id)
 	entry, live := b.env.LiveBackend(id)
@@ -232,7 +236,8 @@ func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
 }
 
 // closeAfterResponses closes the flow to a backend that has changed its node, once its open requests have their responses or after
-// lastFramesWait. The table's change can overtake the end of a response, which the backend cannot send again.
+// lastFramesWait, and then reports the backend as changed. It waits because the table's change can overtake the end of a response, which
+// the backend cannot send again.
 func (out *Outbound) closeAfterResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lastFramesWait)
 	defer cancel()
@@ -263,7 +268,8 @@ func (out *Outbound) close() {
 	}
 }
 
-// Ended handles a broken flow. The flow's rooms wait for a moment, and then open a new flow.
+// Ended marks an open flow as broken, and shuts it down in the background, so that its leave notifications count as unsent. After a delay,
+// it unregisters the flow and reports the backend as changed, so that the rooms open a new flow.
 func (out *Outbound) Ended(err error) {
 	wasOpen := out.state.CompareAndSwap(flowOpen, flowBroken)
 	if !wasOpen {
@@ -288,7 +294,8 @@ func (out *Outbound) Ended(err error) {
 	})
 }
 
-// shutDown closes the flow. It closes the rooms' paths first, so that no client sends into a closed flow.
+// shutDown closes the rooms' paths, so that no client sends into a closed flow. It then flushes and closes the flow, releases its memory
+// account, and closes the channel that Done returns.
 func (out *Outbound) shutDown(err error) {
 	out.updateRooms()
 	out.near.FlushNow()
@@ -308,7 +315,8 @@ func (out *Outbound) unregister() {
 	}
 }
 
-// sweep records whether the peer is reachable, releases unused rooms, and closes the flow if it is idle.
+// sweep expires the wait reasons that the peer has announced, and updates the rooms if the peer's reachability has changed. It also retries
+// the release of unused rooms, and closes the flow if it has been unused for idleTimeout.
 func (out *Outbound) sweep(unreachable bool) {
 	out.expireWaits()
 	wasUnreachable := out.peerUnreachable.Swap(unreachable)
@@ -384,7 +392,7 @@ func (out *Outbound) updateRoom(id wire.RoomID) {
 	}
 }
 
-// Receive handles a batch of frames from the owner node.
+// Receive counts a batch of frames from the owner node, decodes it, and calls the Outbound's method for each frame.
 func (out *Outbound) Receive(batch []byte) error {
 	out.env.Stats.BatchesFromOwner.Add(1)
 	return out.near.Receive(batch, out)
@@ -396,7 +404,8 @@ func (out *Outbound) Flush() {
 	out.near.Flush()
 }
 
-// TryFlush is like Flush, but returns false instead of waiting for the permit.
+// TryFlush writes the queued messages to the clients, and returns flow-control credit to the owner node. Unlike Flush, it returns false
+// instead of waiting for the node's permit to serve the app.
 func (out *Outbound) TryFlush() bool {
 	flushed := out.batch.TryFlush()
 	if !flushed {
@@ -431,7 +440,7 @@ func (out *Outbound) Resumed() {
 	}
 }
 
-// ToSession forwards a message to one session.
+// ToSession queues a backend's message for the client on a channel. If the channel is unknown, it counts the message as dropped.
 func (out *Outbound) ToSession(number uint32, _ uint64, payload []byte, unreliable bool) {
 	c := out.channels.Get(number)
 	if c == nil {
@@ -442,7 +451,7 @@ func (out *Outbound) ToSession(number uint32, _ uint64, payload []byte, unreliab
 	out.batch.RecordDelivery(payload, 1)
 }
 
-// ToUser forwards a message to all sessions of a user.
+// ToUser queues a backend's message for a user's sessions in a room on this node. If there are none, it counts the message as dropped.
 func (out *Outbound) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) {
 	r := out.lockRoom(id, epoch)
 	if r == nil {
@@ -540,7 +549,7 @@ func (out *Outbound) Pause(number uint32) {
 	})
 }
 
-// SessionAccepted subscribes a session to the room's broadcasts.
+// SessionAccepted tells a channel's session that the backend has accepted it, which subscribes it to the room's broadcasts.
 func (out *Outbound) SessionAccepted(number uint32) {
 	out.updateSession(number, func(s *room.Session) { s.Accepted(&out.batch) })
 }
@@ -550,7 +559,7 @@ func (out *Outbound) Mute(number uint32) {
 	out.updateSession(number, func(s *room.Session) { s.Mute() })
 }
 
-// Repeat asks a client to resend the messages that the backend's previous tunnel lost.
+// Repeat asks a channel's client to resend its messages from number first on, because the backend's previous tunnel lost them.
 func (out *Outbound) Repeat(number uint32, first uint64) {
 	out.updateSession(number, func(s *room.Session) { s.ResendToBackend(first) })
 }
@@ -570,7 +579,8 @@ func (out *Outbound) Lost(number uint32, seq uint64) {
 	out.updateSession(number, func(s *room.Session) { s.Lost(&out.batch, seq) })
 }
 
-// CloseSession disconnects a client that the owner node has removed.
+// CloseSession disconnects a client that the owner node has removed, with the given code and reason. It also answers with CLOSE, and
+// discards the channel. If the backend has not found a room whose row is tentative, it denies that room to further clients too.
 func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) {
 	out.updateChannel(number, func(c *channel) {
 		if !c.info.Kind.IsRequest() && code != wire.CodeCloseReply {
@@ -602,8 +612,8 @@ func reasonForOthers(closed *tunnel.Session, reason []byte) string {
 	return string(reason)
 }
 
-// NotOwner handles the peer's rejection of a room, which means that the two nodes' tables disagree. The room retries with
-// backoff.
+// NotOwner handles the peer's rejection of a room, which means that the two nodes' tables disagree. It fails a pending create, and marks
+// the room's path as rejected, so that the room retries with backoff. It also marks the room's leave notifications to be sent again.
 func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	out.creates.Finish(id, epoch, wire.CodeTryLater)
 	if p := out.path(id); p != nil && p.row.Epoch == epoch {

@@ -13,9 +13,9 @@ import (
 
 // This file represents a room and its sessions on an outbound flow.
 
-// path is one room on an Outbound flow. It implements room.Path.
+// path is one room's connection to its backend over an Outbound flow, for one epoch. It has the room's channels, and implements room.Path.
 type path struct {
-	// These fields never change.
+	// These fields have the path's flow, room, row and downlink. They never change.
 	out      *Outbound
 	room     *room.Room
 	row      room.Row // the row that the path was opened for
@@ -23,7 +23,7 @@ type path struct {
 
 	closed atomic.Bool // Close has begun; written under the room's lock
 
-	// The room's lock guards these fields.
+	// The room's lock guards these fields: the path's channels, and whether it is rejected or draining.
 	channels map[*channel]struct{} // the channels that are not closed
 	rejected bool                  // the peer has replied NOT_OWNER, so the path is stale
 	draining bool                  // the clients' messages wait, because the room is moving
@@ -43,7 +43,8 @@ func (p *path) Stale(row room.Row) bool {
 	return p.rejected || p.out.state.Load() != flowOpen || !p.Ready() && !row.Assigns(p.row.Backend, p.row.Epoch)
 }
 
-// WaitReason returns why the room waits: the link is down, the whole backend waits, the room is moving, or it has stalled.
+// WaitReason returns the first reason that applies for why the room waits: the link is down, the whole backend waits, the room is moving,
+// or it has stalled. If the link is down, it also arranges for the clients to be woken when it reconnects.
 func (p *path) WaitReason() wire.WaitReason {
 	if !p.out.flow.Connected() {
 		stillDown := p.out.awaitLink()
@@ -128,7 +129,7 @@ func (p *path) Close() {
 
 // channel is one session or request on an Outbound flow. It implements room.Channel.
 type channel struct {
-	// These fields never change.
+	// These fields have the channel's path, client and number. They never change.
 	path   *path
 	client room.Endpoint
 	info   *tunnel.Session // the description that the client's endpoint has supplied
@@ -136,7 +137,7 @@ type channel struct {
 
 	ready atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
 
-	// The room's lock guards these fields.
+	// The room's lock guards these fields: the next sequence number, and whether the channel is closed.
 	next   uint64 // sequence number of the client's next message
 	closed bool   // Close or Discard has taken the channel off its path
 }
@@ -226,7 +227,8 @@ func (c *channel) sendClose(code wire.Code) {
 	c.path.room.FlushLater(c.path.downlink.Conn)
 }
 
-// Discard removes the channel and forgets its session, without telling the owner node or the backend.
+// Discard takes the channel off its path and, if it was open, has the backend's Protocol drop its record of the session. It sends nothing
+// to the owner node or the backend.
 func (c *channel) Discard() {
 	wasOpen := c.remove()
 	if out := c.path.out; wasOpen {
@@ -234,7 +236,8 @@ func (c *channel) Discard() {
 	}
 }
 
-// remove takes the channel off its path. It returns false if the channel was already closed.
+// remove marks the channel as closed and not ready, and takes it off its path and its flow. It returns false if the channel was already
+// closed.
 func (c *channel) remove() bool {
 	if c.closed {
 		return false

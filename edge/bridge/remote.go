@@ -24,7 +24,7 @@ const reopenTimeout = 2 * time.Second
 
 // remoteRoom has a peer's sessions in one room, for one epoch. It implements owner.Audience.
 type remoteRoom struct {
-	// These fields never change.
+	// These fields have the room's flow, ID and epoch, and its uplink to the peer. They never change.
 	in     *Inbound
 	id     wire.RoomID
 	epoch  wire.Epoch
@@ -34,7 +34,7 @@ type remoteRoom struct {
 	closed   atomic.Bool               // the room was released, rejected or lost; the peer's next request gets a new remoteRoom
 	backlog
 
-	// The room's lock guards these fields.
+	// These fields tie the peer's sessions to the hosted room, and count them. The room's lock guards them.
 	room     *room.Room        // nil until the first session has joined
 	hosted   *owner.HostedRoom // nil until then too; has this remoteRoom as an audience while users is not empty
 	users    map[string]int    // joined sessions per user; no count is zero
@@ -42,9 +42,10 @@ type remoteRoom struct {
 	handover bool              // the peer will reopen the sessions on the backend's new node
 }
 
-// remoteSession is the proxy for a session on a peer. It implements owner.Client.
+// remoteSession stands on the owner node for a session whose client is on a peer. It passes what the backend sends to that session over the
+// flow, and implements owner.Client.
 type remoteSession struct {
-	// These fields never change.
+	// These fields have the session's room, channel and hosted session. They never change.
 	parent  *remoteRoom
 	channel uint32 // the session's channel number on the flow
 	hosted  *owner.HostedSession
@@ -53,7 +54,7 @@ type remoteSession struct {
 	backlog        atomic.Int32              // number of this session's requests in the room's backlog
 	pauseRequested bool                      // the peer was asked to pause the client; guarded by backlog.mu
 
-	// The room's lock guards these fields.
+	// These fields have the session's description and its state in the hosted room. The room's lock guards them.
 	info     tunnel.Session // what the peer's OPEN has said
 	joined   bool           // the session is in its hosted room, and counts in parent.users
 	accepted bool           // it receives broadcasts, and counts in parent.accepted
@@ -62,7 +63,8 @@ type remoteSession struct {
 	ackIndex int            // index of the session's latest entry in pendingFlush.acks
 }
 
-// Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
+// Accept creates, registers and returns the Inbound that receives a peer's new flow to a backend. It refuses no flow, because each request
+// on the flow is checked against the table later.
 func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow Flow) *Inbound {
 	in := &Inbound{
 		bridge: b, env: b.env, node: from, target: owner.TunnelID{Backend: backend, Gen: gen},
@@ -83,7 +85,8 @@ func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen,
 // they may have missed messages.
 func (in *Inbound) Cut() { in.Ended(errCut) }
 
-// Ended releases the flow's resources. The flow's sessions are removed after reopenTimeout, or earlier if the peer's lease ends.
+// Ended unregisters the flow, fails its queue and releases its memory, and also closes the flow if this node has cut it. The flow's rooms
+// and sessions are removed after reopenTimeout, or earlier if the peer's lease ends. Only the first call has an effect.
 func (in *Inbound) Ended(err error) {
 	alreadyEnded := in.ended.Swap(true)
 	if alreadyEnded {
@@ -131,7 +134,8 @@ func (in *Inbound) allRooms() map[*remoteRoom]bool {
 // Resumed does nothing, because no client of this node waits for an inbound flow.
 func (*Inbound) Resumed() {}
 
-// findOrAddRoom returns the flow's state for a room, creating it if necessary. It returns nil if the epoch is stale.
+// findOrAddRoom returns the flow's state for a room. It creates a new one if there is none, or if the present one is closed or has an older
+// epoch. It returns nil if the flow already knows a later epoch.
 func (in *Inbound) findOrAddRoom(id wire.RoomID, epoch wire.Epoch) *remoteRoom {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -151,7 +155,8 @@ func (in *Inbound) findOrAddRoom(id wire.RoomID, epoch wire.Epoch) *remoteRoom {
 	return rr
 }
 
-// Open adds a peer's session to its room.
+// Open registers a peer's new session under its channel, and has it join its room, at once or through the room's backlog. If the session's
+// epoch is stale, it replies NOT_OWNER instead.
 func (in *Inbound) Open(info tunnel.Session) {
 	rr := in.findOrAddRoom(info.Room, info.Epoch)
 	if rr == nil {
@@ -169,14 +174,14 @@ func (in *Inbound) Open(info tunnel.Session) {
 	rr.handleOrEnqueue(request{kind: requestOpen, session: s})
 }
 
-// Closed removes a session once its queued messages have been forwarded.
+// Closed removes a session that the peer has closed, with the peer's code and reason, once its queued messages have been forwarded.
 func (in *Inbound) Closed(channel uint32, _ uint64, code wire.Code, reason []byte) {
 	if s := in.session(channel); s != nil {
 		s.parent.handleOrEnqueue(request{kind: requestClose, session: s, code: code, payload: reason})
 	}
 }
 
-// Released closes a room that the peer no longer uses. Queued requests for the room run first.
+// Released ends the uplink of a room that the peer no longer uses, and closes the room and its sessions after its queued requests have run.
 func (in *Inbound) Released(id wire.RoomID, epoch wire.Epoch) {
 	in.far.Uplink(id, epoch).End()
 	in.mu.Lock()
@@ -197,7 +202,8 @@ func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
 	in.flushSoon()
 }
 
-// reject sends NOT_OWNER, which makes the peer look up the room again. The caller must call close afterwards.
+// reject marks the room as closed and, unless it was closed already, sends NOT_OWNER, which makes the peer look up the room again. The
+// caller must call close afterwards.
 func (rr *remoteRoom) reject() {
 	wasClosed := rr.closed.Swap(true) // set before sending, so that the peer's retry gets a new remoteRoom
 	if !wasClosed {
@@ -215,7 +221,8 @@ func (rr *remoteRoom) Evict() {
 	rr.room.AfterUnlock(rr.close)
 }
 
-// close drops the backlog and removes the remaining sessions. The caller must not hold any lock.
+// close marks the room as closed, takes it off its flow, and removes its remaining sessions. It also completes all calls of Drain, and
+// wakes the backlog so that it drops its requests. The caller must not hold any lock.
 func (rr *remoteRoom) close() {
 	in := rr.in
 	rr.closed.Store(true)
@@ -246,7 +253,8 @@ func (s *remoteSession) lostCode() wire.Code {
 	return wire.CodeGoingAway
 }
 
-// join adds the session to its hosted room. It returns false if this node is not the room's owner node.
+// join adds the session to its hosted room, and for the peer's first session also adds the remoteRoom as an audience for broadcasts. It
+// returns false if this node does not host the room at this epoch, or if the remoteRoom is closed.
 func (s *remoteSession) join(key room.Key) (joined bool) {
 	rr := s.parent
 	b := s.parent.in.bridge
@@ -273,7 +281,8 @@ func (s *remoteSession) join(key room.Key) (joined bool) {
 	return joined
 }
 
-// leave removes the session from its hosted room. The caller holds the room's lock.
+// leave takes a joined session out of its remoteRoom's counts, and with the last one removes the remoteRoom as an audience. It then closes
+// the hosted session with code, or only discards it during a handover. The caller holds the room's lock.
 func (s *remoteSession) leave(code wire.Code) {
 	if !s.joined {
 		return
@@ -333,7 +342,7 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 	}
 }
 
-// Mute excludes the session from the room's broadcasts, and tells the client's node so.
+// Mute excludes the session from the room's broadcasts, and tells the client's node so. It also marks the session's messages as numbered.
 func (s *remoteSession) Mute() {
 	s.numbered = true
 	s.setAccepted(false)
@@ -382,7 +391,8 @@ func (s *remoteSession) Gap() {
 	s.parent.in.flushSoon()
 }
 
-// Sequence tells the client's node the number of the backend's next message, and the first message that the backend can resend.
+// Sequence marks the session's messages as numbered, and tells the client's node the number of the backend's next message, and the first
+// message that the backend can resend.
 func (s *remoteSession) Sequence(next, first uint64) {
 	s.numbered = true
 	s.parent.uplink.Sequence(s.channel, next, first)

@@ -32,7 +32,8 @@ type overflow struct {
 	nextDelay time.Duration
 }
 
-// delayAfter returns how long to wait before a new flow replaces one that err has broken.
+// delayAfter returns how long to wait before a new flow replaces one that err has broken. That is reopenDelay, unless the flow was cut or
+// has overflowed. Then it records the overflow, and returns a jittered delay that grows with each recent overflow of the backend's flow.
 func (r *reopenings) delayAfter(backend wire.BackendID, err error) time.Duration {
 	if !errors.Is(err, errCut) && !errors.Is(err, link.ErrOverflow) && !errors.Is(err, io.EOF) { // EOF: the owner node has cut the flow
 		return reopenDelay

@@ -35,14 +35,14 @@ const (
 	waitTTL = 3 * time.Second
 )
 
-// roomStall is one entry of the notice "stalls".
+// roomStall is one entry of the notice "stalls": a room, its epoch, and the reason why it is stalled, or that it has recovered.
 type roomStall struct {
 	room   wire.RoomID
 	epoch  wire.Epoch
 	reason wire.WaitReason // wire.NotWaiting ends the stall
 }
 
-// AnnounceWait tells the peers with a flow to a backend of this node why its rooms wait.
+// AnnounceWait sends the peers with a flow to a backend of this node a notice of why its rooms wait. It does nothing below waitLevel.
 func (b *Bridge) AnnounceWait(id wire.BackendID, reason wire.WaitReason) {
 	if b.env.Table.Level() < waitLevel {
 		return
@@ -69,8 +69,8 @@ func (b *Bridge) AnnounceStalls() {
 	}
 }
 
-// nextStalls returns the entries of the peer's next "stalls" notice: the rooms that have recovered since the last call, and the flow's
-// rooms that are in stalls.
+// nextStalls returns the entries of the peer's next "stalls" notice: the rooms that have recovered since the last call, and those of the
+// flow's rooms that are stalled now, according to stalls. It remembers the latter for the next call.
 func (in *Inbound) nextStalls(stalls map[wire.RoomID]room.Stall) (news []roomStall) {
 	for _, old := range in.announcedStalls {
 		if stalls[old.room].Epoch != old.epoch {
@@ -90,7 +90,8 @@ func (in *Inbound) nextStalls(stalls map[wire.RoomID]room.Stall) (news []roomSta
 	return news
 }
 
-// handleWait applies a notice "wait".
+// handleWait records, from a notice "wait", why all rooms of a backend wait, and updates these rooms if the reason has changed. It ignores
+// the notice unless this node has a flow to that backend at the sender.
 func (b *Bridge) handleWait(from wire.LeaseID, backend wire.BackendID, reason wire.WaitReason) {
 	out := b.Find(backend)
 	if out == nil || out.node != from {
@@ -102,7 +103,8 @@ func (b *Bridge) handleWait(from wire.LeaseID, backend wire.BackendID, reason wi
 	}
 }
 
-// handleStalls applies a notice "stalls".
+// handleStalls records, from a notice "stalls", which rooms of a backend have stalled or recovered, and updates each room whose state has
+// changed. It ignores the notice unless this node has a flow to that backend at the sender.
 func (b *Bridge) handleStalls(from wire.LeaseID, backend wire.BackendID, entries []roomStall) {
 	out := b.Find(backend)
 	if out == nil || out.node != from {
@@ -116,7 +118,8 @@ func (b *Bridge) handleStalls(from wire.LeaseID, backend wire.BackendID, entries
 	}
 }
 
-// expireWaits ends the waits whose last notice was lost.
+// expireWaits ends the waits that the owner node has not repeated within waitTTL, as happens if its last notice was lost, and updates the
+// rooms that they concern.
 func (out *Outbound) expireWaits() {
 	rooms, all := out.waits.expire(time.Now())
 	for _, id := range rooms {
@@ -134,7 +137,7 @@ type announcedWaits struct {
 	stalls  room.Stalls
 }
 
-// announcedWait is the content of the latest "wait" notice for a flow.
+// announcedWait has the reason from a flow's latest "wait" notice, and the time when that notice arrived.
 type announcedWait struct {
 	reason wire.WaitReason
 	at     time.Time
