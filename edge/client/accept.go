@@ -41,7 +41,8 @@ func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
 	return s.acceptLoop(ctx, ln, (*prelude).serveTCP)
 }
 
-// StreamInfo describes a connection passed to [Server.ServeStream].
+// StreamInfo describes a connection passed to [Server.ServeStream]: its transport's name, the app from its URL, and the functions that send
+// its datagrams.
 type StreamInfo struct {
 	// Transport is "quic", "webtransport" or "udp". It appears in metrics and logs, and is passed to backends.
 	Transport string
@@ -110,7 +111,8 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 	}
 }
 
-// newPrelude waits for a handshake slot, and registers a new connection. During shutdown it closes nc and returns nil.
+// newPrelude wraps a new connection in a prelude, waits for a handshake slot, and registers and returns the prelude. During shutdown it
+// closes nc and returns nil.
 func (s *Server) newPrelude(nc net.Conn) *prelude {
 	p := &prelude{srv: s, acceptedAt: time.Now()}
 	p.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.WriteTimeout))
@@ -141,7 +143,7 @@ func (s *Server) addPrelude(p, old *prelude) bool {
 	return true
 }
 
-// connClosed removes a connection from the total and per-address counts.
+// connClosed removes a connection from the total and per-address counts, so that a shutdown no longer waits for it.
 func (s *Server) connClosed(addr netip.Addr) {
 	s.addresses.Release(addr)
 	s.conns.closed()
@@ -156,7 +158,8 @@ func (s *Server) noteBacklogDrop() {
 	s.shedWarning.Warn("closed a connection that had waited too long to be accepted; add nodes or processors")
 }
 
-// overdueConns holds the accepted connections of a listener that has fallen behind. These connections have no goroutine yet.
+// overdueConns queues the accepted connections of a listener that has fallen behind, so that the newest are served first. These
+// connections have no goroutine yet.
 type overdueConns struct {
 	arrived chan struct{} // wakes the goroutine of serve
 	onDrop  func()        // is called for each connection that is closed unserved, except during shutdown
@@ -199,8 +202,8 @@ func (o *overdueConns) takeNewest() net.Conn {
 	return nc
 }
 
-// serve starts a goroutine that passes the queued connections to start, newest first. stop waits for that goroutine, and closes the
-// remaining connections.
+// serve starts a goroutine that passes the queued connections to start, newest first. It closes instead those whose client has closed its
+// end and has waited for giveUpAfter. The returned function ends that goroutine, and closes the remaining connections.
 func (o *overdueConns) serve(ctx context.Context, start func(net.Conn)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup

@@ -19,7 +19,8 @@ type Ender interface {
 	Ending() (code wire.Code, reason string)
 }
 
-// agentOut passes close codes and reasons between a client and the agent, without the node's defaults.
+// agentOut is the entrance.Out of a plain WebSocket client. It wraps the client, and passes close codes and reasons between it and the
+// agent exactly, without the node's defaults.
 type agentOut struct {
 	*client
 	t *agentWS // the client's transport
@@ -70,13 +71,16 @@ type agentWS struct {
 	ownPings    atomic.Int32                 // the node's own pings that await their pong
 	awaitsClose atomic.Bool                  // the client has sent its close frame; set after client.leaveCode
 
-	// These fields change only before the client has joined, under the lock of its Writer.
+	// These fields say whether the upgrade is answered, and what the backend supports. They change only before the client has joined, under
+	// the lock of its Writer.
 	unswitched      bool  // the client awaits the response to its upgrade
 	unmarked        bool  // the backend uses neither markers nor control messages
 	maxAgentMessage int32 // replaces client.maxMessage if the backend is an agent; 0 if it cannot be one
 }
 
-// observeControl passes a client's control frame on to the agent.
+// observeControl passes a client's valid close frame on to the agent, and keeps its exact code and reason. It also passes on pings and
+// pongs if the backend accepts them, except for pongs that answer a ping of the node or the agent. It reports whether the node's reply to
+// a close frame is postponed.
 func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 	switch {
 	case in.op == ws.OpClose && len(in.payload) == 0:
@@ -182,8 +186,8 @@ func (t *agentWS) appendMessage(b, payload []byte, m *memory.Shared, unreliable 
 // closeWait is how long the server behind an agent has to answer a client's close frame.
 const closeWait = 5 * time.Second
 
-// passClose passes a client's valid close frame on to the agent. It reports whether the node's reply is postponed until the server has
-// closed, so that the server's last messages reach the client first.
+// passClose marks the client as leaving, and passes its valid close frame on to the agent. It reports whether the node's reply is
+// postponed until the server has closed, for at most closeWait, so that the server's last messages reach the client first.
 func (t *agentWS) passClose(payload []byte) bool {
 	c := t.c
 	c.leaveCode = closeReplyCode(payload)

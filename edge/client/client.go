@@ -18,7 +18,7 @@ import (
 // client is one client connection. It implements [entrance.Out] and the logic that all protocols share, such as rate limiting and
 // closing. One goroutine at a time, called the reader, reads from the connection. Any goroutine may write.
 type client struct {
-	// The handshake sets these fields, and none changes once the client has joined.
+	// These fields have the client's identity, connection, session and limits. The handshake sets them, and none changes after the join.
 	identity
 	srv           *Server
 	transport     transport
@@ -34,7 +34,8 @@ type client struct {
 	maxMessage    int32              // the size limit of a message, in bytes; the app's limit once the client is admitted
 	rateLimited   bool               // throttle applies
 
-	// Owned by the reader. The fields are ordered to avoid padding, which would cost memory for every idle client.
+	// These fields have the state of reading: buffered input, pending flushes, the rate limit and the client's leave. The reader owns them.
+	// They are ordered to avoid padding, which would cost memory for every idle client.
 	sessionNeedsFlush bool              // messages to the backend are waiting for Session.TakeUnflushed
 	repliesNeedFlush  bool              // replies to the client are waiting for Flush
 	hs                *handshake        // nil once the client has joined
@@ -50,7 +51,7 @@ type client struct {
 	nextProbe  *client           // the next in the probeQueue, whose lock guards it; nil outside
 	probeDue   uint32            // the step at which the client leaves the probeQueue; guarded by its lock
 
-	// Safe for concurrent use.
+	// These fields record how the connection ends, whether it is alive, and its traffic. They are safe for concurrent use.
 	midMessage atomic.Bool                  // part of an unfinished message arrived since the last sweep
 	gaveUp     atomic.Bool                  // the client has closed its WebSocket without ending its session
 	sentGoAway atomic.Bool                  // the server has asked the client to connect to another node
@@ -59,7 +60,8 @@ type client struct {
 	measured   measured                     // the traffic that has already been passed to the recorder
 }
 
-// closeDetails records why the server closed a connection. It does not change once it is in client.closed.
+// closeDetails records why the server closed a connection: the code, the reason, the metric label, and whether it was a kick. It does not
+// change once it is in client.closed.
 type closeDetails struct {
 	code   wire.Code
 	reason string
@@ -89,7 +91,8 @@ func (c *client) Kick(code wire.Code, reason string) {
 // highestMessageLimit is the largest value of --max-message.
 const highestMessageLimit = 15 << 20
 
-// rejectMessage closes the connection after an invalid message. The reason for an oversized message names limit and its setting.
+// rejectMessage closes the connection with code after an invalid message. For an oversized message, the reason names limit and advises
+// what to change.
 func (c *client) rejectMessage(code wire.Code, limit int) {
 	if code != wire.CodeTooBig {
 		c.Close(code, "")
@@ -127,12 +130,13 @@ func newCloseDetails(code wire.Code, reason string) *closeDetails {
 	return &closeDetails{code: code, reason: strings.ToValidUTF8(reason, "\ufffd"), label: label}
 }
 
-// closeWithLabel is like Close, but lets the caller choose the reason label of the close metric.
+// closeWithLabel closes the connection with code and reason as they are given, and counts it in the close metric under label.
 func (c *client) closeWithLabel(code wire.Code, reason, label string) {
 	c.close(&closeDetails{code: code, reason: reason, label: label})
 }
 
-// close sends a close frame after the queued bytes. Only the first call has an effect.
+// close records details as the cause of the close, queues a close frame after the queued bytes, and has the connection closed once they are
+// flushed. A transport that defers the close is only flushed, and closes later by itself. Only the first call has an effect.
 func (c *client) close(details *closeDetails) {
 	details.reason = cmp.Or(details.reason, details.code.Reason())
 	b := c.w.Acquire()
@@ -152,7 +156,8 @@ func (c *client) close(details *closeDetails) {
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// endSession leaves the session and closes the connection. The client's reader calls it as its final step.
+// endSession takes the client out of its event loop and the timingWheel, leaves the session, and closes and releases the connection. The
+// client's reader calls it as its final step.
 func (c *client) endSession() {
 	c.pc.LeaveLoop()
 	if c.leaveCode != 0 {
@@ -183,8 +188,8 @@ func (c *client) mayResume() bool {
 	return closed == nil || closed.code.Reconnect() != wire.ReconnectNever
 }
 
-// teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
-// client to close its end.
+// teardown reports the disconnect to the recorder, closes the connection, and releases its buffers and its places in the limits. If the
+// server sent a close frame, teardown first waits for the client to close its end.
 func (c *client) teardown() {
 	c.ahead.close()
 	c.recordDisconnect()
@@ -213,7 +218,7 @@ func (c *client) teardown() {
 	c.srv.connClosed(c.addr)
 }
 
-// discardInput reads until an error occurs, and returns that error.
+// discardInput reads and discards input until an error occurs, and returns that error.
 func discardInput(rd *pipe.Reader) error {
 	for {
 		rd.Discard(len(rd.Buffered()))

@@ -20,7 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Deps has the dependencies of a Server.
+// Deps has the dependencies of a Server: the router, the checks of tokens and apps, the HTTP handlers, TLS, the node's shared limits, and
+// the hooks that observe clients.
 type Deps struct {
 	Router  entrance.Router
 	Auth    entrance.Authenticator
@@ -63,7 +64,7 @@ type Deps struct {
 	Tunnels Tunnels
 	// LastMile, if set, is a simulated network in front of all clients. It does not affect tunnels.
 	LastMile *netsim.LastMile
-	// Recorder observes the sessions.
+	// Recorder is told of each session's join, traffic and disconnect. It is required.
 	Recorder Recorder
 	// OnRequest, if set, is called for each HTTP request to a room of a known app, when its response begins. statusClass is such as
 	// "2xx", or "none" if the client has left. It must not block.
@@ -72,7 +73,7 @@ type Deps struct {
 	OnWrongPort func(local net.Addr)
 }
 
-// Config has the settings of a Server.
+// Config has the settings of a Server: where plaintext and proxies are allowed, what it measures, its limits, and its timeouts.
 type Config struct {
 	// PlainHTTP allows HTTP and WebSocket connections without TLS. It is required if Deps.TLS is nil.
 	PlainHTTP bool
@@ -148,7 +149,7 @@ func Default() Config {
 	}
 }
 
-// Validate returns an error if the configuration is invalid.
+// Validate returns an error if a required time or MaxHalfOpen is not positive, or if a limit on connections, requests or rates is negative.
 func (c *Config) Validate() error {
 	switch {
 	case min(c.Ping, c.WriteTimeout, c.MaxDelay, c.Linger, c.FirstWait, c.RequestTimeout) <= 0 || c.MaxHalfOpen <= 0:

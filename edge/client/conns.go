@@ -67,7 +67,8 @@ func (s *connSet) closed() {
 	s.running.Done()
 }
 
-// stop refuses new connections and handlers. It closes the connections without a session, but sends GOAWAY on those that use HTTP/2.
+// stop refuses new connections and handlers from now on. It closes the connections without a session, except those that use HTTP/2, on
+// which it sends GOAWAY instead.
 func (s *connSet) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

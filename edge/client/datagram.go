@@ -26,8 +26,9 @@ func (n *native) sendDatagram(payload []byte) bool {
 	return true
 }
 
-// receiveDatagram queues a datagram that has exactly one unreliable Data frame. It drops datagrams that are invalid, out
-// of order or over the rate limit, and leaves the connection open.
+// receiveDatagram queues for the backend the message of a client's datagram, which must have exactly one unreliable Data frame, and returns
+// what the caller must flush. It drops a datagram that is invalid, out of order or over the rate limit, and then returns nil and leaves the
+// connection open.
 func (n *native) receiveDatagram(datagram []byte) entrance.Flusher {
 	c := n.c
 	defer c.closeOnPanic()
@@ -57,8 +58,9 @@ func (n *native) receiveDatagram(datagram []byte) entrance.Flusher {
 	return c.session.QueueDatagram(f.Payload)
 }
 
-// acceptUnreliableSeq records seq and returns true, unless the message is a duplicate or out of order. Unreliable messages
-// share one sequence, whether they arrive as datagrams or on the stream.
+// acceptUnreliableSeq records seq as the newest unreliable message, schedules a measurement of the round trip, and returns true. For a
+// duplicate or a late message, it counts a drop and returns false. Unreliable messages share one sequence, whether they arrive as datagrams
+// or on the stream.
 func (n *native) acceptUnreliableSeq(seq uint64) bool {
 	for {
 		last := n.receivedUnreliable.Load()

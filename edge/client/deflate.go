@@ -27,7 +27,8 @@ func (s *webSocket) deflates(payload []byte) bool {
 	return len(payload) >= minDeflateSize && s != nil && s.decoder.deflate
 }
 
-// appendData appends a text or binary WebSocket message, compressed if deflates says so. See transport.appendMessage for m.
+// appendData appends a text or binary WebSocket message to b, compressed if the WebSocket has negotiated that and the message is large
+// enough. m, if not nil, is the shared buffer that holds the payload (see transport.appendMessage).
 func (s *webSocket) appendData(b []byte, op ws.OpCode, payload []byte, m *memory.Shared) []byte {
 	if !s.deflates(payload) {
 		return s.c.w.Append(websocket.AppendHeader(memory.Grow(b, maxWSHeader), op, len(payload)), payload, m)
@@ -43,7 +44,8 @@ func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte,
 	return s.appendDeflated(b, deflate.Frame{Op: ws.OpBinary, Prefix: header, Content: payload}, m)
 }
 
-// appendDeflated appends one compressed message.
+// appendDeflated compresses a message and appends it to b as one WebSocket message. A large message in the shared buffer m is only queued,
+// and is compressed when it is sent.
 func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *memory.Shared) []byte {
 	frame.Cache = &s.c.srv.deflated
 	frame.App = s.c.app
@@ -76,7 +78,9 @@ func (s *webSocket) appendPiece(b []byte, frame *deflate.Frame) []byte {
 	return b
 }
 
-// handleDeflated inflates a message and passes it to handle. It returns false if the reader must stop.
+// handleDeflated inflates a message and passes it to handle, or closes the connection if the message exceeds limit, is corrupt or is
+// invalid text. It charges the bytes gained by inflating to the client's rate limit, which may pause the reader. It returns false if the
+// reader must stop.
 func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text bool, payload []byte) bool) bool {
 	c := s.c
 	out := inflated{conn: c.pc}
@@ -106,7 +110,8 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 	return ok && c.closed.Load() == nil
 }
 
-// inflated collects a message, and counts it against the memory budget while it grows.
+// inflated is an io.Writer that collects a message while it is decompressed. Once its buffer exceeds sessionBufferSize, it counts the
+// buffer against the memory budget.
 type inflated struct {
 	conn    *pipe.Conn // content is charged to this connection
 	content []byte     // pooled

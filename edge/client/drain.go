@@ -139,7 +139,8 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	return nil
 }
 
-// AwaitResponses waits up to Config.Linger for the responses to requests that the router has ended, before Run closes their connections.
+// AwaitResponses waits up to Config.Linger until the responses to requests that the router has ended have reached their clients. Call it
+// before Run closes their connections.
 func (s *Server) AwaitResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Linger)
 	defer cancel()

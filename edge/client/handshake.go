@@ -45,7 +45,7 @@ func (hs *handshake) newClient(transportName string, buffer int) *client {
 	return c
 }
 
-// newAgentClient creates the client object for a plain WebSocket, and returns its transport.
+// newAgentClient creates the client object for a plain WebSocket, gives it an agentWS as its transport, and returns that transport.
 func (hs *handshake) newAgentClient() *agentWS {
 	c := hs.newClient(wire.AgentTransport, sessionBufferSize)
 	t := &agentWS{legacyWS: legacyWS{webSocket: webSocket{c: c}}}
@@ -53,7 +53,8 @@ func (hs *handshake) newAgentClient() *agentWS {
 	return t
 }
 
-// join reads the client's request and starts its session. On failure it closes the connection and returns false.
+// join reads the client's input until it has asked to join a room, and then starts its session. On failure it counts the failure, closes
+// and releases the connection, and returns false.
 func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c := hs.c
 	need := 1
@@ -81,7 +82,9 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 	return false
 }
 
-// startSession adds the client to its room and starts the reader goroutine. It returns false if the client is rejected.
+// startSession takes a place in the app's limits, joins the client's room through the router, counts and records the join, and starts the
+// reader goroutine. It closes the client and returns false if the app is full, if the join is refused, or if the node is overloaded and the
+// client does not resume a session.
 func (hs *handshake) startSession(ctx context.Context) bool {
 	c := hs.c
 	s := hs.srv
@@ -174,13 +177,14 @@ func (hs *handshake) rejectAppFull(reason string) {
 	hs.c.Close(wire.CodeTryLater, reason)
 }
 
-// authenticate verifies the client's token and admits the client. On failure it closes the client.
+// authenticate verifies the client's token, admits the client under its app's policy, and returns the admission. On failure it closes the
+// client and returns false.
 func (hs *handshake) authenticate(token []byte) (_ entrance.Admission, ok bool) {
 	claims, err := hs.login(token)
 	return hs.admit(claims, err)
 }
 
-// login verifies the client's token, and records how long that took.
+// login verifies the client's token and returns its claims. It also records how long that took.
 func (hs *handshake) login(token []byte) (entrance.Claims, error) {
 	start := time.Now()
 	claims, err := hs.srv.admitter.Verify(token)
@@ -188,8 +192,8 @@ func (hs *handshake) login(token []byte) (entrance.Claims, error) {
 	return claims, err
 }
 
-// admit checks a verified token's claims against the app's policy, and sets the client's app, user and size limit. It closes the client
-// if the verification has failed or the policy refuses it.
+// admit checks a verified token's claims against the app that the client has named and against that app's policy, sets the client's app,
+// user and size limit, and returns the admission. It closes the client and returns false if loginErr is set or a check fails.
 func (hs *handshake) admit(claims entrance.Claims, loginErr error) (_ entrance.Admission, ok bool) {
 	c := hs.c
 	if loginErr == nil && !c.app.IsZero() {
@@ -212,8 +216,8 @@ func (hs *handshake) admit(claims entrance.Claims, loginErr error) (_ entrance.A
 	return admitted, true
 }
 
-// requestRoom records the join request, or closes the client if its token is for another room. The transport must then stop reading
-// until the client has joined.
+// requestRoom builds the client's request to join a room and stores it in hs.request, or closes the client if its token is for another
+// room. The transport must then stop reading until the client has joined.
 func (hs *handshake) requestRoom(admitted entrance.Admission, room entrance.Room, revision string) {
 	c := hs.c
 	if c.room == "" { // a native client has already named its room
@@ -254,7 +258,8 @@ func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom s
 	hs.requestRoom(admitted, room, "agent")
 }
 
-// requestAdmittedRoom records the join request of an upgrade that package request has admitted.
+// requestAdmittedRoom stores the join request of an upgrade that package request has admitted, with out as its output. It also sets the
+// client's app, user, room and size limit from that admission, and the login whose expiry ends the session.
 func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance.Out) {
 	c := hs.c
 	join := admitted.Join
@@ -274,7 +279,8 @@ func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance
 	hs.request = join
 }
 
-// createRoom creates a room for the client. On failure it closes the client.
+// createRoom has the router create a room with data for the client, and returns its ID. It closes the client and returns false if the
+// client may not create rooms, the node is overloaded, or the router refuses.
 func (hs *handshake) createRoom(ctx context.Context, admitted entrance.Admission, data []byte) (_ wire.RoomID, ok bool) {
 	if refusal := admitted.CheckCreate(); refusal != nil {
 		hs.refuse(refusal)

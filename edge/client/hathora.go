@@ -16,19 +16,20 @@ import (
 // revisionDJoinAck is the empty binary message that confirms a join in revision D.
 var revisionDJoinAck = websocket.AppendHeader(nil, ws.OpBinary, 0)
 
-// joiner performs the steps that a Hathora client's first messages request. A method that fails has already closed the client.
+// joiner performs the steps that a Hathora client's first messages request: to authenticate, to create a room and to ask to join one. It
+// can also refuse the client. A method that fails has already closed the client.
 type joiner interface {
 	// authenticate verifies a token, and admits its client.
 	authenticate(token []byte) (_ entrance.Admission, ok bool)
-	// createRoom creates a room. data is valid during the call only.
+	// createRoom creates a room with the given initial data, and returns its ID. data is valid during the call only.
 	createRoom(ctx context.Context, admitted entrance.Admission, data []byte) (_ wire.RoomID, ok bool)
 	// requestRoom records that the client wants to join room.
 	requestRoom(admitted entrance.Admission, room entrance.Room, revision string)
-	// refuse closes the client.
+	// refuse closes the client with the refusal's code and reason.
 	refuse(why *entrance.Refusal)
 }
 
-// hathoraMessage is a message with which a Hathora client asks to join.
+// hathoraMessage names the kind of message that a Hathora client must send next in order to join, which depends on its revision.
 type hathoraMessage uint8
 
 const (
@@ -37,7 +38,8 @@ const (
 	roomMessage                          // revision A's second message: a room ID as text, or the data for a new room
 )
 
-// hathoraJoin reads the token and the room from the first WebSocket messages of Hathora's revisions A to D. The client's reader owns it.
+// hathoraJoin reads the token and the room from the first WebSocket messages of Hathora's revisions A to D, and has its joiner authenticate
+// the client, create the room if asked to, and request the join. The client's reader owns it.
 type hathoraJoin struct {
 	joiner    joiner
 	ctx       context.Context    // cancels the creation of a room
@@ -46,7 +48,8 @@ type hathoraJoin struct {
 	admitted  entrance.Admission // zero unless awaits is roomMessage
 }
 
-// handleMessage reports whether the client must send another message. If not, the client has asked to join or has been closed.
+// handleMessage parses one of a Hathora client's first messages, and authenticates the client, creates a room or requests the join, as the
+// message asks. It reports whether the client must send another message. If not, the client has asked to join or has been closed.
 func (j *hathoraJoin) handleMessage(text bool, payload []byte) (needsMore bool) {
 	switch {
 	case j.awaits == connectMessage:
@@ -103,8 +106,8 @@ func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
 	return false
 }
 
-// rejectMalformed closes the connection after an invalid first message. It reports hathora.ErrTooBig as CodeBadToken,
-// because only an oversized token causes that error.
+// rejectMalformed closes the connection with CodeProtocol after an invalid first message. For hathora.ErrTooBig it uses CodeBadToken
+// instead, because only an oversized token causes that error.
 func (j *hathoraJoin) rejectMalformed(err error) {
 	if errors.Is(err, hathora.ErrTooBig) {
 		j.joiner.refuse(entrance.RefuseToken(entrance.ErrTokenSize))
@@ -113,7 +116,7 @@ func (j *hathoraJoin) rejectMalformed(err error) {
 	j.joiner.refuse(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "Malformed first message"})
 }
 
-// joinNewRoom creates a room for a client of revision A or B, and asks to join it.
+// joinNewRoom creates a room for a client of revision A or B, and asks to join it. The join will be confirmed with the room's ID as text.
 func (j *hathoraJoin) joinNewRoom(admitted entrance.Admission, data []byte, revision string) {
 	room, ok := j.joiner.createRoom(j.ctx, admitted, data)
 	if !ok {

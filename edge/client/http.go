@@ -19,7 +19,8 @@ import (
 // This file takes a connection on the HTTP port to its first request. An upgrade goes to an upgradeRouter. For any other request, package
 // request borrows the connection.
 
-// serveHTTP serves a new connection on the HTTP port.
+// serveHTTP serves a new connection on the HTTP port. It finds the client's address, checks the limit for that address, negotiates TLS, and
+// reads the head of the first request. A WebSocket upgrade then goes to an upgradeRouter, and anything else to the HTTP server.
 func (p *prelude) serveHTTP(ctx context.Context) {
 	resolved := p.resolveAddr(p.srv.cfg.ProxyHTTP)
 	if !resolved {
@@ -73,8 +74,8 @@ func (p *prelude) hasNegotiatedHTTP2() bool {
 	return ok && tc.ConnectionState().NegotiatedProtocol == "h2"
 }
 
-// readHead waits for the head of the first request, and consumes only the empty lines before it. On failure it rejects the
-// connection and returns nil.
+// readHead waits for the head of the first request and returns it, but consumes only the empty lines before it. If the input is another
+// protocol, too large or too slow, it sends an error response and returns nil. It also returns nil if the connection ends first.
 func (p *prelude) readHead() []byte {
 	for seen := 0; ; {
 		b, err := p.rd.Fill(seen + 1)
@@ -133,7 +134,8 @@ func appendProblem(dst []byte, p *gateway.Problem) []byte {
 	return http1.AppendRefusal(dst, p.Status, header, body)
 }
 
-// passToHTTP lends the connection, including the bytes already read, to the HTTP server of package request.
+// passToHTTP lends the connection, including the bytes already read, to the HTTP server of package request. That ends the handshake, so it
+// releases the slot, stops counting the connection as half-open, and sets the write timeout for requests.
 func (p *prelude) passToHTTP(ctx context.Context, isHTTP2 bool) {
 	s := p.srv
 	p.pc.ReleaseSlot()

@@ -66,7 +66,8 @@ func (n *native) acknowledge(seq uint64) (mustFlush bool) {
 	return false
 }
 
-// ackQueue has the clients that may have an unwritten acknowledgement.
+// ackQueue has the native clients that may have a delayed acknowledgement. It counts time in steps, and flushes a client if no message has
+// carried its acknowledgement when that is due.
 type ackQueue struct {
 	step atomic.Uint32 // the calls of advance so far; may wrap
 	wake chan struct{} // tells run that clients is no longer empty

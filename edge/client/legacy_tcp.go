@@ -23,7 +23,7 @@ type legacyTCP struct {
 	noControl
 	c *client // never nil
 
-	// Guarded by the client's Writer, between Acquire and Release.
+	// These fields have the phase of the first writes, with its delayed frames and timer. Acquire and Release of the Writer guard them.
 	phase   writePhase  // only advances
 	delayed []byte      // pooled buffer of frames to send after firstPause; nil outside phasePaused
 	timer   *time.Timer // ends the current phase; nil until the client has joined
@@ -71,7 +71,8 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 	}
 }
 
-// readHandshake authenticates the client and records its join request. See transport.read for the meaning of the results.
+// readHandshake parses a legacy TCP client's handshake, authenticates the client and records its join request, or closes the client if the
+// handshake is invalid. It returns the bytes used. ok is true only if the handshake is incomplete, and need is then the length to wait for.
 func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 	h, n, err := hathora.ParseTCPHandshake(b)
 	hasShortToken := n > 0 && len(h.Token) < hathora.MinToken
@@ -112,8 +113,8 @@ func (t *legacyTCP) startTimer(wait time.Duration, f func()) {
 	})
 }
 
-// appendFirstChunk appends the unframed first chunk and starts the firstPause timer. Later calls do nothing. sent
-// reports whether the chunk carries message. If it does not, the caller must send message in a frame.
+// appendFirstChunk appends the unframed first chunk, and begins the pause of firstPause, during which later frames are held back. Later
+// calls do nothing. sent reports whether the chunk carries message. If it does not, the caller must send message in a frame.
 func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
 	if t.phase != phaseAwaitingFirstChunk {
 		return b, false
@@ -127,7 +128,8 @@ func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
 	return append(memory.Grow(b, len(chunk)), chunk...), sent
 }
 
-// endPause queues the delayed frames. If Close was waiting for these frames, endPause also closes the connection.
+// endPause ends the pause after the first chunk: it queues the delayed frames, and lets later ones pass at once. If Close was waiting for
+// these frames, endPause also closes the connection.
 func (t *legacyTCP) endPause() {
 	b := t.c.w.Acquire()
 	closing := t.c.closed.Load() != nil && len(t.delayed) > 0

@@ -24,7 +24,7 @@ const (
 	readerBusy          // the reader is handling input, so it would see the answer to a ping late
 )
 
-// livenessStep is what liveness asks its client to do.
+// livenessStep is what liveness asks its client to do: nothing, to send a ping, to report its silence, or to close.
 type livenessStep uint8
 
 const (
@@ -78,8 +78,9 @@ func (l *liveness) noteDatagram() {
 
 func (l *liveness) awaitsPong() bool { return l.pingedAt.Load() != 0 }
 
-// sweep is called once per ping interval. It pings a client that was silent for a whole interval, and gives up after maxMissedPings.
-// hasUnsent means that a ping would queue behind other bytes, in which case Config.WriteTimeout and Config.MaxDelay detect a dead client.
+// sweep decides, once per ping interval, what to do with a client. It returns doPing if the client was silent for the whole interval, and
+// doClose after maxMissedPings such pings in a row. It returns doNothing if TCP's keepalive replaces the pings, or if hasUnsent says that a
+// ping would queue behind other bytes, in which case Config.WriteTimeout and Config.MaxDelay detect a dead client.
 func (l *liveness) sweep(hasUnsent bool) livenessStep {
 	wasActive := l.reader.CompareAndSwap(readerActive, readerSilent)
 	isSilent := !wasActive && l.reader.Load() == readerSilent
@@ -94,8 +95,9 @@ func (l *liveness) sweep(hasUnsent bool) livenessStep {
 	return doPing
 }
 
-// probe decides what to do when the client's turn in the probeQueue has come: send a ping to measure the round trip, or report silence if
-// neither an answer to the last ping nor other input has arrived. While the reader is busy, it does neither.
+// probe decides what to do when the client's turn in the probeQueue has come: send a ping to measure the round trip if none is unanswered,
+// or report silence if neither an answer nor other input has arrived. While the reader is busy, it does neither. It also lets the client be
+// queued again.
 func (l *liveness) probe() livenessStep {
 	l.queueable.Store(true)
 	if l.reader.Load() == readerBusy {
@@ -111,7 +113,8 @@ func (l *liveness) probe() livenessStep {
 	return doReport
 }
 
-// notePing records when a ping is sent, unless an earlier one is still unanswered. It must precede each ping.
+// notePing records when a ping is sent, unless an earlier one is still unanswered, and clears the mark that input has arrived. It must
+// precede each ping.
 func (l *liveness) notePing(now time.Duration) {
 	l.heard.Store(false)
 	l.pingedAt.CompareAndSwap(0, int64(now))
@@ -136,8 +139,9 @@ func (l *liveness) notePong(now time.Duration, to roundTripObserver) (measureAga
 	return sample/2 > before+minChangeMicros
 }
 
-// reportSilence notifies the observer if the client has stopped answering pings. The connection stays open, because the client may only be
-// busy. A client that has never answered is reported only if mustAnswer is true, which means that its protocol requires an answer.
+// reportSilence passes wire.RoundTripSilent to the observer, once, if a ping has been unanswered for minSilence. The connection stays open,
+// because the client may only be busy. A client that has never answered is reported only if mustAnswer is true, which means that its
+// protocol requires an answer.
 func (l *liveness) reportSilence(now time.Duration, mustAnswer bool, to roundTripObserver) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,8 +153,9 @@ func (l *liveness) reportSilence(now time.Duration, mustAnswer bool, to roundTri
 	}
 }
 
-// add records a round-trip sample, and reports whether the backend must be told the new round trip. That is the case for the first sample,
-// after a silence, and for a change of at least a tenth and at least minChangeMicros. The caller holds the lock.
+// add records a round-trip sample, and takes the lower of the last two as the current round trip. It reports whether the backend must be
+// told that value, which is the case for the first sample, after a silence, and for a change of at least a tenth and at least
+// minChangeMicros. The caller holds the lock.
 func (l *liveness) add(sample uint32) (changed bool) {
 	current := sample
 	if l.previous != 0 {

@@ -15,7 +15,7 @@ const maxNativeMessage = 8 * wire.MaxFrame
 
 // native is the transport of the native protocol, over a WebSocket or a byte stream.
 type native struct {
-	// These fields do not change once the client has joined.
+	// These fields have the client, its means of sending, and what its handshake has settled. They do not change once it has joined.
 	c              *client
 	ws             *webSocket            // nil unless the client uses a WebSocket
 	writeDatagram  func(datagram []byte) // nil if the transport has no datagrams
@@ -23,14 +23,14 @@ type native struct {
 	hello          wire.Hello            // the node's own hello until Connect, and then the negotiated one
 	resumed        bool                  // Connect had the flag wire.Resumed
 
-	// Owned by the reader.
+	// These fields track the sequence and the reassembly of the client's messages. The reader owns them.
 	earlyFrames []byte // frames that followed Connect in the same WebSocket message; nil after the next read
 	expectedSeq uint64 // sequence number of the client's next message
 	repeatSent  bool   // a Repeat frame for expectedSeq was already sent
 	messageSize uint32 // total size of the message being reassembled, or 0
 	part        []byte // pooled reassembly buffer; nil between messages
 
-	// Guarded by the client's Writer, between Acquire and Release.
+	// These fields track what has been sent to the client. The client's Writer guards them, between Acquire and Release.
 	helloSent      bool            // the node's hello has been queued, ahead of the first frame
 	waitReason     wire.WaitReason // what each heartbeat reports
 	sent           uint64          // sequence number of the last reliable message sent
@@ -48,7 +48,9 @@ type native struct {
 
 func newNative(c *client) *native { return &native{c: c, hello: wire.OurHello()} }
 
-// readConnect parses the hello and the Connect frame, and records the join request.
+// readConnect parses a native client's hello and Connect frame, negotiates the version and features, authenticates the client and records
+// its join request. It closes the client if any of that fails. It returns the bytes used. ok is true only if the input is incomplete, and
+// need is then the length to wait for.
 func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	var f wire.Frame
 	var body wire.ConnectBody
@@ -99,7 +101,8 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	return used, 0, false
 }
 
-// handleConnect authenticates the client and builds the join request from its Connect frame.
+// handleConnect authenticates the client, sets the sequence numbers and the token's expiry, and builds the join request from its Connect
+// frame. It closes the client if the frame's app differs from the URL's, or if the token is refused.
 func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	c := n.c
 	hs := n.c.hs
@@ -210,9 +213,9 @@ func (n *native) refreshToken(token []byte) bool {
 // leaveWait is how long a client may still send after its GoAway.
 const leaveWait = time.Second
 
-// handleGoAway notes that the client is about to leave, and ends the session after leaveWait. A page on WebTransport announces that it is
-// closing in this way, because its browser sends no close code, and may not end the connection at all. The delay lets the page's other
-// listeners send a final message.
+// handleGoAway handles a client's first GoAway with CodeGoingAway, and ignores any other. It marks the client as leaving, and ends the
+// session after leaveWait. A page on WebTransport announces that it is closing in this way, because its browser sends no close code, and
+// may not end the connection at all. The delay lets the page's other listeners send a final message.
 func (n *native) handleGoAway(code wire.Code) {
 	c := n.c
 	if code == wire.CodeGoingAway && c.leaveCode == 0 {
@@ -221,7 +224,8 @@ func (n *native) handleGoAway(code wire.Code) {
 	}
 }
 
-// handleNodes handles the client's request for the addresses of the cluster's nodes. It returns false if the session has ended.
+// handleNodes subscribes the client to the addresses of the cluster's nodes, and sends it the current list if its own is outdated. It
+// closes the client and returns false if the frame is invalid, or if the hello lacks FeatureNodes.
 func (n *native) handleNodes(f *wire.Frame) bool {
 	if !n.hasFeature(wire.FeatureNodes) {
 		n.c.Close(wire.CodeProtocol, "Nodes needs feature 128 in the hello")

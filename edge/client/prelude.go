@@ -68,7 +68,8 @@ func (p *prelude) finish() {
 	}
 }
 
-// serveTCP detects whether a client on the TCP port is native or legacy, and then adds the client to its room.
+// serveTCP serves a new connection on the TCP port. It finds the client's address, checks the limit for that address, and negotiates TLS.
+// It then detects from the first bytes whether the client is native or legacy, and runs the handshake that adds it to its room.
 func (p *prelude) serveTCP(ctx context.Context) {
 	resolved := p.resolveAddr(p.srv.cfg.ProxyTCP)
 	if !resolved {
@@ -142,8 +143,8 @@ func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive fun
 
 func (p *prelude) peerAddr() netip.Addr { return ratelimit.Addr(p.pc.RemoteAddr()) }
 
-// resolveAddr sets p.sourceAddr, and must run before any other read. If expectProxyHeader is true, a trusted proxy must
-// send the address in a PROXY header. resolveAddr returns false if that header is missing or malformed.
+// resolveAddr sets p.sourceAddr to the peer's address, and must run before any other read. If expectProxyHeader is true and the peer is a
+// trusted proxy, it takes the address from a PROXY header instead. It returns false if that header is missing or malformed.
 func (p *prelude) resolveAddr(expectProxyHeader bool) bool {
 	p.sourceAddr = p.peerAddr()
 	if !expectProxyHeader || !p.srv.addresses.IsProxy(p.sourceAddr) {
@@ -161,7 +162,8 @@ func (p *prelude) resolveAddr(expectProxyHeader bool) bool {
 	return true
 }
 
-// countAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
+// countAddr counts the connection against Config.ConnsPerIP for addr, and charges its memory to that address. If addr has reached the
+// limit, it counts and records a rejection, and returns false.
 func (p *prelude) countAddr(addr netip.Addr) bool {
 	acquired := p.srv.addresses.Acquire(addr)
 	if !acquired {
@@ -174,8 +176,8 @@ func (p *prelude) countAddr(addr netip.Addr) bool {
 	return true
 }
 
-// negotiateTLS performs a TLS handshake if the client's first byte starts a TLS record. Other clients are accepted only if
-// allowPlain is true.
+// negotiateTLS performs a TLS handshake if cfg is set and the client's first byte starts a TLS record, and then creates the Reader p.rd. It
+// reports whether the connection may go on, which one without TLS may only if allowPlain is true.
 func (p *prelude) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 	ok = allowPlain
 	if cfg != nil {
@@ -228,7 +230,8 @@ func (p *prelude) enterLastMileWithRequest() {
 	p.pc.Simulated().AwaitArrival()
 }
 
-// closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close its end.
+// closeGracefully releases the handshake slot, and flushes and half-closes the connection. It then discards input for up to Config.Linger,
+// until the client closes its end.
 func (p *prelude) closeGracefully() {
 	p.pc.ReleaseSlot()
 	p.srv.conns.halfOpen.Remove(p)
@@ -239,7 +242,8 @@ func (p *prelude) closeGracefully() {
 
 func (p *prelude) countFailure(reason string) { p.srv.counters.Failed.Add(reason, 1) }
 
-// recordRejection records a connection that was rejected before it named a verifiable app, room or user.
+// recordRejection tells the Recorder of a connection that was rejected, by the client's fault, before it named a verifiable app, room or
+// user.
 func (p *prelude) recordRejection(code wire.Code, reason string) {
 	p.srv.deps.Recorder.Disconnected(Disconnect{Cause: Cause{code, reason, FaultClient, code.Advice()}, Time: time.Now(), Rejected: true})
 }

@@ -72,7 +72,8 @@ func (q *probeQueue) advance(due []*client, limit int) []*client {
 	return due
 }
 
-// run pings the clients of the queue until ctx ends.
+// run probes the clients whose turn has come, in one batch for each probeStep, until ctx ends. A probe sends a ping or reports silence. The
+// batches are smaller while the node is busy.
 func (q *probeQueue) run(ctx context.Context, load *overload.Monitor) {
 	var due []*client
 	for chans.Sleep(ctx, probeStep) {

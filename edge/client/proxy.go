@@ -61,7 +61,8 @@ func beginsWithProxyHeader(b []byte) bool {
 	return len(b) >= 4 && (string(b[:4]) == proxySignature1[:4] || string(b[:4]) == proxySignature2[:4])
 }
 
-// readProxyHeaderV2 reads a version 2 header after its signature:
+// readProxyHeaderV2 reads the rest of a version 2 PROXY header after its signature, and returns the source address, or the zero Addr if the
+// header has no IP address. The format is:
 //
 //	u4 version | u4 command | u4 family | u4 protocol | u16 length | source address | ...
 func readProxyHeaderV2(r io.Reader) (addr netip.Addr, err error) {

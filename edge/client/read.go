@@ -20,8 +20,9 @@ import (
 // readsPerTurn is the number of reads after which a client leaves its event loop, so that it cannot keep the loop's other clients waiting.
 const readsPerTurn = 4
 
-// runReader is the reader of a client that has joined. It runs in a goroutine of its own, or in a loop. In a loop, a reader that finds no
-// input parks its connection and returns, so that a quiet client has no goroutine.
+// runReader reads and handles the input of a client that has joined, and ends the session when the connection ends or the reader panics.
+// It runs in a goroutine of its own, or in an event loop. In a loop, a reader that finds no input parks its connection and returns, so that
+// a quiet client has no goroutine.
 func (c *client) runReader() {
 	isParked := false // the next reader may already run, so this cannot be a field
 	defer func() {
@@ -44,8 +45,9 @@ func (c *client) runReader() {
 	}
 }
 
-// readInput reads and handles input until a read fails, or until the session ends, for which it returns nil. It waits at a shallow call
-// depth, so the garbage collector can shrink the stack of an idle client outside a loop.
+// readInput reads and handles input until a read fails, and returns that error, or nil if the session ends. A client that keeps sending, or
+// has much input buffered, leaves its event loop. readInput waits at a shallow call depth, so the garbage collector can shrink the stack of
+// an idle client outside a loop.
 func (c *client) readInput() (err error) {
 	for reads := 1; ; reads++ {
 		need, ok := c.handleBuffered()
@@ -71,8 +73,8 @@ func (c *client) readInput() (err error) {
 	}
 }
 
-// handleBuffered handles all complete messages in the buffer and returns the number of bytes needed to continue. If ok is
-// false, the caller must stop reading.
+// handleBuffered handles all complete messages in the buffer, flushes what they have queued, and pauses if the client exceeds its rate
+// limit. It returns the number of bytes needed to continue. If ok is false, the caller must stop reading.
 func (c *client) handleBuffered() (need int, ok bool) {
 	if c.closed.Load() != nil {
 		return 0, false
@@ -110,8 +112,9 @@ func (n *native) read(b []byte) (used, need int, ok bool) {
 	return n.ws.readMessages(b, maxNativeMessage, n.handleMessage)
 }
 
-// readMessages decodes the WebSocket frames in b, passes each complete message to handle, and answers pings and close frames. See
-// transport.read for the meaning of the results.
+// readMessages decodes the WebSocket frames in b, passes each complete message to handle, inflated if necessary, and handles pings, pongs
+// and close frames. It closes the connection after an invalid frame or a message above limit. It returns the bytes used, the bytes needed
+// to continue, and whether reading may go on.
 func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, payload []byte) bool) (used, need int, ok bool) {
 	for {
 		in, n, more, code := s.decoder.next(b[used:], limit)
@@ -159,9 +162,9 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 	}
 }
 
-// next decodes the first frame of b, unmasking it in place, and returns its size n. If n is 0, the frame is incomplete and
-// the caller must retry with at least need bytes. A nonzero code means that the frame is invalid or the message exceeds
-// limit.
+// next decodes the first WebSocket frame of b, unmasking it in place, and returns its size n, and the message or control frame that it
+// completes, if any. If n is 0, the frame is incomplete and the caller must retry with at least need bytes. A nonzero code means that the
+// frame is invalid or the message exceeds limit.
 func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code wire.Code) {
 	f.releaseIfDone()
 	if len(b) < 2 {
@@ -231,8 +234,8 @@ func (f *wsDecoder) opAllowed(op ws.OpCode, fin bool, size int) bool {
 	return false
 }
 
-// assemble adds an unmasked payload to the current message, and returns the message once it is complete. Until then, the
-// result has the opcode opIncomplete. Control frames are returned immediately.
+// assemble adds an unmasked payload to the current message, and returns the message once it is complete. Until then, the result has the
+// opcode opIncomplete. Control frames are returned immediately. Uncompressed text that is not UTF-8 yields CodeBadData.
 func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage, wire.Code) {
 	switch {
 	case op.IsControl():
@@ -283,7 +286,8 @@ func (n *native) handleMessage(text bool, payload []byte) bool {
 	return ok
 }
 
-// readFrames handles the complete native frames in b. See transport.read for the meaning of the results.
+// readFrames handles the complete native frames in b, or the hello and Connect if the client has not joined yet. It closes the connection
+// after a malformed frame. It returns the bytes used, the bytes needed to continue, and whether reading may go on.
 func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 	if n.c.hs != nil {
 		return n.readConnect(b)
@@ -312,7 +316,8 @@ func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 	}
 }
 
-// handleFrame handles one frame. It returns false if the session has ended.
+// handleFrame acts on one frame of a native client that has joined: it forwards data, answers a heartbeat, takes a heartbeat's answer, or
+// handles GoAway, Nodes, Token or Close. It closes the connection after an unexpected frame, and returns false if the session has ended.
 func (n *native) handleFrame(f *wire.Frame) bool {
 	c := n.c
 	c.throttle.Frames++
@@ -357,8 +362,9 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	return true
 }
 
-// handleData forwards reliable messages strictly in sequence, and asks the client to resend any that are missing. It
-// forwards unreliable messages unless they are duplicates or out of order.
+// handleData reassembles reliable messages and forwards them strictly in sequence. It answers a duplicate with an acknowledgement, and asks
+// the client to resend any that are missing. It forwards unreliable messages unless they are duplicates or out of order. It returns false
+// if the session has ended, as it does after an oversized or malformed message.
 func (n *native) handleData(f *wire.Frame) bool {
 	if f.Flags&wire.Unreliable != 0 {
 		if len(f.Payload) > int(n.c.maxMessage) {
@@ -416,8 +422,8 @@ func (n *native) handleData(f *wire.Frame) bool {
 	return ok
 }
 
-// assemble adds fragment f to the current message. It returns the message once complete, and nil until then. A message
-// larger than max is rejected before any buffer is allocated.
+// assemble adds fragment f to the current message. It returns the message once complete, and nil until then. It returns CodeTooBig, before
+// any buffer is allocated, for a message larger than max, and CodeProtocol for a fragment that does not fit the message.
 func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 	first := f.Flags&wire.Cont == 0
 	last := f.Flags&wire.More == 0
@@ -460,7 +466,8 @@ func (n *native) partialSize() int {
 	return cap(n.part)
 }
 
-// forward passes one message to the session. It returns false if the session has ended or the connection is lost.
+// forward passes a client's reliable message to its session, for the backend, and schedules a measurement of the round trip. It returns
+// false if the connection is lost, or if the session has ended, in which case it also closes the client with CodeGoingAway.
 func (c *client) forward(payload []byte) bool {
 	c.sessionNeedsFlush = true
 	c.measureSoon()

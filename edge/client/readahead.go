@@ -84,7 +84,8 @@ func newReadAhead(c *client) *readAhead {
 	return a
 }
 
-// run reads and scans input until the reader calls stop.
+// run reads input into the queue and answers the pings in it, until the queue is full. From then on it sends a WebSocket an unsolicited
+// pong in each pongInterval. A native client gets signs of life throughout. run ends when the reader calls stop, or the connection fails.
 func (a *readAhead) run() {
 	defer close(a.end)
 	defer a.c.closeOnPanic()
@@ -111,15 +112,17 @@ func (a *readAhead) run() {
 	}
 }
 
-// isFull reports whether to stop reading. The queue must not cause evictions, so it stays small while memory is short.
+// isFull reports whether the queue has reached its size limit, so that reading must stop. The queue must not cause evictions, so the limit
+// is only sessionBufferSize once half of the memory budget is used.
 func (a *readAhead) isFull() bool {
 	size := len(a.queue.Buffered())
 	return size >= max(readAheadLimit, a.largest+readAheadMargin) ||
 		size >= sessionBufferSize && a.c.srv.deps.Memory.HalfUsed()
 }
 
-// answerPings answers the pings among the whole frames at the start of b, and returns the length of these frames. It leaves
-// all validation to the reader. Without a WebSocket, all of b counts as whole.
+// answerPings answers the pings among the whole frames at the start of b, and turns each into a pong in place, so that the reader does not
+// answer it again. It returns the length of the whole frames, and leaves all validation to the reader. Without a WebSocket, all of b counts
+// as whole.
 func (a *readAhead) answerPings(b []byte) (whole int) {
 	if !a.c.transport.isWebSocket() {
 		return len(b)
@@ -169,7 +172,8 @@ func frameSize(b []byte) (headSize int, size uint64) {
 	return shortHeadSize + 8, binary.BigEndian.Uint64(b[2:])
 }
 
-// answerSoon sends a native client a sign of life after answerDelay. Unlike a heartbeat, that frame causes no reply.
+// answerSoon schedules a sign of life for a native client that has joined, to be sent after answerDelay, unless one is already scheduled.
+// Unlike a heartbeat, that frame causes no reply.
 func (a *readAhead) answerSoon() {
 	if !a.joinedNative {
 		return
@@ -193,7 +197,8 @@ func (a *readAhead) queuePong(payload []byte) {
 	}
 }
 
-// stop ends the goroutine and waits for it. If the goroutine has run, stop also clears the read deadline.
+// stop keeps the goroutine that reads ahead from starting, or interrupts it and waits for it. If the goroutine has run, stop also clears
+// the read deadline.
 func (a *readAhead) stop() {
 	if a.timer == nil {
 		return
@@ -226,7 +231,7 @@ func (a *readAhead) resume(need int) {
 	a.scanned -= n
 }
 
-// close discards the queue and detaches a from its client. It does nothing if a is nil.
+// close stops reading ahead, cancels a pending sign of life, discards the queue and detaches a from its client. a may be nil.
 func (a *readAhead) close() {
 	if a != nil {
 		a.stop()

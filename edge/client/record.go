@@ -18,7 +18,7 @@ type Recorder interface {
 	Disconnected(Disconnect)
 }
 
-// Join describes a successful join, and the time that each of its parts took.
+// Join describes a successful join: the session, whether it was resumed, and how long its handshake, login and search for a backend took.
 type Join struct {
 	entrance.SessionInfo
 	Resumed   bool          // whether the client continues an earlier session
@@ -27,7 +27,7 @@ type Join struct {
 	Backend   time.Duration // for finding the room's backend
 }
 
-// Measurement is a session's traffic since its previous measurement.
+// Measurement has a session's description, its traffic since the previous measurement, and whether its round trip has changed much.
 type Measurement struct {
 	entrance.SessionInfo
 	Traffic    pipe.Stats
@@ -43,7 +43,8 @@ type measured struct {
 	stats pipe.Stats // guarded by mu; its RTT is the last one that counted as changed
 }
 
-// measure passes the connection's new traffic to the recorder, and returns the totals.
+// measure passes the connection's round trip and its traffic since the last call to the recorder, and returns the totals. It does nothing
+// without Config.MeasureTraffic, and for a closed socket only returns the last totals.
 func (c *client) measure() pipe.Stats {
 	if !c.srv.cfg.MeasureTraffic {
 		return pipe.Stats{}
@@ -79,7 +80,8 @@ func advance(last *uint64, now uint64) uint64 {
 	return added
 }
 
-// identity has the parts of SessionInfo that the handshake sets. It is read-only once Router.Join has been called.
+// identity has the parts of SessionInfo that the handshake sets: the session's ID and join time, its room, user and name, and the client's
+// tag. It is read-only once Router.Join has been called.
 type identity struct {
 	sessionID        uint64 // random; 0 until the client has passed its app's limits
 	joinedAt         int64  // when it passed them, in Unix nanoseconds
@@ -99,7 +101,7 @@ func (c *client) infoWithRTT(rtt time.Duration) entrance.SessionInfo {
 // Fault names the party that caused a disconnect.
 type Fault string
 
-// The faults are explained in docs/operations/troubleshooting.md.
+// These are the parties that can be at fault for a disconnect. docs/operations/troubleshooting.md explains each.
 const (
 	FaultNone     Fault = "none"
 	FaultClient   Fault = "client"
@@ -122,7 +124,7 @@ func faultOf(code wire.Code) Fault {
 	return FaultClient
 }
 
-// Cause explains why a connection ended.
+// Cause explains why a connection ended, with a close code, a reason, the party at fault, and advice for the app's developer.
 type Cause struct {
 	Code   wire.Code
 	Reason string
@@ -130,7 +132,8 @@ type Cause struct {
 	Advice string // the next step for the app's developer, if any
 }
 
-// Disconnect describes a session that ended, or a rejected join.
+// Disconnect describes a session that ended, or a rejected join: who the client was, the cause and the time, whether it may resume, and its
+// share of lost packets.
 type Disconnect struct {
 	entrance.SessionInfo
 	Cause
@@ -155,7 +158,7 @@ func (c *client) leftAsAsked() bool {
 	return c.sentGoAway.Load() && (label == labelGone || label == labelClient || replaced)
 }
 
-// cause explains why the connection ended.
+// cause returns the close code, reason, party at fault and advice that explain why the connection ended.
 func (c *client) cause() Cause {
 	if c.leftAsAsked() {
 		return Cause{wire.CodeGoingAway, "The client left a draining node", FaultNone, ""}
@@ -184,8 +187,8 @@ func (c *client) cause() Cause {
 	return Cause{code, reason, faultOf(code), code.Advice()}
 }
 
-// recordDisconnect passes the client to the recorder. It skips connections that never asked to join, such as port
-// scans and latency probes.
+// recordDisconnect reports the end of a session, or a rejected join, to the recorder, with its cause and, for a session, its last traffic.
+// It skips connections that never asked to join, such as port scans and latency probes.
 func (c *client) recordDisconnect() {
 	rejected := c.session == nil
 	label := c.closeReasonLabel()

@@ -19,7 +19,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Server accepts clients from listeners and adds them to rooms. Its fields are set by New, and each part has its own lock.
+// Server accepts clients from listeners, adds them to rooms, and serves their connections and HTTP requests until they end. Its fields are
+// set by New, and each part has its own lock.
 type Server struct {
 	cfg     Config
 	deps    Deps
@@ -96,8 +97,9 @@ func (s *Server) newRequestServer() *request.Server {
 	})
 }
 
-// Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for their
-// goroutines to exit.
+// Run runs the HTTP server, the periodic checks of sessions and requests, the pings that measure round trips, and the late
+// acknowledgements. When the node begins to drain, it sends HTTP/2 clients away. When ctx ends, it closes all connections and waits for
+// their goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
 	if s.httpTLS != nil && request.HasHTTP2Holes(runtime.Version()) {
 		s.deps.Log.Warn("this build's Go has security holes in its HTTP/2 server; build the node with Go 1.27.2 or later", "go", runtime.Version())
@@ -126,7 +128,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// shutdown rejects new connections. It closes the existing ones, or asks their clients to close them.
+// shutdown rejects new connections, and closes those without a session, or sends GOAWAY if they use HTTP/2. It closes each joined client
+// with CodeGoingAway, and gives it Config.Linger to close its end.
 func (s *Server) shutdown() {
 	s.conns.stop()
 	for _, c := range s.wheel.all() {
@@ -172,7 +175,8 @@ func (s *Server) Collect(emit metrics.Emit) {
 	metrics.Collect(emit, &s.counters)
 }
 
-// CheckIdle returns an error that names what the server still counts. Once Run has returned, that is a leak.
+// CheckIdle returns an error with the numbers of connections, sessions, addresses, apps or requests that the server still counts, or nil if
+// there are none. Once Run has returned, such an error means a leak.
 func (s *Server) CheckIdle() error {
 	open, halfOpen, preludes := s.conns.counts()
 	sessions := s.wheel.len()

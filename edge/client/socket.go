@@ -19,8 +19,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// pendingSocket is a WebSocket whose upgrade the room's backend has to accept. The handshake's goroutine owns it, and lends it to
-// each upgradeAnswer.
+// pendingSocket is a WebSocket whose upgrade the room's backend has yet to accept. It keeps what is needed to pass the upgrade to the room
+// and to answer the client. The handshake's goroutine owns it, and lends it to each upgradeAnswer.
 type pendingSocket struct {
 	upgrade    *request.Upgrade // decides on the attempts
 	t          *agentWS         // nil until attach
@@ -64,7 +64,8 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain entrance.JoinRequest
 	return nil, f.Why
 }
 
-// run passes the upgrade to its room, and repeats failed attempts while delivery.Request allows that. It returns the accepted session.
+// run passes the upgrade to its room, and repeats failed attempts while delivery.Request allows that. It returns the accepted session, or
+// else the failure.
 func (p *pendingSocket) run(join entrance.JoinRequest) (session entrance.Session, f *request.Failure) {
 	join.Request = p.head
 	f = p.upgrade.Run(p.watchClient, func(ctx context.Context, fate *delivery.Request) (f *request.Failure) {
@@ -98,8 +99,9 @@ func (p *pendingSocket) attempt(ctx context.Context, join entrance.JoinRequest) 
 	return nil, p.upgrade.Ended(answer.why)
 }
 
-// switchProtocols queues the response that completes an upgrade which the backend has accepted. headers are the backend's response
-// headers, already filtered for the client.
+// switchProtocols queues the 101 response that completes an upgrade which the backend has accepted. It also negotiates compression, and
+// takes from flags whether the backend uses markers and control messages. headers are the backend's response headers, already filtered for
+// the client.
 func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte) {
 	settings := p.t.c.srv.settingsOf(p.t.c.app)
 	var extension string
@@ -123,7 +125,8 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 	})
 }
 
-// watchClient calls cancel if the client leaves. The caller must call stop before it reads.
+// watchClient reads from the connection in the background while an upgrade waits, and calls cancel if the client leaves. The caller must
+// call the returned function, which ends that reading, before it reads itself.
 func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 	c := p.t.c
 	ended := make(chan struct{})
@@ -145,8 +148,9 @@ func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 	}
 }
 
-// appendRefusal appends the HTTP response for a client whose connection is closed before its upgrade has completed. At /agent/, that is an
-// upgrade with the first offered subprotocol, because a client reads the close frame that follows only if it got one of its subprotocols.
+// appendRefusal appends the HTTP response for a client whose connection is closed before its upgrade has completed: the recorded refusal,
+// or else an error that stands for code and reason. At /agent/, it is instead an upgrade with the first offered subprotocol, because a
+// client reads the close frame that follows only if it got one of its subprotocols.
 func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) []byte {
 	switch {
 	case p.atAgent:
@@ -157,13 +161,14 @@ func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) [
 	return appendProblem(b, gateway.ProblemOf(code, reason))
 }
 
-// upgradeAnswer is the result of one attempt at an upgrade. The backend's first message or the session's end decides it.
+// upgradeAnswer is the result of one attempt at an upgrade: accepted, or refused with a reason and perhaps the backend's response. The
+// backend's first message or the session's end decides it.
 type upgradeAnswer struct {
 	socket  *pendingSocket
 	once    sync.Once     // lets only the first event decide
 	decided chan struct{} // closed after that event
 
-	// These fields are constant once the answer is decided.
+	// These fields say whether the upgrade was accepted, or else why not. They are constant once the answer is decided.
 	accepted bool              // the response with status 101 is queued
 	why      *entrance.Refusal // nil if the upgrade was accepted, or the node has given up first
 	refusal  []byte            // the backend's response, if that is not 101
@@ -204,7 +209,8 @@ func (a *upgradeAnswer) read(message []byte) {
 	}
 }
 
-// refusalOfStatus returns the close code that stands for a server's refusal of an upgrade.
+// refusalOfStatus returns the Refusal for a server that has answered an upgrade with the given HTTP status. Its reason names the status,
+// and its code is CodeTryLater for 429 and from 500 on, and otherwise CodePolicy.
 func refusalOfStatus(status int) *entrance.Refusal {
 	why := &entrance.Refusal{Code: wire.CodePolicy, Reason: fmt.Sprintf("The server refused the connection with status %d", status), ByBackend: true}
 	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {

@@ -65,7 +65,8 @@ func (w *timingWheel) all() []*client {
 	return slices.Concat(w.slots[:]...)
 }
 
-// advance returns a copy of the next slot, so that clients may be removed while the caller checks them.
+// advance returns the clients of the slot whose turn has come, and moves the cursor to the next slot. It returns a copy, so that clients
+// may be removed while the caller checks them.
 func (w *timingWheel) advance() []*client {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,14 +75,15 @@ func (w *timingWheel) advance() []*client {
 	return list
 }
 
-// sweep checks the clients in one slot of the timing wheel.
+// sweep advances the timing wheel by one slot, and checks the token, the liveness and the unsent bytes of each client in that slot.
 func (s *Server) sweep(now time.Time) {
 	for _, c := range s.wheel.advance() {
 		c.check(now)
 	}
 }
 
-// tokenExpiry tracks when the token of a native session expires. The client can extend the session by sending a new token.
+// tokenExpiry tracks when the token of a native session expires, which the client can postpone by sending a new token. For a browser at a
+// room's host, it has the login whose end closes the session instead.
 type tokenExpiry struct {
 	room         wire.RoomID  // the session's room, which a new token must allow; never changes
 	expires      atomic.Int64 // Unix milliseconds, 0 for never
@@ -105,8 +107,9 @@ func (t *tokenExpiry) set(expires time.Time) {
 	t.expires.Store(expires.UnixMilli())
 }
 
-// check runs once per ping interval. It pings a silent client, and disconnects one that has missed its pings, reads too slowly, or has
-// an expired token.
+// check runs for each client once per ping interval. It pings a silent client, and disconnects one that has missed its pings, reads too
+// slowly, or has an expired token. It also sends a changed list of nodes and, unless the node is busy, sweeps the session and measures its
+// traffic.
 func (c *client) check(now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
@@ -179,8 +182,8 @@ func (c *client) measureIfCheap() {
 	}
 }
 
-// checkExpiry warns the client when its token has less than a minute left, and closes the connection once the token has
-// expired.
+// checkExpiry warns the client once when its token has less than a minute left, and closes the connection when the token has expired. For
+// a browser at a room's host, it only closes the connection when the login has ended.
 func (c *client) checkExpiry(now time.Time) {
 	if c.expiry == nil {
 		return

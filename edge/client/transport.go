@@ -20,13 +20,13 @@ type transport interface {
 	read(b []byte) (used, need int, ok bool)
 	// partialSize returns the capacity of the reassembly buffers. Only the reader calls it.
 	partialSize() int
-	// observeControl is called by the reader for each control frame of a WebSocket. The reader replies to the frame afterwards, unless
-	// the reply is postponed.
+	// observeControl lets the transport see each control frame of a WebSocket, so that it can pass the frame on to an agent. The reader
+	// calls it, and replies to the frame afterwards, unless the result says that the reply is postponed.
 	observeControl(in wsMessage) (postponed bool)
 
 	// appendJoined appends the confirmation that the client has joined.
 	appendJoined(b []byte) []byte
-	// appendMessage appends one message. If m is not nil, payload is m.Bytes() and need not be copied.
+	// appendMessage encodes one message for the client, and appends it to b. If m is not nil, payload is m.Bytes() and need not be copied.
 	appendMessage(b, payload []byte, m *memory.Shared, unreliable bool) []byte
 	// appendPing appends a frame that the client must reply to, if the protocol has pings.
 	appendPing(b []byte) []byte
@@ -40,8 +40,8 @@ type transport interface {
 	release()
 }
 
-// nativeControl has the operations that only the native protocol supports. Any goroutine may call them. The caller does not hold the
-// Writer's lock, unless a method says otherwise.
+// nativeControl has the operations that only the native protocol supports, such as control frames, acknowledgements, resends and
+// datagrams. Any goroutine may call them. The caller does not hold the Writer's lock, unless a method says otherwise.
 type nativeControl interface {
 	// isNative reports whether the client speaks the native protocol.
 	isNative() bool
@@ -49,7 +49,8 @@ type nativeControl interface {
 	hasFeature(wire.Features) bool
 	// queueControl queues a control frame.
 	queueControl(wire.Frame)
-	// acknowledge tells the client that the backend has handled its messages up to seq. See entrance.Out.Acked.
+	// acknowledge queues the acknowledgement that the backend has handled the client's messages up to seq. It reports whether the caller
+	// must flush, which it need not if the acknowledgement may wait for the next message.
 	acknowledge(seq uint64) (mustFlush bool)
 	// requestRepeat asks the client to resend its messages, starting at next.
 	requestRepeat(next uint64)
@@ -64,7 +65,7 @@ type nativeControl interface {
 	// sendDatagram sends an unreliable message as a datagram, and returns false if it must use the stream instead. The caller holds the
 	// Writer's lock.
 	sendDatagram(payload []byte) bool
-	// appendSignOfLife appends a frame that causes no reply. The caller holds the Writer's lock.
+	// appendSignOfLife appends a frame that shows that the node is alive, and causes no reply. The caller holds the Writer's lock.
 	appendSignOfLife(b []byte) []byte
 }
 

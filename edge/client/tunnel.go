@@ -28,7 +28,9 @@ func (u *upgradeRouter) isTunnelPath() bool {
 	return string(u.head.Path) == wire.TunnelPath || string(u.head.Path) == u.srv.cfg.PathPrefix+wire.TunnelPath
 }
 
-// serveTunnel passes a backend's WebSocket to Deps.Tunnels. From then on it counts as a tunnel, and not as a client.
+// serveTunnel completes a backend's WebSocket upgrade and passes it to Deps.Tunnels, after which it counts as a tunnel, not as a client. It
+// sends an HTTP error instead if tunnels are disabled, the subprotocol is missing, a browser asks, required TLS is missing, or the node
+// takes no backends now.
 func (u *upgradeRouter) serveTunnel() {
 	reject := func(status int, code, message string) {
 		u.countFailure("tunnel")

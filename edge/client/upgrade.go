@@ -29,7 +29,9 @@ type upgradeRouter struct {
 	head http1.Request // points into raw
 }
 
-// serve routes the upgrade. It returns when the client has joined, the connection has become a tunnel, or the upgrade is refused.
+// serve passes a WebSocket upgrade to the protocol that its host and path select: a room, a tunnel, an agent's client, the echo, or a
+// native or Hathora client. It refuses an upgrade with a body, from an address at its limit, or for an unknown path. It returns when the
+// client has joined, the connection has become a tunnel, or the upgrade is refused.
 func (u *upgradeRouter) serve(ctx context.Context) {
 	h := &u.head
 	site, forRoom := u.srv.sites.Find(string(h.Host), string(h.Path), string(h.Query))
@@ -80,7 +82,8 @@ func (u *upgradeRouter) serve(ctx context.Context) {
 	}
 }
 
-// countForwardedAddr counts a proxy's connection against the address of its client. Any other connection has already been counted.
+// countForwardedAddr counts a trusted proxy's connection against the address of its client, from the forwarding headers, and returns false
+// if that address is at its limit. Any other connection has already been counted, so the result is then true.
 func (u *upgradeRouter) countForwardedAddr() bool {
 	addr := u.srv.addresses.Client(u.sourceAddr, u.head.Values("X-Forwarded-For"), u.head.Values("Forwarded"))
 	if !u.srv.addresses.IsProxy(u.sourceAddr) {
@@ -117,7 +120,8 @@ func (u *upgradeRouter) serveRevisionsABC(ctx context.Context, app wire.AppID) {
 	})
 }
 
-// serveRevisionE serves a client whose URL has both the token and the room.
+// serveRevisionE serves a client of Hathora's revision E, whose URL has both the token and the room. It verifies the token, completes the
+// upgrade, and joins the client to that room.
 func (u *upgradeRouter) serveRevisionE(ctx context.Context, room string) {
 	claims, ok := u.verifyURLToken()
 	if !ok {
@@ -139,8 +143,9 @@ func (u *upgradeRouter) serveEcho(ctx context.Context) {
 	})
 }
 
-// serveWebSocket completes the upgrade, and adds the client to its room. A client that offers nativeProtocol, unless that is empty,
-// speaks native frames. For any other client, prepareLegacy sets up how the handshake learns the token and the room.
+// serveWebSocket completes the upgrade, and adds the client to its room, or closes it if its app is full. A client that offers
+// nativeProtocol, unless that is empty, speaks native frames. For any other client, prepareLegacy sets up how the handshake learns the
+// token and the room.
 func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nativeProtocol string, prepareLegacy func(*handshake, *legacyWS)) {
 	extension := u.acceptDeflate(u.srv.settingsOf(app))
 	isNative, ok := u.switchProtocols(nativeProtocol, extension)
@@ -170,8 +175,8 @@ func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nati
 	hs.join(ctx)
 }
 
-// verifyURLToken verifies the token in the URL of a revision E client. It rejects an invalid token before the WebSocket
-// upgrade, as Hathora's server-sdk 1.1.0 does.
+// verifyURLToken verifies the token in the URL of a revision E client, and returns its claims. It rejects a missing or invalid token with
+// status 401 before the WebSocket upgrade, as Hathora's server-sdk 1.1.0 does, and with 503 if the node may lack the token's key.
 func (u *upgradeRouter) verifyURLToken() (claims entrance.Claims, ok bool) {
 	token, ok := tokenFromQuery(u.head.Query)
 	if !ok || !u.srv.cfg.URLTokens {
@@ -197,8 +202,9 @@ func (u *upgradeRouter) rejectURLToken(message string) {
 	u.recordRejection(wire.CodeBadToken, "The URL has no valid token")
 }
 
-// serveAgent serves a plain WebSocket client at /agent/{room}?token=. It upgrades even if the URL is invalid, because
-// browsers expose a close reason but hide an HTTP error.
+// serveAgent serves a plain WebSocket client at /agent/{room}?token=: it verifies the token, and joins the client to the room. If the
+// client offers subprotocols, the upgrade waits for the backend's choice. It upgrades even if the URL is invalid, and then closes the
+// WebSocket, because browsers expose a close reason but hide an HTTP error.
 func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 	params, _ := url.ParseQuery(string(u.head.Query)) // malformed parameters are skipped
 	token := params.Get("token")
@@ -253,8 +259,8 @@ func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 	hs.join(ctx)
 }
 
-// offerSubprotocols prepares the join of a client at /agent/, so that the server behind the agent chooses among the offered subprotocols.
-// It returns nil if the first offer is missing or invalid, or if the upgrade request is malformed.
+// offerSubprotocols returns a pendingSocket that passes the subprotocols offered by a client at /agent/ to the server behind the agent,
+// which chooses among them. It returns nil if the first offer is missing or invalid, or if the upgrade request is malformed.
 func (u *upgradeRouter) offerSubprotocols(ctx context.Context) *pendingSocket {
 	offers := u.head.List("Sec-WebSocket-Protocol")
 	first, _, _ := strings.Cut(offers, ",")
@@ -278,7 +284,8 @@ func (u *upgradeRouter) offerSubprotocols(ctx context.Context) *pendingSocket {
 	return p
 }
 
-// serveRoom serves a WebSocket at /room/ or on an app's own host, which is admitted like a request.
+// serveRoom serves a WebSocket at /room/ or on an app's own host. It admits the upgrade like a request, or sends an HTTP error, and then
+// joins the client to its room, whose backend has to accept the upgrade.
 func (u *upgradeRouter) serveRoom(ctx context.Context, site gateway.Site) {
 	p, problem := u.newPendingSocket(ctx)
 	u.discardHead()
@@ -325,8 +332,9 @@ func (u *upgradeRouter) acceptDeflate(settings entrance.AppSettings) string {
 	return deflate.Accept(u.head.List(deflate.Header))
 }
 
-// switchProtocols completes or rejects the upgrade. It accepts no subprotocol but the given one,
-// which may be empty, and reports whether that was negotiated. extension is the result of acceptDeflate.
+// switchProtocols writes the response that completes the upgrade, or rejects an invalid upgrade, closes the connection and sets ok to
+// false. It accepts no subprotocol but the given one, which may be empty, and reports whether that was negotiated. extension is the
+// compression to confirm, as acceptDeflate returns it.
 func (u *upgradeRouter) switchProtocols(protocol, extension string) (negotiated, ok bool) {
 	up := ws.Upgrader{}
 	if extension != "" {

@@ -26,7 +26,8 @@ type wsDecoder struct {
 	part       []byte    // pooled reassembly buffer
 }
 
-// wsMessage is a complete message or a control frame. Its payload is valid until wsDecoder.next is called again.
+// wsMessage has the opcode and payload of a complete WebSocket message or of a control frame. The payload is valid until wsDecoder.next is
+// called again.
 type wsMessage struct {
 	op      ws.OpCode
 	payload []byte
@@ -66,7 +67,7 @@ func appendMessage[P ~string | ~[]byte](dst []byte, op ws.OpCode, payload P) []b
 	return append(websocket.AppendHeader(dst, op, len(payload)), payload...)
 }
 
-// appendClose appends a close frame. It truncates the reason to fit the size limit of control frames.
+// appendClose appends a WebSocket close frame with code and reason. It truncates the reason to fit the size limit of control frames.
 func appendClose(dst []byte, code wire.Code, reason string) []byte {
 	reason = wire.ClipReason(reason)
 	dst = memory.Grow(dst, maxWSHeader+2+len(reason))
@@ -75,7 +76,8 @@ func appendClose(dst []byte, code wire.Code, reason string) []byte {
 	return append(dst, reason...)
 }
 
-// webSocket reads WebSocket messages and replies to control frames.
+// webSocket is the WebSocket layer of a client's transport. It decodes the client's messages, replies to control frames, and encodes and
+// compresses outgoing messages.
 type webSocket struct {
 	c       *client   // never nil
 	decoder wsDecoder // owned by the reader; writers read only its field deflate
@@ -89,7 +91,8 @@ func (s *webSocket) observePong(payload []byte) {
 	}
 }
 
-// handleClose replies to a client's close frame.
+// handleClose answers a client's close frame by closing the connection, normally with the client's own code and with the client recorded as
+// the cause. A malformed frame gets CodeProtocol or CodeBadData instead.
 func (s *webSocket) handleClose(payload []byte) {
 	code := closeReplyCode(payload)
 	if len(payload) > 0 && (code == wire.CodeProtocol || code == wire.CodeBadData) {

@@ -33,7 +33,8 @@ func (c *client) DeliverShared(m *memory.Shared, unreliable bool) {
 	c.deliver(m.Bytes(), m, unreliable)
 }
 
-// deliver queues one message for the client, unless the client is closed. A shared buffer m, if given, holds payload and avoids a copy.
+// deliver queues one message for the client, unless the client is closed, and schedules a measurement of the round trip. An unreliable
+// message goes as a datagram if it can, and is dropped if the client lags. A shared buffer m, if given, holds payload and avoids a copy.
 func (c *client) deliver(payload []byte, m *memory.Shared, unreliable bool) {
 	c.measureSoon()
 	b := c.w.Acquire()
@@ -77,7 +78,8 @@ func (c *client) wouldBeStale(size int) bool {
 	return c.stale.Drops(c.pc, size)
 }
 
-// appendMessage appends one message as one or more Data frames.
+// appendMessage gives a message the next sequence number, and appends it as one Data frame, or as several if it exceeds wire.MaxFragment.
+// It compresses large frames on a WebSocket that has negotiated that.
 func (n *native) appendMessage(b, payload []byte, m *memory.Shared, unreliable bool) []byte {
 	f := n.nextDataFrame(unreliable)
 	if len(payload) > wire.MaxFragment {
@@ -109,7 +111,8 @@ func (n *native) appendMessage(b, payload []byte, m *memory.Shared, unreliable b
 	}
 }
 
-// nextDataFrame returns an empty Data frame with the next sequence number.
+// nextDataFrame advances the count of the reliable or of the unreliable messages sent, and returns an empty Data frame with that sequence
+// number.
 func (n *native) nextDataFrame(unreliable bool) wire.Frame {
 	if unreliable {
 		n.sentUnreliable++
@@ -122,8 +125,8 @@ func (n *native) nextDataFrame(unreliable bool) wire.Frame {
 // appendFrame appends one frame, wrapped in a WebSocket message if necessary. The server's hello precedes the first frame.
 func (n *native) appendFrame(b []byte, f *wire.Frame) []byte { return n.appendFramePrefix(b, f, 0) }
 
-// appendFramePrefix is like appendFrame, but adds extra to the frame's length fields. The caller must then append that many
-// payload bytes.
+// appendFramePrefix appends the beginning of a native frame, whose last extra payload bytes the caller must then append. The length fields
+// include those bytes. Like appendFrame, it adds a WebSocket header if necessary, and puts the server's hello before the first frame.
 func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 	b = memory.Grow(b, 128+len(f.Payload))
 	start := len(b)
@@ -156,7 +159,7 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 	return b
 }
 
-// Flush writes the queued frames. It ignores errors, because the reader also detects a failed connection.
+// Flush sends the client's queued datagrams and frames. It ignores errors, because the reader also detects a failed connection.
 func (c *client) Flush() {
 	c.transport.beforeFlush()
 	_ = c.w.Flush()
