@@ -17,7 +17,7 @@ import (
 // proxyWarningInterval is the least time between warnings about an untrusted forwarding header. It is long, as any client can send one.
 const proxyWarningInterval = 10 * time.Minute
 
-// AddressConfig has the rules for the addresses of clients.
+// AddressConfig says which proxies are trusted to report clients' addresses, and how many connections and requests each address may have.
 type AddressConfig struct {
 	ProxyFrom      []netip.Prefix // the networks that are trusted to report the addresses of clients
 	ConnsPerIP     int            // the maximum connections and requests of one IPv4 address or IPv6 /64; zero means unlimited
@@ -31,7 +31,7 @@ type Addresses struct {
 	proxyWarning *loglimit.Logger    // never nil
 }
 
-// NewAddresses returns an Addresses in which all counts are zero.
+// NewAddresses returns an Addresses with the rules in cfg and no counted connection. It warns of untrusted forwarding headers in log.
 func NewAddresses(cfg AddressConfig, log *slog.Logger) *Addresses {
 	return &Addresses{cfg: cfg, proxyWarning: loglimit.New(log, proxyWarningInterval)}
 }
@@ -71,8 +71,9 @@ func (a *Addresses) Client(source netip.Addr, xForwardedFor, forwardedLines []st
 	return forwarded.ClientAddr(source, a.IsProxy, xForwardedFor, forwardedLines)
 }
 
-// Peer describes the client of a request on conn, using the forwarding headers if they come from a trusted proxy. source is the address
-// from the connection's PROXY header, or else the connection's remote address.
+// Peer returns, for a request on conn, the client's address, the node's local address, and whether the client uses TLS and comes through a
+// trusted HTTP proxy. It uses the forwarding headers only if they come from such a proxy. source is the address from the connection's PROXY
+// header, or else the connection's remote address.
 func (a *Addresses) Peer(conn net.Conn, source netip.Addr, header http.Header) gateway.Peer {
 	_, isTLS := conn.(*tls.Conn)
 	peer := gateway.Peer{

@@ -37,7 +37,8 @@ import (
 // HandshakeTimeout is how long a client has to send its request after connecting.
 const HandshakeTimeout = 10 * time.Second
 
-// Claims are the identity and restrictions that a verified token carries.
+// Claims are the identity and restrictions that a verified token carries: the app, the user and display name, the only room that it opens
+// (if any), data for the backend, the expiry, and whether it is for one of the app's servers.
 type Claims struct {
 	App     wire.AppID
 	User    string
@@ -83,7 +84,8 @@ const ErrOneRoom = TokenError(reasonWrongRoom)
 // AppPolicy reports whether the node serves an app, and returns the app's maximum message size in bytes. It must not block.
 type AppPolicy func(app wire.AppID) (allowed bool, maxMessage int)
 
-// AppSettings are an app's settings, combined with the node's defaults.
+// AppSettings are an app's size limits for request bodies and agent messages, and its choice of compression, combined with the node's
+// defaults.
 type AppSettings struct {
 	// MaxBody is the size limit of a request body that streams, in bytes, and MaxBodyFlag the flag that has set it.
 	MaxBody     int64
@@ -94,7 +96,8 @@ type AppSettings struct {
 	Compression bool
 }
 
-// Admitter decides who may enter which room. Its fields never change, and it is safe for concurrent use.
+// Admitter decides who may enter which room: it verifies tokens, and checks them against the app's policy and routes. Its fields never
+// change, and it is safe for concurrent use.
 type Admitter struct {
 	Auth   Authenticator // never nil
 	Policy AppPolicy     // never nil
@@ -102,7 +105,8 @@ type Admitter struct {
 	AppRoutes func(wire.AppID) hostroute.App
 }
 
-// Verify returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
+// Verify returns the claims of a valid token. It rejects a token above wire.MaxToken, and claims that are too large for the Open frame to
+// the backend.
 func (a *Admitter) Verify(token []byte) (Claims, error) {
 	if len(token) > wire.MaxToken {
 		return Claims{}, ErrTokenSize
@@ -141,7 +145,8 @@ func (a *Admitter) authenticate(token []byte) (Claims, error) {
 	return claims, nil
 }
 
-// TokenCache has a connection's last valid token. The zero value is empty, and it is safe for concurrent use.
+// TokenCache has a connection's last valid token with its claims, so that the next request need not verify it again. The zero value is
+// empty, and it is safe for concurrent use.
 type TokenCache struct{ last atomic.Pointer[validToken] }
 
 // validToken is a verified token with its claims, and the time until which they may be reused. It never changes in a TokenCache.
@@ -151,8 +156,8 @@ type validToken struct {
 	until  time.Time // before claims.Expires
 }
 
-// VerifyCached is like Verify, but reuses the cached claims if a connection sends the same token with its next request. After a second it
-// verifies the token again, in case its key was removed.
+// VerifyCached returns the claims of a valid token as Verify does, and keeps them in a connection's cache, to reuse them if the next
+// request has the same token. After a second it verifies the token again, in case its key was removed.
 func (a *Admitter) VerifyCached(cache *TokenCache, token string) (Claims, error) {
 	now := time.Now()
 	if last := cache.last.Load(); last != nil && now.Before(last.until) && subtle.ConstantTimeCompare([]byte(token), last.token) == 1 {
@@ -165,7 +170,8 @@ func (a *Admitter) VerifyCached(cache *TokenCache, token string) (Claims, error)
 	return claims, err
 }
 
-// VerifyRenewal returns the expiry of a token that extends a session. The token must be valid for the session's app, user and room.
+// VerifyRenewal verifies a token that extends a session, and returns its expiry. It fails unless the token is valid for the session's app,
+// user and room, and also for a token for all rooms if the app requires tokens for a single room.
 func (a *Admitter) VerifyRenewal(token []byte, app wire.AppID, user string, room wire.RoomID) (expires time.Time, err error) {
 	claims, err := a.Auth.Verify(token)
 	if err != nil {
@@ -225,7 +231,8 @@ func (a *Admitter) routesFor(claims *Claims) hostroute.App {
 	return a.AppRoutes(claims.App)
 }
 
-// Admission is a client whose app the node serves, and which has yet to enter a room. Only an Admitter returns a usable one.
+// Admission has the verified claims and the message size limit of a client whose app the node serves, and which has yet to enter a room.
+// Only an Admitter returns a usable one.
 type Admission struct {
 	Claims
 	MaxMessage int // the app's size limit for a message, in bytes
@@ -242,12 +249,13 @@ func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal
 	return maxMessage, nil
 }
 
-// Admit checks a client's verified claims at one of the node's own entrances. It refuses an app that the node does not serve, and a token
-// for all rooms if the app's routes require tokens for a single room.
+// Admit checks a client's verified claims at one of the node's own entrances, and returns an Admission with the app's size limit. It
+// refuses an app that the node does not serve, and a token for all rooms if the app's routes require tokens for a single room.
 func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) { return a.AdmitAt(nil, claims) }
 
-// AdmitAt is like Admit for a client that has come by a route of an app's own host, or by none if route is nil. On a route, it refuses a
-// token for all rooms only if that very route requires tokens for a single room, whatever the app's other routes require.
+// AdmitAt returns the Admission of a client that has come by a route of an app's own host, or by none if route is nil. It refuses an app
+// that the node does not serve, and a token for all rooms if the app requires tokens for a single room. On a route, it refuses such a token
+// only if that very route requires this, whatever the app's other routes require.
 func (a *Admitter) AdmitAt(route *hostroute.Route, claims Claims) (Admission, *Refusal) {
 	maxMessage, refusal := a.CheckPolicy(claims.App)
 	if refusal != nil {
@@ -264,8 +272,8 @@ func (a *Admitter) lacksRoom(claims *Claims) bool {
 	return !claims.isForOneRoom() && a.routesFor(claims).NeedsRoomTokens
 }
 
-// FindRoom returns the app's room with the given name or ID. If the app's rooms have hosts of their own and text is an ID, the room's name
-// is taken from the token, because many names cannot be part of a host name.
+// FindRoom returns the app's room with the given name or ID, or a refusal if text is neither. If the app's rooms have hosts of their own
+// and text is the ID of the token's room, the name is taken from the token, because many names cannot be part of a host name.
 func (a *Admission) FindRoom(text string) (Room, *Refusal) {
 	room, err := ParseRoom(a.App, text)
 	if err != nil {

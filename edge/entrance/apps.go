@@ -20,14 +20,15 @@ type AppLimits struct {
 // AppPlaces records what AppLimits.Acquire has counted for one session or request, so that Release can undo it. The zero value is empty.
 type AppPlaces struct{ ofApp, ofUnlisted ratelimit.Place }
 
-// ConsumerOf returns the consumer that a session or a request counts against in all shared budgets.
+// ConsumerOf returns the consumer that a session or a request counts against in all shared budgets, which consists of its app, room, user
+// and address.
 func (l *AppLimits) ConsumerOf(q *JoinRequest) ratelimit.Consumer {
 	isListed := l.IsListed == nil || l.IsListed(q.App)
 	return ratelimit.AppConsumer(q.App, isListed).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
 }
 
 // Acquire counts a session or a request against its app's limit and, for an app that no operator has created, against the joint limit of
-// all such apps. If either limit is reached, it counts nothing and returns the text of the refusal.
+// all such apps. It returns the places that Release needs. If either limit is reached, it counts nothing and returns the refusal's text.
 func (l *AppLimits) Acquire(app wire.AppID, consumer ratelimit.Consumer) (places AppPlaces, refusal string) {
 	places.ofApp = l.perApp.Acquire(app, l.PerApp, consumer.Within(ratelimit.App))
 	if !places.ofApp.Taken() {

@@ -13,17 +13,18 @@ import (
 
 // Router creates rooms and connects clients to the backends of their rooms.
 type Router interface {
-	// Join adds a client to a room, and may wait for a backend. It may call methods of r.Out before returning. On success
-	// the caller must eventually call Session.Leave.
+	// Join adds a client to a room, and returns its Session or a refusal. It may wait for a backend, and may call methods of r.Out before
+	// returning. On success the caller must eventually call Session.Leave.
 	Join(ctx context.Context, r JoinRequest) (Session, *Refusal)
-	// Request is like Join for an HTTP request, whose response goes to the Responder instead of an Out. On success the caller must
-	// eventually call Attempt.Cancel.
+	// Request opens a channel for an HTTP request to its room's backend, and returns it as an Attempt, or a refusal. It may wait for a
+	// backend. The response goes to the Responder. On success the caller must eventually call Attempt.Cancel.
 	Request(ctx context.Context, r *JoinRequest, to Responder) (Attempt, *Refusal)
 	// Create creates a room and returns its ID.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
 }
 
-// JoinRequest describes a client that wants to join a room.
+// JoinRequest describes a client that wants to join a room or to send it an HTTP request: who it is, where a resumed session continues,
+// which backend it needs, what that backend learns about it, and the Out that sends to it.
 type JoinRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -44,7 +45,7 @@ type JoinRequest struct {
 
 	Home string // the region that the client names as the room's home, or empty
 
-	// The fields below are passed to native backends.
+	// The fields below describe the room's name, the user and the connection, and are passed to native backends.
 
 	RoomName  string // from Room.Name, and so empty exactly if the client used the room's ID
 	Name      string // the user's display name, from the token
@@ -62,7 +63,8 @@ type JoinRequest struct {
 	RoomRules []byte
 }
 
-// CreateRequest is a request to create a room. Only clients of Hathora revisions A and B create rooms over their WebSocket.
+// CreateRequest is a request to create a room, with the app, the room's initial data, and the user and address that ask. Only clients of
+// Hathora revisions A and B create rooms over their WebSocket.
 type CreateRequest struct {
 	App    wire.AppID
 	User   string
@@ -71,7 +73,7 @@ type CreateRequest struct {
 	Server bool // as in Claims
 }
 
-// Refusal is the close code and reason for a rejected request.
+// Refusal is the close code and reason for a rejected request, and says whether the backend or a rate limit has caused it.
 type Refusal struct {
 	Code        wire.Code
 	Reason      string // defaults to Code.Reason()
@@ -79,8 +81,9 @@ type Refusal struct {
 	RateLimited bool   // whether the client has exceeded a rate, which gives a request the status 429
 }
 
-// Session is a client's place in a room. Down, Flush, TakeUnflushed, Received, AckNow and Leave are called only from
-// the goroutine that reads the connection. Only Down and Leave may block.
+// Session is a client's place in a room, through which its connection passes messages, acknowledgements and its leave to the backend. Down,
+// Flush, TakeUnflushed, Received, AckNow and Leave are called only from the goroutine that reads the connection. Only Down, AwaitAgent and
+// Leave may block.
 type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
 	// closes the connection.
@@ -132,7 +135,7 @@ type Out interface {
 	// Deliver queues a copy of a message. An unreliable message must not exceed wire.MaxFragment bytes, and is dropped under
 	// congestion.
 	Deliver(payload []byte, unreliable bool)
-	// DeliverShared is like Deliver but keeps a reference to m instead of a copy.
+	// DeliverShared queues the message in m for the client as Deliver does, but keeps a reference to m instead of a copy.
 	DeliverShared(m *memory.Shared, unreliable bool)
 	// Acked notifies a native client that the backend has handled the client's messages up to seq. If it returns true, the caller must
 	// call Flush. Otherwise the frame leaves by itself, with the next message or after a short time.
@@ -164,7 +167,7 @@ type Out interface {
 	// Close sends the queued messages and then closes the connection with code and reason. An empty reason defaults to
 	// code.Reason().
 	Close(code wire.Code, reason string)
-	// Kick is like Close, but records the backend as the cause of the disconnect.
+	// Kick sends the queued messages and closes the connection with code and reason, as Close does, but records the backend as the cause.
 	Kick(code wire.Code, reason string)
 	// Charge counts n more bytes against the memory budget, on behalf of the client. A negative n releases bytes.
 	Charge(n int)
@@ -174,7 +177,8 @@ type Out interface {
 	Queued() int
 }
 
-// SessionInfo describes a client for operators. For a rejected join, only the fields known at the rejection are set.
+// SessionInfo describes a client for operators: its session's ID, its app, room and user, its transport, its join time and its round trip.
+// For a rejected join, only the fields known at the rejection are set.
 type SessionInfo struct {
 	ID        uint64 // random
 	ClientTag uint32 // the start of an SDK client's ID, which links its connections; 0 for other clients
@@ -187,7 +191,8 @@ type SessionInfo struct {
 	RTT       time.Duration // 0 if not measured
 }
 
-// Attempt is the channel of an HTTP request to its room's backend. One goroutine at a time may call Send and Flush.
+// Attempt is one try to pass an HTTP request to its room's backend. It sends the body, confirms the response's messages, and can be
+// canceled. One goroutine at a time may call Send and Flush.
 type Attempt interface {
 	// Send queues the next message of the body, and may block. It returns false if ctx or the attempt has ended first.
 	Send(ctx context.Context, message []byte) bool
@@ -199,7 +204,8 @@ type Attempt interface {
 	Cancel(code wire.Code, reason string)
 }
 
-// Responder receives what the backend sends in an Attempt. Its methods never block, and are safe for concurrent use.
+// Responder receives what the backend sends in an Attempt: the response's messages, acknowledgements of the body, and the attempt's end.
+// Its methods never block, and are safe for concurrent use.
 type Responder interface {
 	// Deliver queues a copy of the response's next message.
 	Deliver(message []byte)

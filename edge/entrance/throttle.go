@@ -2,7 +2,7 @@ package entrance
 
 import "time"
 
-// Rates are the per-second limits of one client's input. Zero means unlimited.
+// Rates are the limits of one client's input, in messages and in bytes per second. Zero means unlimited.
 type Rates struct{ Messages, Bytes int }
 
 // Throttle limits a client's input with two token buckets, for messages and for bytes. Each bucket takes one second's worth
@@ -13,7 +13,8 @@ type Throttle struct {
 	messages, size int64 // the two buckets, in Unix nanoseconds
 }
 
-// Charge consumes tokens for the input just read, and returns how long the reader must pause.
+// Charge takes tokens for the given bytes and for the frames counted in t.Frames, which it resets. It returns how long the reader must
+// pause, which is not positive if the client is within both rates.
 func (t *Throttle) Charge(rates Rates, now time.Time, bytes int) time.Duration {
 	forMessages := takeTokens(&t.messages, now.UnixNano(), t.Frames, rates.Messages)
 	forBytes := takeTokens(&t.size, now.UnixNano(), bytes, rates.Bytes)
