@@ -21,7 +21,8 @@ const roomPath = "/room/"
 // LongVersion is the response with status 400 to a request whose required backend version exceeds wire.MaxVersionText.
 var LongVersion = &Problem{Status: http.StatusBadRequest, Code: "bad_backend_version", Message: "The backendVersion must be at most 64 bytes."}
 
-// Sites finds the requests that are meant for rooms.
+// Sites finds the requests that are meant for rooms, at /room/ on the shared host or on an app's own host, and parses them. Its fields are
+// the lookups for hosts, and the proxy's path prefix.
 type Sites struct {
 	// Route returns the route that a request to an app's own host matches, or nil for the shared host. The function itself may be nil.
 	Route func(host, path, query string) *hostroute.Route
@@ -68,7 +69,8 @@ func (s Site) ServerLogin() bool { return s.Route != nil && s.Route.ServerLogin 
 // isRoomHost reports whether the host belongs to one room.
 func (s Site) isRoomHost() bool { return s.Route != nil && s.Route.HostPerRoom }
 
-// Peer is what the node knows about a request's client.
+// Peer is what the node knows about a request's client: its address, the node's address that it has reached, and whether it uses TLS and a
+// trusted proxy.
 type Peer struct {
 	Addr     netip.Addr
 	Local    netip.Addr // the node's address on the connection
@@ -76,7 +78,8 @@ type Peer struct {
 	ViaProxy bool       // the request comes from a trusted HTTP proxy
 }
 
-// Call is a request for a room.
+// Call is a parsed HTTP request for a room: its site and client, the room, the token and where that came from, the required backend
+// version, the home region, and the path and query for the backend.
 type Call struct {
 	Site
 	From       Peer
@@ -102,7 +105,8 @@ type Call struct {
 	inNamedFrame  bool // a page of one of the route's frame ancestors opens the room in a frame
 }
 
-// Parse validates the method and the target of a request, and finds its room, token, required backend version and home region.
+// Parse validates the method and the target of a request, and returns a Call with its room, token, required backend version and home
+// region. For a request that it refuses, it returns the error response.
 func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	c := Call{Site: site, From: from, request: r, sites: s, hasQuery: strings.Contains(r.RequestURI, "?")}
 	c.path, c.query = Target(r)
@@ -142,8 +146,9 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	return c, p
 }
 
-// takeRoom returns the name of the room that a request is for. On the shared host, it takes the name out of the path after /room/.
-// Elsewhere the name comes from the room's own host name, or from the route's rules.
+// takeRoom returns the name of the room that a request is for. On the shared host, it removes /room/ and the name from the backend's path.
+// Elsewhere the name comes from the room's own host name or from the route's rules, and takeRoom returns an error response if these name no
+// room, or do so ambiguously.
 func (c *Call) takeRoom() (name string, p *Problem) {
 	if c.Route == nil {
 		rest := c.sites.withoutPrefix(c.path)[len(roomPath):]
@@ -228,8 +233,9 @@ func bearerOf(authorization string) string {
 	return first
 }
 
-// requiredVersion takes the backend version from a header, or else from the query. If the app's server checks logins itself, the whole
-// query belongs to that server, and only the header counts.
+// requiredVersion returns the backend version from the header Trunkline-Backend-Version, or else from the query's backendVersion, and
+// reports whether it came from the query. If the app's server checks logins itself, the whole query belongs to that server, and only the
+// header counts.
 func (c *Call) requiredVersion() (version string, inQuery bool) {
 	if header := c.request.Header.Get("Trunkline-Backend-Version"); header != "" {
 		decoded, err := url.PathUnescape(header) // a header cannot hold every text

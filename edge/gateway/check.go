@@ -17,7 +17,8 @@ import (
 // maxHost is the length of the longest host name, with a final dot and a port.
 const maxHost = 253 + len(".:65535")
 
-// These are the error responses to a request whose URL (414) or headers (431) exceed the size limits.
+// These are the error responses to a request whose URL (414) or headers (431) exceed the size limits. A browser with too many cookies gets
+// the latter as plain text.
 var (
 	LongURL   = &Problem{Status: http.StatusRequestURITooLong, Code: "bad_request", Message: "The URL exceeds the limit of 16 KiB."}
 	LargeHead = &Problem{Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The headers exceed the limit of 16 KiB or 100 lines."}
@@ -37,7 +38,8 @@ var (
 	cookieLine      = regexp.MustCompile(`(?im)^Cookie:.*`)
 )
 
-// ProblemOfLargeHead returns the error response for a request head above http1.MaxHead. start has the first MaxHead bytes of that head.
+// ProblemOfLargeHead returns the 431 response for a request head above http1.MaxHead, of which start has the first MaxHead bytes. If the
+// request asks for HTML and its cookies fill more than half of start, the response is plain text that says to delete the cookies.
 func ProblemOfLargeHead(start []byte) *Problem {
 	return problemOfLargeHead(acceptsPageLine.Match(start), len(cookieLine.Find(start)))
 }
@@ -49,7 +51,8 @@ func problemOfLargeHead(acceptsPage bool, cookieBytes int) *Problem {
 	return LargeHead
 }
 
-// CheckSize rejects a request head that would exceed the limits of package http1, whichever HTTP version the request uses.
+// CheckSize returns the error response for a request whose URL (414) or headers (431) would exceed the limits of package http1, whichever
+// HTTP version the request uses, and otherwise nil.
 func CheckSize(r *http.Request) *Problem {
 	size := len(r.Method) + len(r.RequestURI) + len("  HTTP/1.1\r\n")
 	if size > http1.MaxHead {
@@ -104,7 +107,7 @@ func IsUpgrade(r *http.Request) bool {
 	return httpguts.HeaderValuesContainsToken(r.Header["Upgrade"], "websocket")
 }
 
-// CheckUpgrade rejects a request that is not a valid opening handshake of RFC 6455.
+// CheckUpgrade returns the error response for a request that is not a valid WebSocket opening handshake of RFC 6455, and otherwise nil.
 func CheckUpgrade(r *http.Request) *Problem {
 	key, err := base64.StdEncoding.DecodeString(list(r.Header, "Sec-Websocket-Key"))
 	switch {

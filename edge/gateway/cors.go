@@ -29,7 +29,7 @@ func allow(header http.Header, origin string) {
 	header.Add("Vary", "Origin")
 }
 
-// IsPreflight reports whether a browser asks for the permission to send a request.
+// IsPreflight reports whether a request is a CORS preflight: an OPTIONS request with Origin and Access-Control-Request-Method.
 func IsPreflight(r *http.Request) bool {
 	return r.Method == http.MethodOptions && r.Header["Origin"] != nil && r.Header["Access-Control-Request-Method"] != nil
 }
@@ -44,8 +44,9 @@ func AnswersPreflight(head *wire.ResponseHead) bool {
 // HasCookies reports whether a cookie can identify the caller to the backend: on an app's own host, or through a trusted proxy's login.
 func (s Site) HasCookies(from Peer) bool { return s.Route != nil || from.ViaProxy }
 
-// AllowPreflight sets the headers of the node's own answer to a CORS preflight, which allow the method and headers that it asks for.
-// Even if the answer allows credentials, the page can read the later response only if that response allows credentials too.
+// AllowPreflight sets the headers of the node's own answer to a CORS preflight. They allow the method and headers that it asks for, to the
+// request's origin with credentials if credentials is set, and otherwise to all origins without them. Even if the answer allows
+// credentials, the page can read the later response only if that response allows credentials too.
 func AllowPreflight(header http.Header, r *http.Request, credentials bool) {
 	header.Set("Access-Control-Max-Age", "600")
 	header.Set("Vary", "Access-Control-Request-Method, Access-Control-Request-Headers")
