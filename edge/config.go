@@ -16,7 +16,7 @@ type (
 	Placer = env.Placer
 )
 
-// Default returns the default configuration.
+// Default returns a Config with the default timeouts and limits of a Router, and the private networks as PlainFrom.
 func Default() Config {
 	return Config{
 		BackendWait:  5 * time.Second,

@@ -152,8 +152,8 @@ func (c *roomCreator) lobbyHome(id wire.AppID, region string) string {
 	return region
 }
 
-// completeCreate sends a new room to its backend, confirms the row if it is pending, and stores the room's lobby, if any. On failure it
-// makes the backend drop the room, and removes the room's row.
+// completeCreate sends a new room to its backend and waits for the reply, confirms the row if it is pending, and stores the room's lobby,
+// if any. On failure it makes the backend drop the room, removes the room's row, and returns the error.
 func (c *roomCreator) completeCreate(ctx context.Context, n newRoom, q *api.CreateRequest) error {
 	isPending := c.rooms.Row(room.Key{App: n.app, ID: n.Room}).Pending
 	backend := c.connect(n.Backend)
@@ -182,7 +182,8 @@ func (c *roomCreator) completeCreate(ctx context.Context, n newRoom, q *api.Crea
 	return err
 }
 
-// connect returns the tunnel or flow that leads to a backend, or nil if this node cannot reach the backend.
+// connect returns a backend's tunnel if that ends on this node, and otherwise the flow to its owner node, which it opens if necessary. It
+// returns nil if this node cannot reach the backend.
 func (c *roomCreator) connect(id wire.BackendID) owner.Creator {
 	if t := c.owner.Tunnel(id); t != nil {
 		return t
@@ -194,7 +195,8 @@ func (c *roomCreator) connect(id wire.BackendID) owner.Creator {
 	return out
 }
 
-// sendRoom sends a new room to its backend and waits for the reply.
+// sendRoom sends a new room to its backend and waits for the reply. It returns nil if the backend accepts, and an error if the backend
+// refuses, stays silent for Config.AcceptWait or loses its connection, or if ctx ends.
 func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n newRoom, q *api.CreateRequest) error {
 	replies := make(chan owner.CreateReply, 1)
 	by := wire.Creator{User: q.User, Addr: q.Addr.As16(), Server: q.Server}
@@ -239,7 +241,8 @@ func (c *roomCreator) rollBack(n newRoom) {
 	}
 }
 
-// removeRow removes a row together with the reminder that the backend may have pinned by now.
+// removeRow removes the row of a room whose create has failed, together with the reminder that the backend may have pinned by now. It uses
+// Placer.Abandon, or removePending in a cluster below placement.FinalCreateLevel.
 func (c *roomCreator) removeRow(ctx context.Context, n newRoom) error {
 	if c.env.Table.Level() < placement.FinalCreateLevel {
 		return c.removePending(ctx, n)

@@ -51,7 +51,7 @@ func errorOfReply(reply owner.CreateReply) error {
 	return errRefused
 }
 
-// createFailures decides when one create stops trying, and with which error.
+// createFailures records the failed tries of one create, and decides from them when it stops trying, and with which error.
 type createFailures struct {
 	// These fields record the failures since the create began, across all its rounds of tries.
 	unanswered int              // tries that a backend may have received, and has not answered

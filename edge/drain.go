@@ -16,7 +16,7 @@ import (
 // SetDraining makes the router reject or accept new clients, rooms and tunnels. Existing ones are unaffected.
 func (r *Router) SetDraining(draining bool) { r.env.Draining.Store(draining) }
 
-// AttachedBackend is a backend with a tunnel to this node.
+// AttachedBackend describes a backend with a tunnel to this node: its ID, and whether it keeps the tunnel while it moves to another node.
 type AttachedBackend struct {
 	ID          wire.BackendID
 	CanRedirect bool // the backend keeps its tunnel until another node has accepted it
@@ -56,8 +56,8 @@ func (r *Router) sendAllElsewhere() {
 	}
 }
 
-// DetachBackends sends native backends and clients to other nodes, and waits until the leases that this node has granted to backends have
-// expired. The node must have given up its own lease, and left is the time that remained of that lease.
+// DetachBackends sends native backends and clients to other nodes. If the node has backends, it then waits until the leases that it has
+// granted them have expired, for at most Config.Grace. The node must have given up its own lease, and left is the time that remained of it.
 func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
 	r.sendAllElsewhere()
 	if len(r.owner.Backends()) > 0 { // includes backends with a broken tunnel, which may not have noticed yet
