@@ -20,7 +20,8 @@ import (
 // admitTimeout limits how long the leader spends committing a node's join.
 const admitTimeout = 10 * time.Second
 
-// joinRequest asks the leader for a replica and a lease. The connection supplies the caller's ID and key.
+// joinRequest asks the leader for a replica and a lease. It describes the caller's cluster, replica, log position, region, addresses and
+// feature level. The connection supplies the caller's ID and key.
 type joinRequest struct {
 	RunID      string      `json:"run_id"` // random for each Open; identifies repeated requests
 	Probe      bool        `json:"probe"`  // run the checks without admitting the caller
@@ -33,7 +34,8 @@ type joinRequest struct {
 	Level      uint16      `json:"level"`
 }
 
-// joinResponse is the reply to a joinRequest. It describes the responding node even if that node rejects the request.
+// joinResponse is the reply to a joinRequest. It has the granted replica and lease, or an error and perhaps the leader's address, and the
+// key file for an invited caller. It also describes the responding node and its cluster, even if that node rejects the request.
 type joinResponse struct {
 	Node       string      `json:"node"`
 	Self       bool        `json:"self"` // the caller and the responder are the same node
@@ -58,7 +60,8 @@ type joinGrant struct {
 	runID  string
 }
 
-// admitter answers join calls. On the leader, it gives the caller a replica and a lease.
+// admitter answers the join calls of nodes. On the leader, it checks the caller and gives it a replica and a lease. On a follower, it
+// redirects the caller to the leader.
 type admitter struct {
 	table   *placement.Table
 	state   *stateStore
@@ -80,8 +83,9 @@ type admitter struct {
 	joins     atomic.Uint64
 }
 
-// handleJoin serves the join RPC. Any node can respond, but only the leader admits the caller. A rejection goes in
-// resp.Error, so that the caller still receives the rest of resp.
+// handleJoin serves the join RPC: it describes this node and its cluster, and lets decideJoin admit or redirect the caller. Any node can
+// respond, but only the leader admits. A rejection goes in resp.Error, so that the caller still receives the rest of resp. handleJoin marks
+// decided outcomes as final, and counts and logs rejections for a wrong cluster, name, key, invite or feature level.
 func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
 	isTooLong := max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion
 	namesOtherNode := req.Server != "" && nodeOf(req.Server) != from.NodeID
@@ -120,8 +124,9 @@ func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinR
 	return resp, nil
 }
 
-// decideJoin processes a join request and stores the result in resp. The leader admits the caller, and a follower redirects
-// the caller to the leader. A caller with a valid invite also receives the key file.
+// decideJoin processes a join request and stores the result in resp. It rejects a caller from another cluster or generation. The leader
+// admits any other caller that passes its checks, and a follower returns ErrNoLeader, with the leader's address in resp if it knows one.
+// A caller with a valid invite also receives the key file.
 func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinRequest, resp *joinResponse) (err error) {
 	switch own := resp.Cluster; {
 	case req.Cluster.Name != own.Name:
@@ -150,14 +155,16 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 		return ErrNoLeader
 	}
 
-	// No leader is known. Record the caller's address, because the caller may have moved and the election may need its vote.
+	// No leader is known. If the caller is a member that gossip does not see as live, save its address in the state file, because the
+	// caller may have moved and the election may need its vote.
 	if m, known := a.roster.gossip().Member(from.NodeID); (!known || m.State != gossip.Live) && a.gate.authorizeMember(from) == nil {
 		err = a.state.update(func(s *nodeState) { s.setPeerAddr(from.NodeID, req.NodeAddr, s.Peers[from.NodeID].Index+1) })
 	}
 	return cmp.Or(err, ErrNoLeader)
 }
 
-// admit checks a join request on the leader and commits it. A repeated request returns the same grant.
+// admit checks a join request on the leader, commits it, and returns the caller's server ID and lease. It admits one node at a time, and
+// only checks a probe. A repeated request returns the same grant while that lease is open.
 func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (joinGrant, error) {
 	// A Raft barrier brings the table up to date. Run it before locking, so that concurrent joins share one Raft round trip.
 	term := a.roster.replica().Term()
@@ -194,7 +201,9 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 	return granted, nil
 }
 
-// checkJoin returns an error if the leader must reject the request.
+// checkJoin returns an error if the leader must reject a joining node: it is revoked or removed, has too low a feature level or the wrong
+// key, or has the name or address of a running node. It also fails if the leader has not finished its own join, or if the caller's log
+// shows that this node's data is stale, which may stop this node.
 func (a *admitter) checkJoin(from nodeport.Peer, req joinRequest) error {
 	node := from.NodeID
 	local := req.RunID == a.runID
@@ -248,7 +257,8 @@ func duplicateError(node, addr string) error {
 		"start this node with another --node-id and an empty data directory", node, addr)
 }
 
-// commitJoin pins the caller's key, adds its replica and opens its lease. It skips the steps that a returning node does not need.
+// commitJoin pins the caller's key, saves its address, adds its replica and opens its lease, and returns the server ID and the lease. It
+// skips the steps that a returning node does not need. A leader that is alone also raises the feature level before it opens the lease.
 func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (granted joinGrant, err error) {
 	node := from.NodeID
 	term := a.roster.replica().Term()

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// PutApp creates an app with one secret and marks the app as listed. It returns placement.ErrAppExists if the app is already
-// listed.
+// PutApp creates an app with one secret and the given settings, which it validates, and marks the app as listed, that is, as created by an
+// operator. It returns placement.ErrAppExists if the app is already listed.
 func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.Secret, s placement.AppSettings) error {
 	err := checkSettings(&s)
 	if err == nil {
@@ -29,8 +29,8 @@ func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.
 	return wrapf(err, "create app %s", app)
 }
 
-// SetApp applies change to an app's settings. It calls change again after a conflicting update. It returns
-// placement.ErrNoApp if the app is not listed.
+// SetApp applies change to an app's settings, validates them and commits them. It calls change again after a conflicting update. It
+// returns placement.ErrNoApp if the app is not listed.
 func (p *Proposer) SetApp(ctx context.Context, app wire.AppID, change func(*placement.AppSettings)) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		change(&a.Settings)
@@ -55,7 +55,7 @@ func (p *Proposer) AddSecret(ctx context.Context, app wire.AppID, secret placeme
 	})
 }
 
-// fillKey stores the public key of an app's secret, if the table has only the secret's hash.
+// fillKey commits the public key of an app's secret, if the table has only the secret's hash and its feature level allows the command.
 func (p *Proposer) fillKey(ctx context.Context, app wire.AppID, secret placement.Secret) error {
 	if a, _ := p.table.App(app); !a.LacksKey(secret.Hash) || p.table.Level() < placement.FillKeyLevel {
 		return nil
@@ -64,7 +64,8 @@ func (p *Proposer) fillKey(ctx context.Context, app wire.AppID, secret placement
 	return wrapf(err, "store the public key of the app's secret")
 }
 
-// RemoveSecret removes the secret with the given SHA-256 hash from a listed app. The last secret cannot be removed.
+// RemoveSecret removes the secret with the given SHA-256 hash from a listed app. It returns an error if the app has no such secret, or no
+// other one.
 func (p *Proposer) RemoveSecret(ctx context.Context, app wire.AppID, hash [32]byte) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		left := slices.DeleteFunc(slices.Clone(a.Secrets), func(s placement.Secret) bool { return s.Hash == hash })
@@ -126,8 +127,8 @@ func (p *Proposer) DeleteApp(ctx context.Context, app wire.AppID) error {
 	return wrapf(err, "delete app %s", app)
 }
 
-// PutKey publishes the public key for the tokens that this node signs during its lease.
-// It returns placement.ErrStale if kid names another key. If the table is full, PutKey evicts a retired key, or returns
+// PutKey commits to the table, under the ID kid, the public key for the tokens that this node signs during its lease.
+// It returns placement.ErrStale if kid names another key. If the table is full, PutKey evicts a retired key and tries again, or returns
 // placement.ErrFull if no key is retired.
 func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.PublicKey) error {
 	if kid == "" || len(kid) > placement.MaxKeyID {
@@ -173,16 +174,16 @@ func keyToEvict(keys []placement.Key, spent time.Time) (kid string, ok bool) {
 	}).ID, true
 }
 
-// Keys returns all public token keys, sorted by ID.
+// Keys returns the table's public keys with which nodes' tokens are verified, sorted by ID.
 func (p *Proposer) Keys() []placement.Key { return p.table.Keys() }
 
 const keyWait, keyPollInterval = 3 * time.Second, 50 * time.Millisecond
 
-// Key returns the public token key with the ID kid. The local table may not yet have the key of a node that has just
-// started. If kid could belong to such a node, Key waits up to 3 s for the key to arrive.
+// Key returns the public token key with the ID kid, and whether it exists. The local table may not yet have the key of a node that has
+// just started. If kid could belong to such a node, Key waits up to 3 s for the key to arrive.
 func (p *Proposer) Key(kid string) (ed25519.PublicKey, bool) {
-	// Poll instead of watching the table. Forged tokens can make many goroutines wait here, and a watch would wake them all
-	// on every change.
+	// Poll the table until the key is there, can no longer arrive, or the deadline has passed. Forged tokens can make many goroutines wait
+	// here, and a watch on the table would wake them all on every change.
 	for deadline := time.Now().Add(keyWait); ; time.Sleep(keyPollInterval) {
 		k, ok := p.table.Key(kid)
 		if ok || !p.keyMayArrive(kid) || time.Now().After(deadline) {

@@ -81,7 +81,8 @@ func (n *Node) openMembership() error {
 	return nil
 }
 
-// openPort sets up the node port with its links, relay, Raft listener and RPC handlers, and then opens gossip.
+// openPort sets up the node port with its links, relay, Raft listener and RPC handlers, and the parts that call other nodes through it,
+// including the rotation of secrets. It then opens gossip.
 func (n *Node) openPort() error {
 	server := rpc.NewServer(n.log)
 	n.Links = &Links{

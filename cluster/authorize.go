@@ -27,12 +27,14 @@ func (g *gate) claims() nodeport.Claims {
 	return nodeport.Claims{NodeID: s.Node, Incarnation: s.Cluster.Incarnation, PinnedAt: s.PinnedAt}
 }
 
-// selfPeer returns the Peer that this node passes when it calls its own handlers directly.
+// selfPeer returns a Peer that describes this node by its claims, key hash and primary secret. The node passes it when it calls its own
+// handlers directly.
 func (g *gate) selfPeer() nodeport.Peer {
 	return nodeport.Peer{Claims: g.claims(), KeyHash: g.identity.KeyHash(), Secret: g.keys.Primary().ID()}
 }
 
-// authorize decides whether the node port accepts a peer. docs/internals/design/trust.md explains the rules.
+// authorize returns an error unless the node port may accept a peer. Every connection but a join needs a member. A join needs a secret or a
+// member's pinned key, and this node never dials a revoked node for it. docs/internals/design/trust.md explains the rules.
 func (g *gate) authorize(p nodeport.Peer) error {
 	if err := checkNodeID(p.NodeID); err != nil {
 		return err
@@ -52,15 +54,17 @@ func (g *gate) authorize(p nodeport.Peer) error {
 		return nodeport.ErrNoSharedSecret
 	}
 
-	// Accept join calls from a revoked node, so that it learns why it must stop. Never call a revoked node, because its
-	// responses cannot be trusted.
+	// Refuse a connection that this node has dialed to a revoked node, because its responses cannot be trusted. Join calls from a revoked
+	// node are accepted, so that it learns why it must stop.
 	if info, _ := g.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
 		return fmt.Errorf("node %q is revoked", p.NodeID)
 	}
 	return nil
 }
 
-// authorizeMember returns an error unless p is a cluster member. Only members may use Raft, RPC, link and relay connections.
+// authorizeMember returns an error unless p is a cluster member: it has a cluster secret or a member's key, is in this cluster and
+// generation, and is not revoked, removed or pinned to another key. A peer that has joined too recently for the local table passes.
+// Only members may use Raft, RPC, link and relay connections.
 func (g *gate) authorizeMember(p nodeport.Peer) error {
 	index := g.table.Index() // read the index first, so that info is at least as recent
 	info, known := g.table.NodeInfo(p.NodeID)

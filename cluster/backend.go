@@ -17,8 +17,8 @@ import (
 // register at another node, and the abandoned registration must not overwrite the new one.
 const registerTimeout = 2500 * time.Millisecond
 
-// Register attaches a backend to this node. A backend that is already in the table keeps its rooms. A native backend also
-// reclaims each room in r.Holds that has not been reassigned.
+// Register commits a backend's attachment to this node, and returns its ID, its generation and whether it was known. A backend that is
+// already in the table keeps its rooms. A native backend also reclaims each room in r.Holds that has not been reassigned.
 //
 // Register returns a *placement.HeldError if a backend with the same name is already attached. Set r.Replace to replace that
 // backend's registration. Register returns placement.ErrStale if a later attempt is registered. It can also return
@@ -93,7 +93,8 @@ func checkLogin(login json.RawMessage) error {
 	return nil
 }
 
-// claimRooms reassigns the rooms in r.Holds to the registering backend, except those that have moved to another backend.
+// claimRooms proposes to give the registering backend those rooms in r.Holds that are still free at the epoch that it holds, or whose rows
+// were lost in a recovery of the cluster. It leaves all other rooms alone.
 func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest, id wire.BackendID) error {
 	var claims []placement.Command
 	generation := p.table.Generation()
@@ -142,8 +143,8 @@ func (p *Proposer) SetDraining(ctx context.Context, id wire.BackendID, draining 
 	return wrapf(outcomeError(p.commit(ctx, &placement.Drain{Backend: id, Draining: draining})), "drain backend %d", id)
 }
 
-// FillStore records the store of a backend that has registered below placement.MemosLevel. It returns placement.ErrStale if the
-// backend is gone.
+// FillStore commits to the table the store ID of a backend that registered while the feature level, below placement.MemosLevel, could not
+// hold one. It returns placement.ErrStale if the backend is gone.
 func (p *Proposer) FillStore(ctx context.Context, id wire.BackendID, store wire.StoreID) error {
 	return wrapf(outcomeError(p.commit(ctx, &placement.FillStore{Backend: id, Store: store})), "record the store of backend %d", id)
 }

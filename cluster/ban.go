@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// PutBan creates or replaces a user's ban. It returns placement.ErrNoApp if the app is not in the table.
+// PutBan creates or replaces a user's ban. It returns an error if the ban is invalid or exceeds the app's or the cluster's limit of bans,
+// and placement.ErrNoApp if the app is not in the table.
 func (p *Proposer) PutBan(ctx context.Context, ban placement.Ban) error {
 	err := cmp.Or(checkBan(ban), checkBanShare(p.table, ban))
 	if err == nil {
@@ -48,8 +49,8 @@ func checkBan(ban placement.Ban) error {
 	return nil
 }
 
-// checkBanShare rejects a new ban if the app has used its share of placement.MaxBans. Bans that are still being committed do not count,
-// so an app can exceed its share by that number.
+// checkBanShare returns an error if the app has used its share of placement.MaxBans, unless the ban replaces one of the same user. Bans
+// that are still being committed do not count, so an app can exceed its share by that number.
 func checkBanShare(table *placement.Table, ban placement.Ban) error {
 	share := ratelimit.Share{Capacity: placement.MaxBans, Listed: table.IsListed(ban.App)}
 	share.OfApp, share.Used = table.BanCounts(ban.App)

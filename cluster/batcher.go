@@ -106,7 +106,8 @@ func (b *batcher) flushQueue() {
 	}
 }
 
-// waitForTurn waits until another flush may start. If the queue is empty, it returns false, and flushQueue must end.
+// waitForTurn waits until the next batch of proposals may be flushed, and returns true. If the queue is empty, it marks the batcher as
+// idle and returns false, and flushQueue must end.
 func (b *batcher) waitForTurn() bool {
 	for {
 		ended := b.flushEnded.Next()
@@ -138,7 +139,7 @@ func (b *batcher) nextTurn() (delay time.Duration, queued bool) {
 	return flushInterval - time.Since(*b.active[len(b.active)-1]), true
 }
 
-// takeBatch takes queued calls until their proposals reach maxBytes.
+// takeBatch removes calls from the front of the queue until their proposals reach maxBytes, and returns the calls and their proposals.
 func (b *batcher) takeBatch() (calls []*batchCall, batch []*proposal) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -161,7 +162,8 @@ func (b *batcher) beginFlush() (began *time.Time) {
 	return began
 }
 
-// finishFlush waits for a flush, and passes its responses to the callers.
+// finishFlush waits for a flush, and gives each caller its own responses or the error. It then removes the flush from the running ones,
+// and wakes the goroutine that starts the next one.
 func (b *batcher) finishFlush(began *time.Time, calls []*batchCall, wait awaitResponses) {
 	responses, err := wait()
 	for _, call := range calls {

@@ -12,13 +12,15 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// bootstrapStatus describes the progress of a node that is waiting for a new cluster to form. See Config.BootstrapExpect.
+// bootstrapStatus names the node that is expected to form a new cluster, and says what this node is still waiting for. See
+// Config.BootstrapExpect.
 type bootstrapStatus struct {
 	founder    string // the node that is expected to form the cluster, if known
 	waitingFor string // why the cluster cannot form yet, for display to operators
 }
 
-// bootstrap forms a new cluster if the join responses show that this node is the founder.
+// bootstrap forms a new cluster and starts its replica if the join responses show that this node is the founder. Otherwise it publishes
+// what the node is waiting for. It never forms one without BootstrapExpect, with an invite, or once a peer has reported a cluster.
 //
 // The founder is the node with the smallest ID. Every join address must have responded, because an unreachable node may have the
 // cluster's data. All responders must also agree on the founder, because their join addresses may differ.
@@ -52,7 +54,8 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 }
 
 // chooseFounder decides from the join responses which node forms the cluster: the one with the smallest ID. The result's waitingFor says
-// what this node must still wait for. It is empty if this node is the founder and may proceed.
+// what this node must still wait for: failed, misconfigured or missing nodes, another founder, or the others' agreement. It is empty if
+// this node is the founder and may proceed.
 func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 	names := []string{cfg.NodeID}
 	var problems, disagree []string
@@ -95,7 +98,7 @@ const firstVotersWait = 15 * time.Second
 var ErrFirstVoters = errors.New("the first nodes cannot vote yet; this takes a few seconds")
 
 // CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three nodes are voters or firstVotersWait
-// has passed since the node joined.
+// has passed since the node joined. It returns nil if the cluster is not meant to start with three voters.
 func (n *Node) CheckFirstVoters() error {
 	lease := n.Lease()
 	joinedAt := n.joinedAt.Load()
@@ -110,7 +113,8 @@ func (n *Node) CheckFirstVoters() error {
 	return nil
 }
 
-// createCluster records in the state file that this node forms a new cluster. formTable then commits the first entry.
+// createCluster writes a new cluster's name, random ID, generation and profile to the state file, with this node as its only voter, and
+// marks it as forming. formTable then commits the first entry.
 func (n *Node) createCluster() error {
 	id := randomID()
 	return n.state.update(func(s *nodeState) {
@@ -128,7 +132,8 @@ func generationAt(now time.Time) uint32 {
 	return uint32(min(max(minutes, 1), 1<<24-1))
 }
 
-// formTable commits the first entry of a new cluster, unless an interrupted run has already done so.
+// formTable waits until this node leads, and commits the first entry of a new cluster, with its identity, a random MAC key and its feature
+// level, unless an interrupted run has already done so. It then clears the Forming flag in the state file.
 func (n *Node) formTable(ctx context.Context) error {
 	if err := n.replica.Load().WaitForLeadership(ctx); err != nil {
 		return err

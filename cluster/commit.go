@@ -25,7 +25,8 @@ const (
 	announceDelay = time.Millisecond
 )
 
-// handlePropose commits a batch that another node has forwarded. It never forwards the batch again.
+// handlePropose decodes a batch of proposals that another node has forwarded, commits the valid ones, and returns the encoded responses.
+// It never forwards the batch again.
 func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 	batch, ok := decodeBatch(body, codeProposal)
 	if !ok || len(batch) > maxForwardBytes/proposalOverhead {
@@ -38,7 +39,8 @@ func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, body []b
 	return encodeBatch(responses, codeResponse), err
 }
 
-// validateForwarded decodes and checks a proposal from another node. Committing an invalid proposal would stop every node.
+// validateForwarded decodes the commands of another node's proposal into p. It returns an error if the proposal is malformed, exceeds a
+// limit, uses another node's lease or has a command that cannot be forwarded. Committing an invalid proposal would stop every node.
 func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) {
 	p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...))
 	if err != nil {
@@ -70,7 +72,8 @@ func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) 
 	return nil
 }
 
-// propose commits proposals in the next batch. If it returns ErrNoLeader, nothing was committed.
+// propose waits until the leader's table is up to date, commits proposals in the next batch, and returns a response for each. If it returns
+// ErrNoLeader, nothing was committed.
 func (l *Leader) propose(ctx context.Context, proposals ...*proposal) ([]response, error) {
 	if _, ok := l.catchUp(ctx); !ok {
 		return nil, ErrNoLeader
@@ -99,8 +102,9 @@ func (l *Leader) catchUp(ctx context.Context) (term uint64, ok bool) {
 	return term, true
 }
 
-// startCommit turns proposals into log entries and starts to commit them. Only one call runs at a time, so the log has the order
-// of the decisions. Earlier batches may still be waiting for the quorum.
+// startCommit turns proposals into log entries and starts to commit them. It refuses proposals that are invalid or of another term, and
+// chooses a backend for each room to place. The returned function waits for the commit, announces it to the followers and returns the
+// responses. Only one call runs at a time, so the log has the order of the decisions. Earlier batches may still be waiting for the quorum.
 func (l *Leader) startCommit(proposals []*proposal) awaitResponses {
 	term := l.term.Load()
 	if !l.isLeader() || l.replica().Term() != term {
@@ -136,7 +140,8 @@ func (l *Leader) startCommit(proposals []*proposal) awaitResponses {
 		for i := range responses {
 			responses[i].Index = index
 		}
-		// Announce the commit even if the batch wrote nothing, because the proposer of an already placed room also waits for the index.
+		// Announce the commit to the followers if the batch wrote an entry or any proposal succeeded. The proposer of an already placed room
+		// also waits for the index, although nothing was written for it.
 		if len(b.entries) > 0 || slices.ContainsFunc(responses, func(r response) bool { return r.Status == statusDone }) {
 			l.announceCommit()
 		}
@@ -158,7 +163,8 @@ func (l *Leader) checkLimits(p *proposal) error {
 	return p.rejection
 }
 
-// writeBatch passes the entries of a batch to Raft. The returned function waits for their commit and fills in the batch's responses.
+// writeBatch passes the entries of a batch to Raft. The returned function waits for their commit, updates the metrics and fills in the
+// batch's responses. It returns ErrNoLeader if this node did not lead.
 func (l *Leader) writeBatch(b *batch) (wait func() error) {
 	if len(b.entries) == 0 {
 		return func() error { return nil }
@@ -209,7 +215,7 @@ func (l *Leader) announceCommit() {
 	})
 }
 
-// A batch is a list of log entries that the leader commits together.
+// A batch is a list of log entries that the leader fills and then commits together, with each app's candidate backends for its rooms.
 type batch struct {
 	entries []*batchEntry
 	// plain and withRequests are the entries being filled. A placement.Request applies to all later commands in its entry,
@@ -224,14 +230,16 @@ type batchEntry struct {
 	waiting   []pendingResponse
 }
 
-// A pendingResponse is a response that fillResponses completes once its entry is committed.
+// A pendingResponse is a response that fillResponses completes once its entry is committed. To find its results, it has the number of its
+// proposal's commands, and whether a placement.Request precedes them.
 type pendingResponse struct {
 	*response
 	commands   int
 	hasRequest bool
 }
 
-// add appends cmds to the batch, all in the same entry. size is an upper bound for their encoded length.
+// add appends cmds to one entry of the batch, after the request if there is one, and registers resp for their results. It begins a new
+// entry if the open one is full, or if two commands would take their ID from its index. size is an upper bound for their encoded length.
 func (b *batch) add(resp *response, request placement.Request, size int, cmds ...placement.Command) {
 	usesIndex := slices.ContainsFunc(cmds, func(cmd placement.Command) bool {
 		kind := cmd.Kind()
@@ -260,8 +268,8 @@ func (b *batch) add(resp *response, request placement.Request, size int, cmds ..
 	e.waiting = append(e.waiting, pendingResponse{resp, len(cmds), request.Counter != 0})
 }
 
-// fillResponses completes each pending response. results must have one element per command, including each
-// placement.Request, in log order.
+// fillResponses gives each pending response its status, and either its commands' results or the epoch of the room that it has placed.
+// results must have one element per command, including each placement.Request, in log order.
 func (b *batch) fillResponses(results []placement.Result) {
 	for _, e := range b.entries {
 		for _, resp := range e.waiting {

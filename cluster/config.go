@@ -26,7 +26,8 @@ import (
 // File is an open segment file of the Raft log. See [Config.OpenFile].
 type File = consensus.File
 
-// Config configures a Node. Only NodeID is required.
+// Config holds the settings of a Node: its identity and data, how it joins, its addresses, its hooks, and the limits that it enforces as
+// the leader. Only NodeID is required.
 type Config struct {
 	// DataDir holds the node's replica, key and state file. If it is empty, the node keeps everything in memory.
 	DataDir string
@@ -60,10 +61,11 @@ type Config struct {
 	// zone. The node shares all three fields with its peers through gossip.
 	IPv4, IPv6 netip.Addr
 	DNS        bool
-	// Listeners, if set, are also shared through gossip, so that SDKs can learn them.
+	// Listeners, if set, describes the node's ports for clients and backends. It is shared through gossip, so that SDKs can learn them.
 	Listeners gossip.Listeners
 
-	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster. See [Profile.Set].
+	// Profile selects the cluster's timeouts, and is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the
+	// cluster. See [Profile.Set].
 	Profile uint8
 	// MaxVoters limits the number of voters while this node leads. It must be odd.
 	MaxVoters int
@@ -86,7 +88,8 @@ type Config struct {
 	// ExtraStatus returns additional data for the node's status. It may be nil.
 	ExtraStatus func() json.RawMessage
 
-	// SweepInterval is how often the leader enforces RaiseLevelAfter, ForgetAfter, FreeRowTTL and KeyRetention.
+	// SweepInterval is how often the leader checks whether to raise the feature level, and to remove old nodes, free rows and token keys. See
+	// RaiseLevelAfter, ForgetAfter, FreeRowTTL and KeyRetention.
 	SweepInterval time.Duration
 	// ForgetAfter is how long the leader waits before it removes a node that has no lease. Zero disables the removal.
 	ForgetAfter time.Duration
@@ -110,10 +113,10 @@ type Config struct {
 // MaxBootstrap is the maximum value of Config.BootstrapExpect.
 const MaxBootstrap = 100
 
-// defaultNodePort applies to join addresses without a port.
+// defaultNodePort is the port that a node dials if a join address has none.
 const defaultNodePort = "7947"
 
-// Default returns the defaults listed in docs/reference/configuration.md.
+// Default returns a Config with the default retention times, limits and feature level. See docs/reference/configuration.md.
 func Default() Config {
 	return Config{
 		ForgetAfter: 24 * time.Hour, FreeRowTTL: 10 * time.Minute, KeyRetention: 48 * time.Hour, KeyLifetime: 48 * time.Hour,
@@ -152,7 +155,7 @@ func checkNodeID(id string) error {
 	return nil
 }
 
-// Validate returns an error if c is invalid.
+// Validate returns an error if the node ID is invalid, a setting is out of range, or the node lacks the addresses or keys to join.
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Region) > placement.MaxRegion:

@@ -15,12 +15,13 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
-// Layout of the data directory. Both raftDir and nodeDir hold secrets, so only their owner may access them.
+// These are the names of the data directory's folders and files, its format text, and the size limit of its state file. Both raftDir and
+// nodeDir hold secrets, so only their owner may access them.
 const (
 	raftDir    = "raft" // shared with package consensus
 	formatFile = "FORMAT"
 	lockFile   = "lock"
-	// restoringFile holds the snapshot during a restore. If it remains, the restore is unfinished.
+	// restoringFile names the file that holds the snapshot during a restore. If it remains, the restore is unfinished.
 	restoringFile = "restoring"
 
 	nodeDir        = "node"
@@ -33,7 +34,8 @@ const (
 	maxStateFile = 1 << 20
 )
 
-// dataDir is a locked data directory. The zero value stands for a node that keeps everything in memory.
+// dataDir is a node's data directory: its path, its lock and the format in which it was found. The zero value stands for a node that keeps
+// everything in memory.
 type dataDir struct {
 	root   string
 	lock   *os.File
@@ -65,7 +67,8 @@ func (d *dataDir) checkNotRestoring() error {
 // HasKeyFile reports whether a data directory has a key file of its own, as after a join by invite.
 func HasKeyFile(root string) bool { return (&dataDir{root: root}).has(nodeDir, clusterKeyFile) }
 
-// open creates and locks the directory. The caller must call close even if open fails.
+// open creates the data directory and its private folders, locks it and checks its format. It fails if another process holds the lock, or
+// an incompatible version wrote the directory. The caller must call close even if open fails.
 func (d *dataDir) open() (err error) {
 	if d.root == "" {
 		return nil
@@ -99,8 +102,8 @@ func (d *dataDir) close() {
 	}
 }
 
-// checkFormat returns an error if another program or an incompatible version wrote the directory. If the directory is empty,
-// checkFormat creates the format file.
+// checkFormat reads the format file into d.format, and returns an error if another program or an incompatible version wrote it. If the
+// file is missing, checkFormat creates it in an empty directory, and returns an error for any other.
 func (d *dataDir) checkFormat() error {
 	path := d.path(raftDir, formatFile)
 	switch text, err := os.ReadFile(path); {
@@ -133,7 +136,8 @@ func (d *dataDir) checkEmpty(missing string) error {
 	return err
 }
 
-// readState reads the state file. If the directory is new, the result's Node field is empty.
+// readState reads the node's state file. If the directory is new or the node has none, the result's Node field is empty. A missing file
+// next to Raft data is an error.
 func (d *dataDir) readState() (*nodeState, error) {
 	s := &nodeState{Peers: map[string]peerState{}}
 	path := d.path(nodeDir, stateFile)

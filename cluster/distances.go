@@ -25,7 +25,7 @@ func (s samples) with(roundTrip time.Duration, limit int) samples {
 	return append(s, roundTrip)
 }
 
-// shortest returns the best estimate of the round trip, since queueing or a busy machine can only lengthen a measurement.
+// shortest returns the smallest sample. It is the best estimate, since queueing or a busy machine can only lengthen a round trip.
 func (s samples) shortest() time.Duration { return slices.Min(s) }
 
 // distanceMeter learns the round trips between all regions from gossip's probes, and sends no packet of its own. A probe measures the
@@ -56,8 +56,8 @@ func (m *distanceMeter) current() distance.Map {
 	return m.cached
 }
 
-// probed records the round trip to a peer's region, and the round trips that the peer has reported in its ack. A node of release 0.4.0
-// sends an empty report.
+// probed adds samples for the round trip to a peer's region, and for the round trips that the peer has reported in its ack. It ignores a
+// peer that is not in the table. A node of release 0.4.0 sends an empty report.
 func (m *distanceMeter) probed(peer string, roundTrip time.Duration, report []byte) {
 	if info, known := m.table.NodeInfo(peer); known {
 		m.record(info.Region, roundTrip, parseDistances(report))
@@ -68,8 +68,8 @@ func (m *distanceMeter) record(peerRegion string, roundTrip time.Duration, repor
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, d := range reported {
-		// A round trip that the peer has only heard of, or that this node measures itself, is used only if the pair is unknown. Otherwise,
-		// nodes would keep an outdated value alive by repeating it to each other.
+		// Add a reported round trip if it is between the peer's region and a third one, or if the pair is unknown. One that the peer has only
+		// heard of, or that this node measures itself, is otherwise ignored, or nodes would keep an outdated value alive by repeating it.
 		isFirstHand := d.pair.Has(peerRegion) && !d.pair.Has(m.region)
 		if isFirstHand || m.pairs[d.pair] == nil {
 			m.add(d.pair, d.roundTrip)

@@ -9,13 +9,14 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/distance"
 )
 
-// A report of round trips has this format. Later releases may append more.
+// These are the unit and the sizes of the report in which a node tells its peers the round trips between regions. It has this format, to
+// which later releases may append more.
 //
 //	u8 count | regions, each as u8 length and name | u8 count | round trips, each as two u8 positions of regions and u16 distanceUnits
 const (
 	distanceUnit     = 100 * time.Microsecond
 	pairDistanceSize = 4
-	// maxDistanceReport leaves room in a packet for the rest of an ack. It also keeps both counts below 256.
+	// maxDistanceReport is a report's size limit in bytes. It leaves room in a packet for the rest of an ack, and keeps both counts below 256.
 	maxDistanceReport = 700
 )
 

@@ -30,7 +30,8 @@ type DropoutDetector struct {
 	isHeardHere bool   // a node that heard the leader at the last survey is in this node's region; owned by Run
 }
 
-// Dropout describes a node that misses its renewals, although the cluster does not appear to be electing a leader.
+// Dropout describes a node that misses its renewals, although the cluster does not appear to be electing a leader. It says whether a peer
+// is renewed, whether other nodes may be serving, and which nodes this one still reaches.
 type Dropout struct {
 	// PeerIsRenewed is true if a peer is known to have a leader and a fresh lease. If it is false, the node reaches no majority of
 	// the voters. It cannot know whether they are down or cut off.
@@ -88,7 +89,7 @@ func (s *DropoutDetector) missesRenewals() bool {
 	return s.keeper.sinceRenewal() > t.Renew+t.RoundTrip+t.Tick || s.keeper.tableStuck()
 }
 
-// silence returns the time since the node last heard from a leader.
+// silence returns the time since the node last heard from a leader, or one hour if it knows no leader.
 func (s *DropoutDetector) silence() time.Duration {
 	if r := s.roster.replica(); r != nil {
 		if _, known := r.Leader(); known {
@@ -115,8 +116,9 @@ func (s *DropoutDetector) awaitSilence(ctx context.Context, limit time.Duration)
 	return false
 }
 
-// Run asks the peers for their status while the leader is silent or renewals are missing, and tries a new connection to the leader
-// each time. It calls onDropout after each survey that finds a Dropout, and returns when ctx is canceled.
+// Run surveys the peers' statuses while the leader is silent or renewals are missing, and each time tries a renewal on a new connection to
+// the leader. If the node has lost the leader, is stuck on its disk or lags for three surveys, Run publishes a Dropout and calls onDropout.
+// Otherwise it clears the Dropout. It returns when ctx is canceled.
 func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
@@ -142,12 +144,12 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 			return
 		}
 
-		// Without a majority of the voters, only the other nodes can show whether there is a leader, so the next survey asks all peers.
-		// A node that has dropped out keeps asking the peers from which it learned that.
+		// Decide whether the next survey asks all peers. It does if no majority of the voters has answered, because only the other nodes can then
+		// show whether there is a leader. If a sample has shown a renewed peer, the node keeps asking that sample.
 		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
 
-		// Count the surveys in a row in which this node lags. Any newly granted renewal resets the count, because far from the leader a
-		// renewal can seem overdue at every check.
+		// Count the surveys in a row in which this node lags behind a renewed peer. A new leader resets the count. So does any newly granted
+		// renewal while the table advances, because far from the leader a renewal can seem overdue at every check.
 		keepsUp := s.keeper.stats.Renewals.Load() > grantsBefore && !s.keeper.tableStuck()
 		successor, known := s.roster.leader()
 		hasNewLeader := known && leader != "" && successor != leader
@@ -157,8 +159,8 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		}
 
 		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority)
-		// A stuck table is reported as a dropout at once only if it waits for the disk. A table that waits for entries often continues when
-		// Raft replaces its connection.
+		// The node counts as stuck, and so as a dropout at once, only if a peer is renewed while its own table waits for the disk. A table that
+		// waits for entries often continues when Raft replaces its connection.
 		isStuck := d.PeerIsRenewed && s.keeper.tableStuck() && s.roster.replica().WaitsForDisk()
 		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
 		if lostLeader || isStuck || keepsLagging {
@@ -182,8 +184,8 @@ func (s *DropoutDetector) sharesRegion(node string) bool {
 	return peer.Region == self.Region
 }
 
-// sample selects the leases whose nodes a survey asks: this node, the voters, the next few non-voters, and one neighbour in the region.
-// In an election all nodes survey at once, and a connection between each pair of nodes would starve the voters.
+// sample splits the leases into those whose nodes a survey asks, and the rest. It asks this node, the voters, the next few non-voters, and
+// one neighbour in the region. In an election all nodes survey at once, and a connection between each pair would starve the voters.
 func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
 	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.keeper.holder.leaseID() }))
 	leases = slices.Concat(leases[own:], leases[:own])
@@ -204,7 +206,8 @@ func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]stri
 	return asked, rest
 }
 
-// survey asks all peers, or a sample, for their status. hasMajority reports whether a majority of the voters has answered.
+// survey asks all peers, or a sample, for their status, and returns a Dropout built from the answers, and whether a majority of the voters
+// has answered. It also saves which leader the peers hear, and whether one in this region does.
 // A survey always lasts until its timeout, so that a leader that the peers have just elected has time to reach this node too.
 func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajority bool) {
 	t := s.times()
@@ -241,8 +244,8 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 		}
 	}
 
-	// No peer counts as renewed if a majority of the voters has no leader, because a leader that has lost its majority is still heard for a
-	// moment by the nodes on its side.
+	// Set PeerIsRenewed if a peer hears the leader and has a fresh lease, unless a majority of the voters has no leader. A leader that has
+	// lost its majority is still heard for a moment by the nodes on its side.
 	d.PeerIsRenewed = !s.isMajority(leaderless) && hasRenewedPeer(s.roster.self, peers, t.heard, s.roster.state.times())
 	d.OthersMayServe = d.PeerIsRenewed || s.isMajority(silent)
 	if len(answered) > 1 {
@@ -272,8 +275,8 @@ func (st NodeStatus) hearsLeader(within time.Duration) bool {
 	return st.Leader != "" && st.LastContact >= 0 && st.LastContact < within.Milliseconds()
 }
 
-// hasRenewedPeer reports whether a peer hears the leader and has a fresh lease. The leader renews its own lease without a call,
-// even if it is too slow to renew any other lease, so the leader counts only if no follower has answered.
+// hasRenewedPeer reports whether another node that is not draining hears a leader other than this node, and has a fresh lease. The leader
+// renews its own lease without a call, even if it is too slow to renew any other, so the leader counts only if no follower has answered.
 func hasRenewedPeer(self string, answers []NodeStatus, heard time.Duration, leases Times) bool {
 	peers := slices.DeleteFunc(slices.Clone(answers), func(st NodeStatus) bool { return st.Node == self || st.Draining })
 	if len(peers) > 1 {

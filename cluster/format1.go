@@ -25,7 +25,7 @@ const (
 	migratingText = "trunkline replica, partly migrated; version 1 is in ../" + originalDir + "\n"
 )
 
-// format1Member is the state file of format 1.
+// format1Member is the JSON of a state file of format 1: the node's and the cluster's identity, flags for its membership, and its peers.
 type format1Member struct {
 	Node, Cluster, Server             string
 	Incarnation, Lineage              id128
@@ -35,7 +35,8 @@ type format1Member struct {
 	Peers                             []string
 }
 
-// migration is a data directory of format 1 that has been read into memory.
+// migration is a data directory of format 1 that has been read into memory: its state file, its replica or the error of a damaged one, and
+// whether the original files have been copied already.
 type migration struct {
 	dir      *dataDir
 	log      *slog.Logger
@@ -45,7 +46,8 @@ type migration struct {
 	tableErr error              // wraps consensus.ErrCorrupt
 }
 
-// readFormat1 reads an open directory of format 1 into memory. It returns nil if the directory has the current format.
+// readFormat1 reads the state file and the replica of an open directory of format 1, or of its saved original after an interrupted
+// migration. A damaged table is reported in the result's tableErr. It returns nil if the directory has the current format.
 func (d *dataDir) readFormat1(log *slog.Logger) (*migration, error) {
 	if d.format != format1Text && d.format != migratingText {
 		return nil, nil
@@ -106,8 +108,8 @@ func (m *migration) isSingleNode() bool {
 	}
 }
 
-// migrateFormat1 migrates the directory of a single node. The nodes of a larger cluster need a new generation instead, which
-// only an operator may start.
+// migrateFormat1 migrates a single node's data directory if it has format 1. It returns an error if the table is damaged, or the node
+// belongs to a larger cluster. Such a cluster needs a new generation instead, which only an operator may start.
 func (n *Node) migrateFormat1() error {
 	m, err := n.dir.readFormat1(n.log)
 	switch {
@@ -149,8 +151,8 @@ func (m *migration) run() error {
 	return nil
 }
 
-// steps returns the migration's changes to the disk, in order: copy the original files, rewrite the replica and the state file, and set
-// the new format. The process may crash during or after any of them.
+// steps returns the migration's changes to the disk, in order: copy the original files unless that is done, rewrite the replica, delete the
+// old CA key and certificate, rewrite the state file, and set the new format. The process may crash during or after any of them.
 func (m *migration) steps() []func() error {
 	d := m.dir
 	partial := d.path(originalDir + ".new")
@@ -179,7 +181,7 @@ func (m *migration) steps() []func() error {
 	)
 }
 
-// copyPrivate copies a directory tree and syncs the copy, which only its owner may access.
+// copyPrivate copies a directory tree, except the lock file, and syncs the copy, which only its owner may access.
 func copyPrivate(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err = cmp.Or(err, os.Mkdir(to, 0o700)); err != nil {
@@ -208,8 +210,8 @@ func copyPrivate(from, to string) error {
 	return osfile.SyncDir(to)
 }
 
-// report returns the node, cluster, generation and last log position of a directory of format 1, for a dry run of Recover. It also
-// returns an error if the table is missing or damaged.
+// report returns the node, cluster, generation and last log position of a directory of format 1, for a dry run of Recover. If the table is
+// damaged, it returns an error with the report, and if the table is missing, only an error.
 func (m *migration) report() (RecoverReport, error) {
 	old := m.member
 	if m.tableErr == nil && m.replica.Index == 0 {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Bubble runs a parallel test in a synctest bubble. The fake clock advances only while all goroutines are blocked, so a
-// slow machine cannot cause timeouts.
+// Bubble runs a parallel test in a synctest bubble, and lets 10 s of fake time pass at its end. The fake clock advances only while all
+// goroutines are blocked, so a slow machine cannot cause timeouts.
 func Bubble(t *testing.T, test func(t *testing.T)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

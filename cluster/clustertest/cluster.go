@@ -29,7 +29,7 @@ const (
 const LogVariable = "TRUNKLINE_TEST_LOG"
 
 // Cluster runs nodes in one process, each on its own simulated host. At cleanup, it fails the test if the running nodes'
-// tables differ.
+// tables differ, stops the nodes, and prints their logs if the test has failed.
 type Cluster struct {
 	// Net connects the nodes. Each host has the name of its node.
 	Net *memnet.Network
@@ -49,7 +49,8 @@ type Cluster struct {
 	all   []*Node
 }
 
-// NewCluster returns a cluster without nodes.
+// NewCluster returns a cluster without nodes, with a seeded simulated network and new cluster secrets, and registers its cleanup with the
+// test. It opens the log file that LogVariable names, if any.
 func NewCluster(t testing.TB) *Cluster {
 	t.Helper()
 	seed := testenv.Seed(t)
@@ -69,7 +70,7 @@ func NewCluster(t testing.TB) *Cluster {
 	return c
 }
 
-// Form starts nodes n1, n2, ... in region eu and waits until all have joined n1.
+// Form returns a new cluster, after starting the given number of nodes n1, n2, ... in region eu and waiting until all have joined n1.
 func Form(t testing.TB, nodes int) *Cluster {
 	t.Helper()
 	c := NewCluster(t)
@@ -83,8 +84,8 @@ func Form(t testing.TB, nodes int) *Cluster {
 	return c
 }
 
-// Add adds a node without starting it. When started, the first node forms the cluster. Later nodes join through the first
-// node.
+// Add adds and returns a node with its own host, disk and data directory, without starting it. When started, the first node forms the
+// cluster. Later nodes join through the first node.
 func (c *Cluster) Add(name, region string) *Node {
 	n := &Node{
 		Name: name, Region: region, Dir: c.t.TempDir(), Disk: &Disk{}, c: c,
@@ -139,7 +140,7 @@ func (c *Cluster) Leader() *Node {
 	return leader
 }
 
-// Follower returns a running node other than the leader.
+// Follower waits for a leader, and returns a running node other than the leader. It fails the test if there is none.
 func (c *Cluster) Follower() *Node {
 	c.t.Helper()
 	leader := c.Leader()
@@ -256,7 +257,7 @@ func (c *Cluster) cleanup() {
 // Log returns the combined log of all nodes.
 func (c *Cluster) Log() string { return c.log.text() }
 
-// logBuffer collects log output. It stops growing once it holds maxLogSize bytes.
+// logBuffer collects the nodes' log output in memory, up to about maxLogSize bytes, and copies all of it to an optional file.
 type logBuffer struct {
 	mu   sync.Mutex
 	b    strings.Builder

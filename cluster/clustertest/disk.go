@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 )
 
-// Disk injects faults into a node's Raft log. Faults persist across restarts of the node.
+// Disk injects faults into a node's Raft log: slow, failing or hanging syncs, and a full disk. It counts the syncs and the refused files.
+// Faults persist across restarts of the node.
 type Disk struct {
 	mu            sync.Mutex
 	syncDelay     time.Duration
@@ -77,7 +78,8 @@ func (d *Disk) Syncs() int {
 	return d.syncs
 }
 
-// Open opens a file of the log. See [cluster.Config.OpenFile].
+// Open opens or creates a file of the Raft log, extends it to size or at most 256 KiB, and wraps it so that its syncs have the disk's
+// faults. On a full disk, it fails for a new file. See [cluster.Config.OpenFile].
 func (d *Disk) Open(path string, size int64) (cluster.File, error) {
 	if err := d.openError(path); err != nil {
 		return nil, err

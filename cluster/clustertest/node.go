@@ -18,7 +18,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Node is a member of a Cluster. It stays valid across restarts.
+// Node is a member of a test Cluster: its name, region, data directory, simulated host and disk, and its current process. It stays valid
+// across restarts.
 type Node struct {
 	Name, Region, Dir string
 	Host              *memnet.Host
@@ -40,7 +41,8 @@ type nodeProcess struct {
 	err    error // set before ended is closed
 }
 
-// Start starts the node. As in the real program, the node restarts automatically if its lease expires.
+// Start powers on the node's host, opens the node and runs it in a goroutine, or fails the test. As in the real program, the node restarts
+// automatically if its lease expires.
 func (n *Node) Start() *Node {
 	n.c.t.Helper()
 	n.Host.Start()
@@ -68,7 +70,7 @@ func (n *Node) Keys() *trust.Keys {
 	return n.keys
 }
 
-// copyKeyFile copies the cluster's primary secret into a new key file.
+// copyKeyFile writes the cluster's name and primary secret to a new temporary key file, and returns the keys loaded from that file.
 func (n *Node) copyKeyFile() *trust.Keys {
 	path := filepath.Join(n.c.t.TempDir(), "cluster.key")
 	text := fmt.Sprintf("trunkline-key 1 %s\n%s primary\n", n.c.Keys.Name(), n.c.Keys.Primary().Reveal())
@@ -123,7 +125,8 @@ func modTime(path string) time.Time {
 	return st.ModTime()
 }
 
-// Open opens the node without running it. The caller must close the result.
+// Open opens a cluster.Node on the node's simulated host and disk, with the changes of Cluster.Configure, but does not run it. The caller
+// must close the result.
 func (n *Node) Open() (*cluster.Node, error) {
 	cfg := cluster.Default()
 	cfg.DataDir = n.Dir
@@ -206,7 +209,7 @@ func (n *Node) WaitJoined() *cluster.Node {
 	return node
 }
 
-// Kill powers the node's host off without notifying its peers. The data directory remains.
+// Kill powers the node's host off without notifying its peers, and waits until the node has stopped. The data directory remains.
 func (n *Node) Kill() {
 	n.Host.Kill()
 	n.stopProcess()

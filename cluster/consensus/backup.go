@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// A backup file has this layout:
+// These are the magic bytes of a backup file and the size limit of its header. The file has this layout:
 //
 //	magic and version | u32 header length | JSON header | u64 table length | table snapshot | SHA-256 of all preceding bytes
 //
@@ -29,7 +29,8 @@ const (
 // ErrInvalidBackup means that a backup is truncated, damaged or of an unsupported version.
 var ErrInvalidBackup = errors.New("invalid backup")
 
-// BackupInfo describes a backup.
+// BackupInfo describes a backup: when and by whom it was written, its log position and its size. After a backup has been read, it also has
+// the cluster's identity, and the table's statistics and records.
 type BackupInfo struct {
 	// SavedAt is the time of the backup. SavedBy is the ID of the replica that wrote the backup.
 	SavedAt time.Time `json:"saved_at"`
@@ -45,8 +46,8 @@ type BackupInfo struct {
 	Records []placement.Record    `json:"-"`
 }
 
-// Save writes a backup of this replica's table to w. To include every committed entry, call Save on the leader after
-// Barrier.
+// Save writes a backup of this replica's table to w, and returns its metadata. To include every committed entry, call Save on the leader
+// after Barrier.
 func (r *Replica) Save(w io.Writer) (BackupInfo, error) {
 	snap := r.fsm.table.Snapshot()
 	length, err := snap.WriteTo(io.Discard)

@@ -24,13 +24,13 @@ type candidacy struct {
 	rivals   map[string]rival            // by ID
 }
 
-// A rival is another voter that has asked for a pre-vote.
+// A rival is another voter's latest request for a pre-vote, with the time at which it arrived.
 type rival struct {
 	request raft.RequestPreVoteRequest
 	askedAt time.Time
 }
 
-// noteRival records another voter's request for a pre-vote, so that hasBetterRival can compare that voter's log with this replica's.
+// noteRival saves another voter's latest pre-vote request and its time, so that hasBetterRival can compare the two replicas' logs.
 func (c *candidacy) noteRival(request raft.RequestPreVoteRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,8 +47,9 @@ func (c *candidacy) standBack(d time.Duration) {
 	c.earliest = time.Now().Add(d)
 }
 
-// askForPreVote calls ask, which sends the request to one voter, until that voter grants it or the round is over. Raft asks only once
-// in a round, but a voter refuses until it has given up on the leader itself, and a pooled connection may be broken.
+// askForPreVote calls ask, which sends the request to one voter, with growing pauses until that voter grants it, has a later term, or the
+// round is over. It first waits out the delay of standBack, and holds a grant back for an election timeout if a rival is the better
+// candidate. Raft asks only once in a round, but a voter refuses until it has given up on the leader, and a connection may be broken.
 func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse, ask func() error) error {
 	if !chans.Sleep(ctx, c.joinRound(request)) {
 		return ctx.Err()

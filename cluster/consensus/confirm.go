@@ -61,8 +61,8 @@ func (a *answerTracker) nextRound() uint64 {
 	return a.round
 }
 
-// expect gives a round to a request of term, and must be called before the request is sent. The returned function records the
-// follower's answer if it has the same term.
+// expect gives a round, the next number of the counter, to a request of term, and must be called before the request is sent. The returned
+// function saves that round as the follower's latest answer, if the follower has the same term and has answered no later request.
 func (a *answerTracker) expect(id raft.ServerID, term uint64) (answered func(followerTerm uint64)) {
 	round := a.nextRound()
 	return func(followerTerm uint64) {

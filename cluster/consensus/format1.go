@@ -21,8 +21,8 @@ type Format1 struct {
 	table       *placement.Table
 }
 
-// ReadFormat1 reads the newest snapshot in cfg.Dir and applies all later entries, committed or not. The files stay valid for
-// the release that wrote them.
+// ReadFormat1 returns the table, servers and log position of an old replica in cfg.Dir. It reads the newest snapshot and applies all later
+// entries, committed or not. The files stay valid for the release that wrote them.
 func ReadFormat1(cfg Config) (*Format1, error) {
 	old := &Format1{table: placement.New()}
 	r, err := New(cfg, old.table)
@@ -77,8 +77,8 @@ func (f *Format1) replayLog(r *Replica) error {
 	return nil
 }
 
-// Write stores the table as the first snapshot of the empty replica in cfg.Dir. It raises the table to the highest feature
-// level, because no older node can be a member. Call it only once.
+// Write stores the table and the servers as the first snapshot of the empty replica in cfg.Dir, and saves the old term. It raises the table
+// to the highest feature level, because no older node can be a member. It does nothing if the old replica was empty. Call it only once.
 func (f *Format1) Write(cfg Config) error {
 	if f.Index == 0 {
 		return nil

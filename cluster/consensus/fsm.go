@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// fsm is the raft.FSM that applies committed entries to the table. Raft calls it from one goroutine.
+// fsm is the raft.FSM that applies committed entries to the table. It also signals when a snapshot is due, and holds the error that has
+// stopped the replica. Raft calls it from one goroutine.
 type fsm struct {
 	table        *placement.Table
 	longestApply atomic.Int64 // in nanoseconds
@@ -38,8 +39,8 @@ func newFSM(table *placement.Table, snapshotBytes int64) *fsm {
 	return &fsm{table: table, snapshotBytes: snapshotBytes, snapshotDue: make(chan struct{}, 1), failed: make(chan struct{})}
 }
 
-// Apply applies one log entry to the table. After a failure it rejects all later entries, so that the table never skips an
-// entry.
+// Apply applies one log entry to the table, returns the results, and asks for a snapshot once enough bytes have been applied. A failure
+// stops the replica, and Apply then rejects all later entries, so that the table never skips an entry.
 func (m *fsm) Apply(l *raft.Log) any {
 	if err := m.fatalError(); err != nil {
 		return applyResult{err: err}

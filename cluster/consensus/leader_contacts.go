@@ -16,7 +16,8 @@ type LeaderContacts struct {
 	earlier time.Time // the latest contact in any lower term
 }
 
-// Record notes a contact with a leader. A starting replica must record a contact in term 0, since it has forgotten its earlier contacts.
+// Record saves now as the latest contact with a leader, either for the highest term or for the earlier ones. A new highest term moves the
+// previous contact to the earlier ones. A starting replica must record a contact in term 0, since it has forgotten its earlier contacts.
 func (c *LeaderContacts) Record(term uint64, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,7 +69,8 @@ func (r *Replica) noteRequest(rpc raft.RPC) {
 	}
 }
 
-// SetHeartbeatHandler wraps handle so that heartbeats are recorded as contacts too. They do not pass through Consumer.
+// SetHeartbeatHandler installs handle for raft's heartbeats, and wraps it so that each is first recorded as a contact with the leader.
+// Heartbeats do not pass through Consumer.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		t.noteRequest(rpc)

@@ -30,8 +30,8 @@ type logStore struct {
 	buf      []byte
 	disk     *diskMonitor
 
-	// refsMu guards refs and first. It is separate from mu so that entries can be read during a sync. Writers hold both
-	// locks.
+	// refsMu guards refs and first, which locate the log's entries in the segment files. It is separate from mu so that entries can be read
+	// during a sync. Writers hold both locks.
 	refsMu sync.RWMutex
 	refs   []entryRef // refs[i] locates the entry with index first+i
 	first  uint64     // index of the oldest entry; valid only if refs is not empty
@@ -107,7 +107,8 @@ func (s *logStore) trailingEntries(bytes int64) uint64 {
 	return maxTrailing
 }
 
-// GetLog reads the entry at index into l. It returns ErrCorrupt if the entry's checksum is wrong.
+// GetLog reads the entry at index into l. It returns raft.ErrLogNotFound for an index outside the log, and ErrCorrupt if the entry's
+// checksum is wrong.
 func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	s.refsMu.RLock()
 	if len(s.refs) == 0 || index < s.first || index > s.lastIndexLocked() {
@@ -153,7 +154,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// writeBatch stores as many entries as fit in one batch, and returns the number stored. The caller holds s.mu.
+// writeBatch writes and syncs as many of the entries as fit in one batch, about a quarter of a segment, and returns their number. It
+// returns an error if they are not consecutive or one is too large. The caller holds s.mu.
 func (s *logStore) writeBatch(logs []*raft.Log) (n int, err error) {
 	first := logs[0].Index
 	s.buf = beginBatch(s.buf[:0])
@@ -176,7 +178,8 @@ func (s *logStore) writeBatch(logs []*raft.Log) (n int, err error) {
 	return n, s.flushBatch(first, sizes)
 }
 
-// flushBatch appends the batch in s.buf to the log, syncs it and indexes its entries. The caller holds s.mu.
+// flushBatch appends the batch in s.buf to the newest segment, or to a new one if it does not fit, syncs it and indexes its entries. A
+// failed write or sync disables all later writes. The caller holds s.mu.
 func (s *logStore) flushBatch(first uint64, sizes []int) error {
 	if s.writeErr != nil {
 		return s.writeErr
@@ -202,8 +205,8 @@ func (s *logStore) flushBatch(first uint64, sizes []int) error {
 	return nil
 }
 
-// createSegment creates the next segment file. The new file's name sorts after all existing segments, even if the log was
-// truncated.
+// createSegment creates the next segment file, syncs the directory, and appends the segment to the log. The file is named after the index
+// first, which is raised if necessary so that the name sorts after all existing segments, even if the log was truncated.
 func (s *logStore) createSegment(first uint64) (*segment, error) {
 	if n := len(s.segments); n > 0 {
 		first = max(first, s.segments[n-1].first+1)
@@ -246,7 +249,7 @@ func (s *logStore) indexBatch(seg *segment, offset int, first uint64, sizes []in
 	}
 }
 
-// DeleteRange removes a prefix or a suffix of the log.
+// DeleteRange removes the entries from one index to another, which must be a prefix or a suffix of the log, or the whole log.
 func (s *logStore) DeleteRange(from, to uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -296,7 +299,8 @@ func (s *logStore) removeAll() error {
 	return nil
 }
 
-// removeOldestSegment deletes the oldest segment file. The caller must first drop the segment's entries from s.refs.
+// removeOldestSegment waits for the readers of the oldest segment, closes and deletes its file, and syncs the directory. The caller must
+// first drop the segment's entries from s.refs.
 func (s *logStore) removeOldestSegment() error {
 	seg := s.segments[0]
 	seg.readers.Wait()
@@ -365,8 +369,8 @@ func (g *guardedLog) DeleteRange(from, to uint64) error {
 		return g.LogStore.DeleteRange(from, to)
 	}
 
-	// The snapshot's last entry is in the log. If the terms match, the later entries continue the snapshot, so delete only the entries up
-	// to that one.
+	// The snapshot's last entry is in the log, so read it and compare the terms. If they match, the later entries continue the snapshot, so
+	// delete only the entries up to that one.
 	var l raft.Log
 	if err := g.GetLog(index, &l); err != nil {
 		return err

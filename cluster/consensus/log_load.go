@@ -89,7 +89,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 		return fmt.Errorf("verify log batch at byte %d: %w", at, ErrCorrupt)
 	}
 
-	// Zero the torn write. Otherwise a shorter batch written here would leave garbage after its end.
+	// Overwrite the torn write with zeros and sync the file. Otherwise a shorter batch written here would leave garbage after its end.
 	if _, err := seg.file.WriteAt(make([]byte, torn-at), int64(at)); err != nil {
 		return err
 	}
@@ -159,8 +159,8 @@ func isIntact(b []byte) bool {
 	return ok
 }
 
-// findFlippedBit finds the bit to flip in b so that the CRC-32C of b equals sum. Flipping a bit changes the checksum by a unique
-// value, which depends only on the bit's distance from the end of b.
+// findFlippedBit returns the byte offset and the mask of the bit to flip in b so that the CRC-32C of b equals sum, or false if there is no
+// such bit. Flipping a bit changes the checksum by a unique value, which depends only on the bit's distance from the end of b.
 func findFlippedBit(b []byte, sum uint32) (at int, bit byte, ok bool) {
 	change := crc32.Checksum(b, castagnoli) ^ sum
 	const lastBitDelta = crc32.Castagnoli // the effect of flipping the last bit

@@ -53,7 +53,7 @@ func (s logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	}
 }
 
-// isRoutine reports whether a raft log message is expected when a node joins or stops.
+// isRoutine reports whether a raft log message is expected when a node joins, catches up or stops, and so needs no warning.
 func isRoutine(msg string, err error) bool {
 	switch msg {
 	case "failed to get previous log":

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Server is a replica in the raft configuration.
+// Server is a replica in the raft configuration: its ID, and whether it votes.
 //
 // A server's ID doubles as its raft address, and Config.Dial looks up the network address. Raft needs stable addresses,
 // because it rejects duplicates and records votes by address. Network addresses are not stable: two nodes may swap them
@@ -27,7 +27,7 @@ func voterConfiguration(voters []string) (conf raft.Configuration) {
 	return conf
 }
 
-// Servers returns the latest configuration, which may be uncommitted. It returns nil before Run.
+// Servers returns the replicas in raft's latest configuration, which may be uncommitted. It returns nil before Run.
 func (r *Replica) Servers() []Server {
 	rf := r.raft.Load()
 	if rf == nil {
@@ -44,7 +44,7 @@ func serversOf(conf raft.Configuration) []Server {
 	return out
 }
 
-// isVoter reports whether the server may be a voter in the latest configuration.
+// isVoter reports whether the server is a voter in the latest configuration. Before raft has started, it returns true for every server.
 func (r *Replica) isVoter(id raft.ServerID) bool {
 	rf := r.raft.Load()
 	return rf == nil || slices.ContainsFunc(rf.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {

@@ -57,8 +57,9 @@ func (f overlapFilter) isRedundant(req *raft.InstallSnapshotRequest) bool {
 	return req.Term == f.currentTerm() && req.LastLogIndex <= f.appliedIndex()
 }
 
-// adapt rewrites a request whose previous entry is in the snapshot, and no longer in the log, so that raft accepts it. It removes the
-// entries that the snapshot covers, and turns off raft's check of the previous entry.
+// adapt rewrites a request whose previous entry is in the snapshot, and no longer in the log, so that raft accepts it. If the follower has
+// applied that snapshot and the request agrees with it, adapt removes the entries that the snapshot covers, and turns off raft's check of
+// the previous entry. It leaves other requests unchanged.
 func (f overlapFilter) adapt(req *raft.AppendEntriesRequest) {
 	if err := f.logs.GetLog(req.PrevLogEntry, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		return
@@ -70,8 +71,9 @@ func (f overlapFilter) adapt(req *raft.AppendEntriesRequest) {
 	skipThrough(req, term, index)
 }
 
-// skipThrough removes the entries up to and including index from req, and turns off raft's check of the previous entry. It does so only
-// if the leader's entry at index has the given term, because two logs with the same entry agree on all earlier entries.
+// skipThrough removes the entries up to and including index from req, turns off raft's check of the previous entry, and caps the commit
+// index at the request's last entry. It does so only if req shows that the leader's entry at index has the given term, because two logs
+// with the same entry agree on all earlier entries.
 func skipThrough(req *raft.AppendEntriesRequest, term, index uint64) {
 	last := req.PrevLogEntry + uint64(len(req.Entries))
 	if index < req.PrevLogEntry || index > last {

@@ -16,7 +16,7 @@ const (
 	// farRoundTrip is the round trip from which a follower gets a pipeline. A nearer follower gains more from large batches, which
 	// form while the leader waits for its answer.
 	farRoundTrip = 10 * time.Millisecond
-	// requestsPerRoundTrip limits the rate of a pipeline's requests, because each one costs the follower a sync.
+	// requestsPerRoundTrip is the most requests that a pipeline sends in one round trip, because each one costs the follower a sync.
 	requestsPerRoundTrip = 16
 	// maxInFlight is raft's limit on a pipeline's unanswered requests. A pipeline stays below it, because it stops sending once an
 	// answer is overdue.
@@ -58,7 +58,8 @@ type sentRequest struct {
 	record func(*raft.AppendEntriesResponse, error)
 }
 
-// AppendEntriesPipeline returns a pipeline to a far follower. Raft asks again after each single request.
+// AppendEntriesPipeline opens a pipeline to a far follower, and starts the goroutine that reads its answers. For a near follower, it
+// returns raft.ErrPipelineReplicationNotSupported. Raft asks again after each single request.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	if t.roundTrips.to(id) < farRoundTrip {
 		return nil, raft.ErrPipelineReplicationNotSupported
@@ -77,8 +78,9 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	return p, nil
 }
 
-// AppendEntries sends a request, and returns when the next request may follow. Raft then builds that request from all entries that
-// have arrived meanwhile. The future is nil for a skipped request, which is safe because raft takes its futures only from Consumer.
+// AppendEntries sends a request through the pipeline, and returns when the next request may follow. Raft then builds that request from all
+// entries that have arrived meanwhile. AppendEntries first waits while an answer is overdue, and fails if the pipeline has ended or the
+// follower is near now. It skips a needless request and returns a nil future, which is safe because raft takes futures only from Consumer.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	for p.isOverdue() && chans.Wait(p.ctx, p.answered) {
 	}
@@ -132,7 +134,8 @@ func (p *pipeline) skip() {
 	p.lastSkip = time.Now()
 }
 
-// pause waits until the follower can take another request, or has answered all requests. sent is when the latest request was sent.
+// pause waits until the follower has answered all requests, or can take another one: after the time that its last write took, and at least
+// a round trip divided by requestsPerRoundTrip. That time counts from sent, when the latest request was sent.
 func (p *pipeline) pause(sent time.Time, roundTrip time.Duration) {
 	for {
 		p.mu.Lock()
@@ -152,7 +155,8 @@ func (p *pipeline) pause(sent time.Time, roundTrip time.Duration) {
 	}
 }
 
-// readAnswers passes the follower's answers to raft until the pipeline ends. Closing the connection frees a blocked sender.
+// readAnswers records the follower's answers, passes them to raft and wakes the sender. It ends the pipeline at an error or a refusal, or
+// if an answer is slow while more requests are in flight. It then closes the connection, which frees a blocked sender.
 func (p *pipeline) readAnswers() {
 	defer p.conn.Close()
 	defer p.end()
@@ -187,7 +191,8 @@ func (p *pipeline) readAnswers() {
 	}
 }
 
-// takeOldest removes the request that has just been answered, and returns it with the number of requests that are still in flight.
+// takeOldest removes the request that has just been answered, and returns it with the number of requests that are still in flight. It saves
+// the time of the answer and, if the request had entries, how long the follower took to write them.
 func (p *pipeline) takeOldest(req *raft.AppendEntriesRequest) (oldest sentRequest, backlog int) {
 	roundTrip := p.trans.roundTrips.to(p.follower)
 	p.mu.Lock()
@@ -210,7 +215,7 @@ func (p *pipeline) Close() error {
 	return nil
 }
 
-// roundTripTracker measures the network's round trip to each follower by its heartbeats, which wait for no disk.
+// roundTripTracker keeps the last three round trips to each follower. They are measured with heartbeats, which wait for no disk.
 type roundTripTracker struct {
 	mu     sync.Mutex
 	latest map[raft.ServerID][3]time.Duration

@@ -12,8 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// callRaft runs a Raft operation and waits until it finishes, ctx ends or the replica stops. The operation gets its own
-// goroutine, because Raft's futures cannot be canceled and block forever on a stuck disk.
+// callRaft runs a Raft operation and waits until it finishes, ctx ends or the replica stops. It returns ErrNotLeader if Raft is not running
+// or does not lead, and ErrUnknown if the outcome is open. The operation gets its own goroutine, because Raft's futures cannot be canceled
+// and block forever on a stuck disk.
 func (r *Replica) callRaft(ctx context.Context, do func(rf *raft.Raft) error) error {
 	r.mu.Lock()
 	rf := r.raft.Load()
@@ -160,8 +161,8 @@ func (r *Replica) propose(ctx context.Context, entries [][]byte, queued func()) 
 	return out.results, out.index, nil
 }
 
-// applyEntries passes entries to Raft, calls queued, and waits for all of them. It returns ErrNotLeader only if Raft rejected every
-// entry, and ErrUnknown if some may have been committed.
+// applyEntries passes entries to Raft, calls queued, and waits for all of them. It returns their commands' results and the last index. Its
+// error is ErrNotLeader only if Raft rejected every entry, ErrUnknown if some may have been committed, and errRejected if the table failed.
 func applyEntries(rf *raft.Raft, entries [][]byte, queued func()) (out commitResult, err error) {
 	futures := make([]raft.ApplyFuture, len(entries))
 	for i, e := range entries {

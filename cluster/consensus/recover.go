@@ -96,8 +96,8 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	return index, nil
 }
 
-// Wipe removes the log, the vote and the snapshots of a closed replica. The next replica in dir needs a new ID. If Wipe is
-// interrupted, the next call to [New] removes the remaining files.
+// Wipe removes the log, the vote and the snapshots of a closed replica. The next replica in dir needs a new ID. Wipe first writes a marker
+// file, so that after an interruption the next call to [New] removes the remaining files.
 func Wipe(dir string) error {
 	if err := errors.Join(os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), osfile.SyncDir(dir)); err != nil {
 		return fmt.Errorf("create wipe marker: %w", err)
@@ -105,7 +105,7 @@ func Wipe(dir string) error {
 	return finishWipe(dir)
 }
 
-// finishWipe removes the replica's files if wipeFile shows that a wipe has started.
+// finishWipe removes the replica's files, and then the marker wipeFile, if that marker shows that a wipe has started.
 func finishWipe(dir string) error {
 	_, err := os.Lstat(filepath.Join(dir, wipeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -183,7 +183,7 @@ func RestoreAside(dir string) error {
 	return nil
 }
 
-// DropAside removes the files that SetAside has moved.
+// DropAside deletes the subdirectory in which SetAside has saved a replica's files.
 func DropAside(dir string) error { return os.RemoveAll(filepath.Join(dir, asideDir)) }
 
 func moveReplicaFiles(from, to string) error {

@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// repeatInterval is the time after which a repeated request is sent anyway, because a follower that restarts forgets the commit index.
+// repeatInterval is the time after which the leader sends a request even if it tells the follower nothing new, because a follower that
+// restarts forgets the commit index.
 const repeatInterval = 2 * idleInterval
 
 // repeatFilter recognizes requests that would tell a follower nothing new. Raft repeats the commit index to each follower every
@@ -29,7 +30,8 @@ func positionAfter(req *raft.AppendEntriesRequest) logPosition {
 	return logPosition{req.Term, req.PrevLogEntry + uint64(len(req.Entries)), req.LeaderCommitIndex}
 }
 
-// record remembers a follower's position after it has accepted req, or forgets the position if it has not. req is never a heartbeat.
+// record saves the term, last index and commit index that a follower knows after it has accepted req, with the send time. If the follower
+// has not accepted req, record deletes what it had saved. req is never a heartbeat.
 func (f *repeatFilter) record(id raft.ServerID, req *raft.AppendEntriesRequest, accepted bool, sent time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -52,7 +52,7 @@ func MultiRegion() Timing {
 	}
 }
 
-// Config configures a Replica.
+// Config holds a Replica's directory, ID, connections to other replicas, timeouts, snapshot threshold, log and clock.
 type Config struct {
 	// Dir is an existing private directory for the log, the vote and snapshots. If Dir is empty, the replica keeps its data
 	// in memory.
@@ -86,7 +86,7 @@ var (
 	ErrStaleLog = errors.New("raft log is stale")
 )
 
-// Replica is one raft server with its copy of the table.
+// Replica is one raft server with its copy of the table, its stored log, vote and snapshots, and its transport to the other replicas.
 type Replica struct {
 	cfg    Config
 	fsm    *fsm
@@ -119,8 +119,8 @@ type Replica struct {
 	shutOnce sync.Once
 }
 
-// New opens or creates a replica's files and verifies their checksums. Raft does not start until Run, so the caller can
-// first inspect, bootstrap or close the replica.
+// New returns a replica that applies its entries to table. It opens or creates the replica's files and verifies their checksums. Raft does
+// not start until Run, so the caller can first inspect, bootstrap or close the replica.
 func New(cfg Config, table *placement.Table) (*Replica, error) {
 	if cfg.ID == "" {
 		return nil, errors.New("open replica: Config.ID is required")
@@ -215,8 +215,8 @@ func (r *Replica) openStores() (err error) {
 	return err
 }
 
-// openSnapshots opens the snapshot store and verifies the newest snapshot. Raft would skip an unreadable snapshot and build
-// a wrong table from the truncated log.
+// openSnapshots removes incomplete snapshots, opens the snapshot store, and returns ErrCorrupt if the newest snapshot or a snapshot's
+// metadata is unreadable. Raft would skip an unreadable snapshot and build a wrong table from the truncated log.
 func (r *Replica) openSnapshots() error {
 	found, err := filepath.Glob(filepath.Join(r.cfg.Dir, snapshotDir, "*-*-*"))
 	if err != nil {
@@ -312,7 +312,7 @@ func (r *Replica) Close() error {
 // channel before calling IsLeader or Leader.
 func (r *Replica) LeadershipChanged() <-chan struct{} { return r.leadership.Next() }
 
-// Collect emits the replica's metrics.
+// Collect emits the replica's metrics: its leadership, term and indexes, its events and its disk's syncs. It emits nothing before Run.
 func (r *Replica) Collect(emit metrics.Emit) {
 	rf := r.raft.Load()
 	if rf == nil {

@@ -17,7 +17,8 @@ import (
 
 const shutdownTimeout = 5 * time.Second
 
-// Run runs raft and takes snapshots until ctx ends. It returns early with an error if the replica cannot safely continue.
+// Run runs raft until ctx ends, and then shuts it down. Meanwhile it takes snapshots, proposes empty entries on an idle leader, keeps the
+// voters connected and watches for stalls. It returns early with an error if the replica cannot safely continue.
 func (r *Replica) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -76,9 +77,9 @@ func (r *Replica) start() (err error) {
 	return nil
 }
 
-// observe records other voters' pre-votes, and wakes those who wait for a change of leadership. It stops the replica with ErrStaleLog if
-// another replica leads although this one is the only voter. It is registered as the observer's filter function, because raft can drop
-// events that it sends to an observer's channel.
+// observe handles raft's events. It records other voters' pre-votes, resets the followers' contact times when this replica's role changes,
+// and wakes those who wait for a change of leadership. It stops the replica with ErrStaleLog if another replica leads although this one is
+// the only voter. It is registered as the observer's filter function, because raft can drop events that it sends to an observer's channel.
 func (r *Replica) observe(o *raft.Observation) bool {
 	switch o := o.Data.(type) {
 	case raft.RaftState:
@@ -119,8 +120,8 @@ func (r *Replica) IsOnlyVoter() bool {
 	return len(voters) == 1 && voters[0].ID == r.cfg.ID
 }
 
-// shutdown waits for pending requests, closes the connections and stops raft. After shutdownTimeout, it closes the connections
-// and leaves the other steps to a goroutine.
+// shutdown refuses new requests, waits for pending ones, closes the connections, stops raft, waits for the helpers and closes the files.
+// After shutdownTimeout, it closes the connections, leaves the other steps to a goroutine, and returns ErrStuck.
 func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 	r.mu.Lock()
 	r.closing = true
@@ -181,7 +182,8 @@ func (r *Replica) snapshotLoop(ctx context.Context) {
 	}
 }
 
-// takeSnapshot writes a snapshot, after which raft truncates the log.
+// takeSnapshot has raft write a snapshot and truncate the log, and counts and logs the outcome. It first sets how many entries the log
+// keeps, so that they fit in about SnapshotBytes.
 func (r *Replica) takeSnapshot() {
 	began := r.cfg.Now()
 	rf := r.raft.Load()

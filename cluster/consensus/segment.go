@@ -52,7 +52,7 @@ type File interface {
 	Close() error
 }
 
-// segment is one preallocated file of the Raft log.
+// segment is one preallocated file of the Raft log, with the index in its name, the bytes in use, and the reads in progress.
 type segment struct {
 	path  string
 	file  File
@@ -99,7 +99,7 @@ func entrySize(b []byte) int {
 	return entryHeaderSize + int(ext+data)
 }
 
-// readEntry decodes one entry into l, which then aliases b.
+// readEntry decodes one log entry into l, which then aliases b. It returns ErrCorrupt if the entry's size or checksum is wrong.
 func readEntry(b []byte, index uint64, l *raft.Log) error {
 	if entrySize(b) != len(b) || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
 		return fmt.Errorf("decode log entry %d: %w", index, ErrCorrupt)
@@ -139,7 +139,8 @@ type batch struct {
 	padding int
 }
 
-// readBatch decodes the batch at the start of b and reports whether it is valid.
+// readBatch returns the first index, the entries' sizes and the total size of the batch of log entries at the start of b. It reports
+// whether the batch's magic, checksum and lengths are valid.
 func readBatch(b []byte) (out batch, ok bool) {
 	if len(b) < batchHeaderSize || binary.BigEndian.Uint32(b) != batchMagic {
 		return out, false
@@ -204,7 +205,7 @@ func (l diskLock) TryLock() bool {
 	}
 }
 
-// diskMonitor times writes for the watchdog and the metrics.
+// diskMonitor writes and syncs the replica's files, and measures how long syncs take and stall, for the watchdog and the metrics.
 type diskMonitor struct {
 	stallTimer
 	stats     metrics.RaftDisk

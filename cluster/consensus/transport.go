@@ -16,7 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// transport extends raft's network transport with larger batches, faster retries and a safe pipeline.
+// transport extends raft's network transport with larger batches, faster retries and a safe pipeline. It also skips needless requests,
+// filters incoming ones, times the pre-votes, and records when each follower has answered.
 type transport struct {
 	*raft.NetworkTransport
 	stream   *streamLayer
@@ -53,7 +54,7 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 	return t
 }
 
-// Consumer returns the requests of other replicas, except heartbeats.
+// Consumer returns the channel on which raft receives the other replicas' requests, except heartbeats, after the overlap filter.
 func (t *transport) Consumer() <-chan raft.RPC { return t.filtered }
 
 // filterRequests starts the goroutine that passes the requests of other replicas through the overlap filter to Consumer. Requests wait
@@ -62,9 +63,10 @@ func (t *transport) filterRequests(f overlapFilter) {
 	t.stream.receivers.Go(func() { f.run(t.stream.ctx, t.NetworkTransport.Consumer(), t.filtered, t.noteRequest) })
 }
 
-// AppendEntries sends a request to a follower. If replication fails, it waits for the follower's next successful heartbeat
-// before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
-// would be slow to catch up.
+// AppendEntries sends a request to a follower, with more entries if the batch is full, and records the answer. It skips a request that
+// tells a non-voter nothing new, and reports success for it. If replication fails, it waits up to maxFailureDelay for the follower's next
+// successful heartbeat before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected
+// follower would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.isNeedlessRepeat(id, args) {
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
@@ -132,9 +134,9 @@ const (
 	entryOverhead = 128
 )
 
-// extendBatch adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip to a
-// follower that catches up, which at 200 ms would be only 320 entries per second. Adding entries is safe, because raft derives
-// the follower's next index from the last entry in the request.
+// extendBatch adds the log's next entries to a request that has reached raft's batch limit, up to targetBatchBytes, unless the term has
+// changed. Raft sends one request per round trip to a follower that catches up, which at 200 ms would be only 320 entries per second.
+// Adding entries is safe, because raft derives the follower's next index from the last entry in the request.
 func (t *transport) extendBatch(args *raft.AppendEntriesRequest) {
 	full := args.Entries
 	if len(full) < raftBatchLimit {
@@ -207,7 +209,7 @@ var errWrongReplica = errors.New("connection is addressed to a different replica
 // targetTimeout is how long an accepted connection has to send the ID of its target replica.
 const targetTimeout = 10 * time.Second
 
-// streamLayer is a raft.StreamLayer. Closing it closes all of its connections.
+// streamLayer is the raft.StreamLayer that accepts and dials the connections between replicas. Closing it closes all of them.
 //
 // The dialer first sends the ID of the target replica (u8 length, then the ID), and the receiver verifies that ID. Otherwise
 // a leader that dials a removed replica could reach a new replica on the same node and confuse the two.
@@ -256,7 +258,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to the replica whose ID is target.
+// Dial connects to the replica whose ID is target, and sends that ID first, so that the receiver can verify it.
 func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()

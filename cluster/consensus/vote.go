@@ -29,7 +29,7 @@ const (
 	voteHeaderSize = 8
 )
 
-// stableStore is a raft.StableStore backed by the vote file.
+// stableStore is the raft.StableStore that holds the current term and this replica's vote, in memory and in the vote file.
 type stableStore struct {
 	file  File
 	disk  *diskMonitor

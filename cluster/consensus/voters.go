@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Peer describes a replica for PlanVoters.
+// Peer describes a replica for PlanVoters: its ID and region, and whether it votes, is live, has caught up or is leaving.
 type Peer struct {
 	ID    string
 	Voter bool
@@ -19,7 +19,7 @@ type Peer struct {
 	Leaving bool
 }
 
-// Change promotes or demotes one replica.
+// Change is one step of a plan for the voters: the ID of a replica, and whether to promote or to demote it.
 type Change struct {
 	ID      string
 	Promote bool
@@ -131,8 +131,8 @@ func isCandidate(q *Peer) bool { return !q.Voter && q.Live && q.CaughtUp && !q.L
 
 func isDeadVoter(q *Peer) bool { return q.Voter && !q.Live && !q.Leaving }
 
-// promote promotes one candidate that satisfies want, and reports whether it did. If p.spread is set, it prefers the region
-// with the fewest voters. It does nothing unless the live voters would form a majority afterwards.
+// promote adds to the plan the promotion of one live, caught-up non-voter that satisfies want, and reports whether it did. If p.spread is
+// set, it prefers the region with the fewest voters. It does nothing unless the live voters would form a majority afterwards.
 func (p *plan) promote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) + 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live }) + 1
@@ -148,7 +148,7 @@ func (p *plan) promote(want func(*Peer) bool) bool {
 	return p.addStep(first, true)
 }
 
-// addStep adds the promotion or demotion of q to the plan. It returns false if q is nil.
+// addStep adds the promotion or demotion of q to the plan, and sets q.Voter to match. It returns false if q is nil.
 func (p *plan) addStep(q *Peer, promote bool) bool {
 	if q == nil {
 		return false
@@ -158,8 +158,8 @@ func (p *plan) addStep(q *Peer, promote bool) bool {
 	return true
 }
 
-// demote demotes one voter that satisfies want, and reports whether it did. If p.spread is set, it prefers the region with
-// the most voters. It preserves a live majority and never demotes the leader.
+// demote adds to the plan the demotion of one voter that satisfies want, and reports whether it did. If p.spread is set, it prefers the
+// region with the most voters. It preserves a live majority and never demotes the leader.
 func (p *plan) demote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) - 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live })
@@ -206,11 +206,11 @@ func (p *plan) grow(target int) {
 	}
 }
 
-// demoteLeaving demotes the voters that are leaving. If the remaining voter count is even and exceeds target, it demotes one
-// more voter.
+// demoteLeaving demotes the voters that are leaving, and first dead voters if a live majority requires it. If a replica is leaving and the
+// remaining voter count is even and exceeds target, it demotes one more voter, preferably a dead one.
 func (p *plan) demoteLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
-	// A leaving replica that has no vote counts as demoted too, because a previous leader may have demoted it already.
+	// left starts as true if a leaving replica has no vote, because a previous leader may have demoted it already.
 	left := p.count(func(q *Peer) bool { return q.Leaving && !q.Voter }) > 0
 	for p.demote(leaving) || p.count(func(q *Peer) bool { return q.Voter && q.Leaving && q.ID != p.leader }) > 0 && p.demote(isDeadVoter) {
 		left = true
@@ -220,7 +220,8 @@ func (p *plan) demoteLeaving(target int) {
 	}
 }
 
-// preferRegion replaces voters of other regions with candidates from the preferred region.
+// preferRegion replaces the live voters of other regions, except the leader, with candidates from the preferred region, one by one. It
+// does nothing while there are fewer than target voters.
 func (p *plan) preferRegion(target int) {
 	inPreferred := func(q *Peer) bool { return q.Region == p.preferred }
 	elsewhere := func(q *Peer) bool { return !inPreferred(q) && q.Live && q.ID != p.leader }
@@ -240,7 +241,7 @@ func (p *plan) balance() {
 	}
 }
 
-// shrink demotes voters until only target remain. It does nothing unless p.spread is set and at least three regions have
+// shrink demotes voters, dead ones first, until only target remain. It does nothing unless p.spread is set and at least three regions have
 // live voters.
 func (p *plan) shrink(target int) {
 	regions := map[string]bool{}

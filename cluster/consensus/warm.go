@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// keepVotersConnected keeps a working connection to each other voter in raft's pool. Between distant voters, the handshakes would
-// otherwise take most of the time of an election or a transfer.
+// keepVotersConnected pings each other voter at the interval Timing.Ping while this replica votes, until ctx ends. That keeps a working
+// connection in raft's pool. Between distant voters, the handshakes would otherwise take most of the time of an election or a transfer.
 func (r *Replica) keepVotersConnected(ctx context.Context) {
 	for tick := time.Tick(r.cfg.Timing.Ping); chans.Wait(ctx, tick); { // without an interval, there is no tick
 		var pings sync.WaitGroup
@@ -24,7 +24,8 @@ func (r *Replica) keepVotersConnected(ctx context.Context) {
 	}
 }
 
-// ping sends a request of term 0, which every replica answers and ignores. Raft's transport discards a connection that fails.
+// ping tests the connection to a replica with an empty request of term 0, which every replica answers and ignores. Raft's transport
+// discards a connection that fails.
 func (t *transport) ping(to string) {
 	request := &raft.AppendEntriesRequest{RPCHeader: t.header()}
 	_ = t.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), request, &raft.AppendEntriesResponse{})

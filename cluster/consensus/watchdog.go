@@ -13,9 +13,9 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// A raft leader keeps sending heartbeats while its disk hangs, so it would lead forever without committing. An idle leader
-// therefore proposes empty entries. If they stall, the watchdog asks another voter to start an election. A stall never stops
-// the replica, because most disks recover.
+// These are the intervals and limits with which the watchdog handles slow disks and stalled leaders. A raft leader keeps sending heartbeats
+// while its disk hangs, so it would lead forever without committing. An idle leader therefore proposes empty entries. If they stall, the
+// watchdog asks another voter to start an election. A stall never stops the replica, because most disks recover.
 const (
 	idleInterval  = 250 * time.Millisecond
 	checkInterval = 100 * time.Millisecond
@@ -48,7 +48,8 @@ func (r *Replica) proposeWhenIdle(ctx context.Context) {
 	}
 }
 
-// runWatchdog monitors the disk and commit progress. It returns an error if the replica must stop, and nil when ctx ends.
+// runWatchdog checks the disk, the commits and the leader at every checkInterval. It warns of slow writes, adjusts the timing of elections,
+// and has a stalled or silent leader replaced. It returns an error if the replica has failed or cannot write, and nil when ctx ends.
 func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
@@ -107,7 +108,8 @@ func (w *watchdog) warnOfSlowWrite() {
 	w.warned = disk > slowWriteThreshold
 }
 
-// electionDelay estimates how long an election would wait for disks like the local one.
+// electionDelay estimates how long an election would wait for disks like the local one: electionSyncs times its usual sync, and at most
+// maxElectionTimeout.
 func (w *watchdog) electionDelay() time.Duration {
 	return min(electionSyncs*time.Duration(w.replica.disk.usualSync.Load()), maxElectionTimeout)
 }
@@ -121,8 +123,8 @@ func (w *watchdog) patience() time.Duration {
 	return w.electionDelay()
 }
 
-// fitElectionTimeout raises raft's election timeout to the time that disks like the local one need to store the votes. On slow disks,
-// every election would otherwise time out.
+// fitElectionTimeout sets raft's election timeout to the configured one, or to the time that disks like the local one need to store the
+// votes if that is longer. On slow disks, every election would otherwise time out. On a leader, it is at least Timing.Transfer.
 func (w *watchdog) fitElectionTimeout() {
 	r := w.replica
 	want := max(r.cfg.Timing.Election, w.electionDelay())
@@ -134,8 +136,8 @@ func (w *watchdog) fitElectionTimeout() {
 	}
 }
 
-// giveUpSilentLeader makes raft check its leader as soon as the leader has been silent for the heartbeat timeout. Raft's own check comes
-// at random, up to twice that time later, and a voter refuses all votes until then.
+// giveUpSilentLeader makes raft on a voter check its leader, and so give it up, as soon as the leader has been silent for the heartbeat
+// timeout. Raft's own check comes at random, up to twice that time later, and a voter refuses all votes until then.
 //
 // This causes no election that would not come anyway, because a leader steps down if a majority has not heard it for that time.
 func (w *watchdog) giveUpSilentLeader() {
@@ -163,8 +165,9 @@ func (w *watchdog) giveUpSilentLeader() {
 	}
 }
 
-// planStandingBack decides, while this replica leads, how long it will let the other voters go first if it loses the leadership. Its
-// log is the longest, so it would often win again, although its own network may have caused the loss.
+// planStandingBack delays a leader's future pre-votes by standBackElections election timeouts, if the other voters can form a majority, so
+// that they go first if it loses the leadership. Its log is the longest, so it would often win again, although its own network may have
+// caused the loss. The delay is lifted once another replica leads.
 func (w *watchdog) planStandingBack() {
 	r := w.replica
 	if leader, known := r.Leader(); known && leader != r.cfg.ID {

@@ -22,7 +22,7 @@ func PairOf(a, b string) Pair { return Pair{min(a, b), max(a, b)} }
 // Has reports whether region is one of the pair's two regions.
 func (p Pair) Has(region string) bool { return p[0] == region || p[1] == region }
 
-// Add records a round trip between two regions. The map keeps the shortest one, since queueing can only lengthen a measurement.
+// Add stores a round trip between two different regions, unless the map has a shorter one, since queueing can only lengthen a measurement.
 func (m Map) Add(a, b string, roundTrip time.Duration) {
 	known, ok := m[PairOf(a, b)]
 	if a != b && (!ok || roundTrip < known) {
@@ -36,8 +36,8 @@ func (m Map) Between(a, b string) (time.Duration, bool) {
 	return roundTrip, ok || a == b
 }
 
-// Nearest returns the members of regions that are nearest to the region from. If regions contains from, the result is only from. The
-// result is empty if no distance to any of the regions is known.
+// Nearest returns the members of regions that are nearest to the region from, all those within 5 ms of the shortest round trip. If regions
+// contains from, the result is only from. The result is empty if no distance to any of the regions is known.
 func (m Map) Nearest(from string, regions []string) (nearest []string) {
 	if slices.Contains(regions, from) {
 		return []string{from}

@@ -17,7 +17,8 @@ const (
 	clockReadingLifetime = 10 * time.Minute
 )
 
-// Clock is the result of comparing this node's wall clock with those of its live peers.
+// Clock is the result of comparing this node's wall clock with those of its live peers: its offset from their median, whether that is too
+// large, and whether this node's clock is the wrong one.
 type Clock struct {
 	// Offset is how far the clock is ahead of the peers' median. It is 0 if no peer has sent its time.
 	Offset time.Duration
@@ -30,7 +31,7 @@ type Clock struct {
 // Clock returns the latest comparison of this node's clock with its peers' clocks. A change of the local clock shows within a second.
 func (g *Gossip) Clock() Clock { return g.clock.result() }
 
-// clockReading is a peer's wall clock, from the ack of a probe.
+// clockReading is a peer's wall clock, from the ack of a probe, and the time at which this node received it.
 type clockReading struct {
 	wall     time.Time
 	received time.Time // on the monotonic clock, so that the reading stays valid when this node's wall clock is set
@@ -38,7 +39,7 @@ type clockReading struct {
 
 const timeSize = 8
 
-// appendTime appends the start of an ack's payload: Unix time in milliseconds. The result of Config.Report follows it.
+// appendTime appends wall as 8 bytes of Unix milliseconds, which start the payload of a probe's ack. Config.Report's result follows.
 func appendTime(b []byte, wall time.Time) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(wall.UnixMilli()))
 }
@@ -52,7 +53,7 @@ func parseClockReading(ack []byte, rtt time.Duration) clockReading {
 	return clockReading{time.UnixMilli(int64(binary.BigEndian.Uint64(ack))).Add(rtt / 2), time.Now()}
 }
 
-// clockCheck holds the latest Clock, and logs its changes.
+// clockCheck compares this node's wall clock with its peers' clocks, holds the latest result, and logs when the verdict changes.
 type clockCheck struct{ latest atomic.Pointer[Clock] }
 
 func (c *clockCheck) result() Clock {

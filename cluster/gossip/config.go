@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// Config configures a Gossip. All fields except Advertise, Report, OnProbe and Now are required.
+// Config holds the settings of a Gossip: the node's name and metadata, its keys, addresses and seeds, and the callbacks for loads and
+// probes. All fields except Advertise, Report, OnProbe and Now are required.
 type Config struct {
 	// Name identifies this node and stays the same across restarts.
 	Name string
@@ -61,13 +62,14 @@ func (c *Config) validate() error {
 // Profile selects timeouts that suit the latency between nodes.
 type Profile uint8
 
-// The supported profiles.
+// These are the timing profiles, for nodes in one region and for nodes in several regions.
 const (
 	OneRegion Profile = iota
 	MultiRegion
 )
 
-// Timing holds the settings that depend on the profile. A small cluster detects a dead node within four to six probe intervals.
+// Timing holds the intervals and timeouts of gossip's probes and state exchanges, which depend on the profile. A small cluster detects a
+// dead node within four to six probe intervals.
 type Timing struct {
 	Probe        time.Duration // interval between probes
 	ProbeTimeout time.Duration // how long to wait for an ack before asking other nodes to probe
@@ -76,7 +78,7 @@ type Timing struct {
 	Stream       time.Duration // timeout of a TCP exchange
 }
 
-// Timing returns the profile's settings.
+// Timing returns the profile's gossip intervals and timeouts, which are longer for MultiRegion.
 func (p Profile) Timing() Timing {
 	if p == MultiRegion {
 		return Timing{Probe: time.Second, ProbeTimeout: 500 * time.Millisecond, Suspicion: 4, PushPull: 30 * time.Second, Stream: 10 * time.Second}

@@ -19,7 +19,7 @@ type delegate struct{ *Gossip }
 // errRejected marks errors that the delegate has logged already.
 var errRejected = errors.New("peer rejected")
 
-// NotifyAlive rejects a node that has invalid metadata or belongs to another cluster.
+// NotifyAlive logs and returns an error, so that memberlist ignores the node, if it has invalid metadata or belongs to another cluster.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	m, err := parseMember(n)
 	if err != nil {
@@ -119,8 +119,8 @@ func (delegate) MergeRemoteState([]byte, bool)   {}
 
 const maxLogLine = 256
 
-// Write forwards one of memberlist's log lines, such as "[WARN] memberlist: text". Warnings that start with the same four
-// words share a rate limit.
+// Write logs one of memberlist's lines, such as "[WARN] memberlist: text": routine ones at debug level, the others as warnings, and none
+// after shutdown. Warnings that start with the same four words share a rate limit.
 func (d delegate) Write(line []byte) (int, error) {
 	level, text, _ := strings.Cut(strings.TrimSpace(string(line[:min(len(line), maxLogLine)])), " ")
 	text, _, _ = strings.Cut(strings.TrimPrefix(text, "memberlist: "), " meta:")

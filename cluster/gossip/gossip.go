@@ -63,7 +63,7 @@ type Gossip struct {
 	list *memberlist.Memberlist // nil unless running
 }
 
-// New validates the configuration and binds the sockets.
+// New validates the configuration, loads the keys, binds the sockets, and returns a Gossip that is not yet running.
 func New(cfg Config) (_ *Gossip, err error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -96,7 +96,8 @@ func (g *Gossip) AdvertiseAddr() netip.AddrPort { return g.transport.advertise }
 // Close releases the sockets. It is only needed if Run is never called.
 func (g *Gossip) Close() { _ = g.transport.Shutdown() }
 
-// Run gossips until ctx ends. Peers then consider this node dead, unless Leave was called first.
+// Run starts memberlist, and until ctx ends receives its traffic, joins missing seeds, applies new keys and publishes this node's metadata
+// and loads. It then closes the sockets. Peers then consider this node dead, unless Leave was called first.
 func (g *Gossip) Run(ctx context.Context) error {
 	if g.transport.isClosed() {
 		return errors.New("start gossip: already closed")
@@ -157,8 +158,8 @@ func (g *Gossip) localMeta() Meta {
 	return g.meta
 }
 
-// UpdateMeta changes this node's metadata. Peers usually see the change within a second. Meta.Incarnation must be set before
-// Run, and any later attempt to change it fails with ErrIncarnation.
+// UpdateMeta validates and replaces this node's metadata, which peers usually see within a second. Meta.Incarnation must be set before
+// Run. Once it is set, an attempt to change it fails with ErrIncarnation.
 func (g *Gossip) UpdateMeta(m Meta) error {
 	if err := m.Validate(); err != nil {
 		return fmt.Errorf("update gossip metadata: %w", err)
@@ -173,7 +174,8 @@ func (g *Gossip) UpdateMeta(m Meta) error {
 	return nil
 }
 
-// publishLoop sends this node's metadata changes and backend loads to its peers until ctx ends.
+// publishLoop sends this node's metadata to its peers whenever it changes. Every second, it sends the backend loads and compares the clock
+// with the peers' clocks. It stops doing so once the node has left, and returns when ctx ends.
 func (g *Gossip) publishLoop(ctx context.Context, list *memberlist.Memberlist) {
 	tick := time.Tick(loadInterval)
 	for !g.left.Load() {
@@ -212,7 +214,8 @@ func (g *Gossip) sendLoads(list *memberlist.Memberlist) {
 	}
 }
 
-// rejoinLoop periodically joins missing seeds and prunes the member list.
+// rejoinLoop removes long-gone members from the list and joins the missing seeds every 10 s, or every second while the node has no peers,
+// and then also warns of failures. It returns when the node has left or ctx ends.
 func (g *Gossip) rejoinLoop(ctx context.Context, list *memberlist.Memberlist) {
 	log := loglimit.New(g.cfg.Log, time.Minute)
 	for !g.left.Load() {
@@ -249,8 +252,8 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 		}
 		skip[addr] = true
 		joins.Go(func() error {
-			// Skip a seed that has become a live peer meanwhile. One join reveals all members, and joining each member separately would make
-			// a cluster's start cost O(N³).
+			// Join the seed, unless it has become a live peer meanwhile. One join reveals all members, and joining each member separately would
+			// make a cluster's start cost O(N³).
 			if !slices.ContainsFunc(g.livePeers(), func(peer Member) bool { return peer.Addr == addr }) {
 				errs[i] = join(list, seed)
 			}
@@ -262,7 +265,8 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 	return errors.Join(errs...)
 }
 
-// join exchanges state with the node at addr. If the error suggests mismatched keys, join adds a hint for the operator.
+// join joins the gossip pool of the node at addr by exchanging state with it. It shortens memberlist's error to one line, and adds a hint
+// for the operator if the error suggests mismatched keys.
 func join(list *memberlist.Memberlist, addr string) error {
 	_, err := list.Join([]string{addr})
 	if err == nil {

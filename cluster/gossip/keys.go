@@ -14,7 +14,7 @@ import (
 
 const keySize = 32
 
-// watchKeys applies key rotations until ctx ends.
+// watchKeys installs the configured encryption keys at once and after each change, until ctx ends. If that fails, it logs a warning.
 func (g *Gossip) watchKeys(ctx context.Context) {
 	for {
 		changed := g.cfg.KeysChanged()
@@ -32,8 +32,8 @@ func (g *Gossip) loadKeys() error {
 	return installKeys(&g.ring, primary, all)
 }
 
-// installKeys replaces the keys of a ring. It adds the new keys before it removes the old keys, so that decryption keeps
-// working during the change.
+// installKeys replaces the keys of a ring with primary and all, and makes primary the key for encryption. It changes nothing if a key has
+// the wrong size. It adds the new keys before it removes the old keys, so that decryption keeps working during the change.
 func installKeys(ring *memberlist.Keyring, primary []byte, all [][]byte) (err error) {
 	wanted := append([][]byte{primary}, all...)
 	for _, key := range wanted {

@@ -16,7 +16,8 @@ const (
 	reliablePeers = 16
 )
 
-// AnnounceLeave notifies the peers that this node will leave soon. From then on, the peers list this node as draining.
+// AnnounceLeave tells each live peer that this node will leave soon. From then on, the peers list this node as draining. It waits at most
+// a second for the sends, and ignores their failures.
 func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
@@ -40,16 +41,16 @@ func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 	return err
 }
 
-// Leave announces that this node has left. The node keeps responding to probes until Run returns. Calling Leave again has no
-// effect.
+// Leave tells the peers that this node is leaving, and then leaves memberlist's pool, for which it waits at most 5 s. The node keeps
+// responding to probes until Run returns. Calling Leave again has no effect.
 func (g *Gossip) Leave(ctx context.Context) error {
 	return g.withList(ctx, func(list *memberlist.Memberlist) error {
 		if g.left.Swap(true) {
 			return nil
 		}
 
-		// Announce the leave first, so that peers can tell a node that left from one that failed. memberlist uses the same callback for
-		// both.
+		// Mark this node as leaving and announce that to the peers first, so that they can tell a node that left from one that failed.
+		// memberlist uses the same callback for both.
 		g.members.markLeaving(g.cfg.Name)
 		if err := g.AnnounceLeave(ctx); err != nil {
 			return err
@@ -63,8 +64,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	})
 }
 
-// withList runs f in a goroutine, and waits until f returns or ctx ends. Run waits for f before shutting memberlist down,
-// because memberlist panics if Leave follows Shutdown.
+// withList runs f with the running memberlist in a goroutine, and waits until f returns or ctx ends. It returns ErrNotRunning if there is
+// none. Run waits for f before shutting memberlist down, because memberlist panics if Leave follows Shutdown.
 func (g *Gossip) withList(ctx context.Context, f func(*memberlist.Memberlist) error) error {
 	done := make(chan error, 1)
 	g.mu.Lock()

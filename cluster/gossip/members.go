@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// State is the status of a member.
+// State says whether a member of the gossip pool is live, has left or is dead.
 type State string
 
 // The states of a member. A member that misses probes stays Live until memberlist declares it dead.
@@ -21,7 +21,7 @@ const (
 	Dead State = "dead"
 )
 
-// Member is a node in the gossip pool.
+// Member is a node in the gossip pool: its name, address, metadata and state, and the round trip and clock from its last probe.
 type Member struct {
 	Name  string
 	Addr  netip.AddrPort // gossip address

@@ -7,14 +7,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Load is the utilization that a backend has reported to its owner node.
+// Load is what a backend has reported to its owner node: its utilization in thousandths and its number of sessions, with its ID.
 type Load struct {
 	Backend  wire.BackendID
 	Permille uint32 // utilization in thousandths of the backend's capacity
 	Sessions uint64
 }
 
-// message is sent directly from one node to another. Loads are sent every second, so the format is compact:
+// message is sent directly from one node to another, with either backend loads or the announcement that the sender is leaving. Loads are
+// sent every second, so the format is compact:
 //
 //	u8 version | u8 kind | u8 length | sender's name | loads, each as three uvarints
 type message struct {

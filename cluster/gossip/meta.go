@@ -21,7 +21,8 @@ const (
 	maxVersion = 32
 )
 
-// Meta is the metadata that a node publishes about itself. It is encoded as JSON, so later versions can add fields.
+// Meta is the metadata that a node publishes about itself: its cluster, lease, addresses and version, and whether it is draining, serves
+// DNS or has a wrong clock. It is encoded as JSON, so later versions can add fields.
 type Meta struct {
 	// Incarnation is an ID of the node's cluster, which distinguishes clusters that share a name and a key.
 	Incarnation [16]byte     `json:"inc"`
@@ -61,7 +62,7 @@ func parseMeta(b []byte) (m Meta, err error) {
 	return m, m.Validate()
 }
 
-// Validate returns an error if peers would reject m.
+// Validate returns an error if peers would reject m, because its version or an address is invalid, or its encoding is too large.
 func (m Meta) Validate() error {
 	switch {
 	case len(m.Version) > maxVersion || !isPrintable(m.Version):

@@ -107,7 +107,8 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 func (t *transport) StreamCh() <-chan net.Conn           { return t.streams }
 
-// WriteTo sends a packet. It does not wrap the socket's error, because memberlist inspects the error's type.
+// WriteTo sends a UDP packet to the ip:port addr, and returns the current time. It does not wrap the socket's error, because memberlist
+// inspects the error's type.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err == nil {
@@ -264,8 +265,8 @@ func isUnsafePacket(packet, label []byte) bool {
 	return labeled && (len(ciphertext) < minCiphertext || ciphertext[0] != encryptionVersion)
 }
 
-// validateInput checks b, the next bytes read from the stream. It fails if the stream is too long or could make memberlist
-// panic.
+// validateInput counts b, the next bytes read from the stream, and collects the stream's header. It fails if the stream is too long, or if
+// the header shows an empty message or another encryption version, which could make memberlist panic.
 func (s *stream) validateInput(b []byte) error {
 	s.received += len(b)
 	if s.received > maxStream {
