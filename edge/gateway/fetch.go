@@ -10,7 +10,8 @@ import (
 
 // This file applies the rules of /room/ to a fetch, which is a request from one room to another through the tunnel.
 
-// HeadOfFetch returns the request head that the target room's backend receives for a valid fetch request.
+// HeadOfFetch returns the request head that the target room's backend receives for a fetch: a server's request to localhost, without the
+// headers that /room/ withholds. It returns a Problem for a path with a dot segment or an invalid escape, and for CONNECT and TRACE.
 func HeadOfFetch(q *wire.FetchRequest) (wire.RequestHead, *Problem) {
 	path, _, _ := bytes.Cut(q.Target, []byte("?"))
 	if !isPlainPath(string(path), false) {
@@ -36,7 +37,8 @@ func HeadOfFetch(q *wire.FetchRequest) (wire.RequestHead, *Problem) {
 	return wire.RequestHead{Flags: wire.RequestServer, Method: q.Method, Target: q.Target, Headers: headers}, nil
 }
 
-// ResponseToFetch encodes a valid response for the backend that sent the fetch.
+// ResponseToFetch encodes a valid response for the backend that sent the fetch, as one head followed by the whole body. It keeps only the
+// headers that a client of /room/ may see.
 func ResponseToFetch(head *wire.ResponseHead, body []byte) []byte {
 	whole := wire.ResponseHead{Flags: wire.ResponseWhole, Status: head.Status, Headers: Site{}.AppendFields(nil, head.Headers)}
 	return append(whole.Append(nil), body...)

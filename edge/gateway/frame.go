@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// This file decides which pages may show a room's host in a frame. Two checks are needed. The browser compares all ancestor pages with the
-// response's policy, but only after the request has had its effect. So the node also checks which page has sent the request.
+// This file decides which pages may show a room's host in a frame. It builds the frame-ancestors policy, which the browser compares with
+// all ancestor pages, but only after the request has had its effect. So the node also checks by the Referer which page has sent it.
 
 // These are the error responses for a frame that may not show a room or has no login, on a route with --frame-ancestors.
 var (
@@ -17,7 +17,7 @@ var (
 		"If that does not help, allow cookies for this site, or open the room in a tab of its own.")
 )
 
-// opensFrame reports whether the response will be the page of a frame.
+// opensFrame reports whether a request is a GET that navigates a frame or an iframe, and is no prefetch.
 func (v visit) opensFrame() bool {
 	destination := v.Header.Get("Sec-Fetch-Dest")
 	isFrame := destination == "iframe" || destination == "frame"

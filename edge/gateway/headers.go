@@ -18,7 +18,8 @@ const consoleCookie = "trunkline_console"
 // nameBuffer holds a header name that fold has normalized. It is longer than every name that this file compares with.
 type nameBuffer [40]byte
 
-// fold returns a header's name in lower case, with hyphens for all punctuation, because CGI and its successors conflate such names.
+// fold writes a header's name into the buffer in lower case, with hyphens for all punctuation, and returns up to 40 bytes of it. CGI and
+// its successors conflate names that differ only in these ways.
 func (b *nameBuffer) fold(name string) []byte {
 	folded := b[:min(len(name), len(b))]
 	for i := range folded {
@@ -54,7 +55,8 @@ func (c *Call) AppendTarget(dst []byte) []byte {
 	return dst
 }
 
-// AppendHeaders appends the headers that the backend gets, except those that describe the body's framing.
+// AppendHeaders appends the headers that the backend gets: the client's headers that may pass, and then the node's Host and X-Forwarded
+// headers. Of the hop-by-hop headers, it keeps only "TE: trailers" and a WebSocket's offer of extensions.
 func (c *Call) AppendHeaders(dst wire.Headers) wire.Headers {
 	header := c.request.Header
 	dst = c.appendFromClient(dst, header, c.From.ViaProxy)
@@ -97,7 +99,9 @@ func (c *Call) appendFromClient(dst wire.Headers, fields http.Header, byProxy bo
 	return dst
 }
 
-// isWithheld reports whether the backend never gets the client's value of a header.
+// isWithheld reports whether the backend never gets the client's value of a header. That applies to hop-by-hop and Trunkline- headers, Host
+// and what proxies set, an Authorization with the node's token, and cookies at /room/. If the route allows frames, it also applies to a
+// frame's If-None-Match and If-Modified-Since.
 func (c *Call) isWithheld(folded []byte) bool {
 	switch string(folded) {
 	case "host", "expect", "forwarded", "x-real-ip", "proxy":
@@ -129,8 +133,8 @@ func isAmbiguous(header http.Header, name string) bool {
 	return isInConnection(header, name)
 }
 
-// appendForwarded appends Host and the X-Forwarded headers. It never takes the host or the prefix from an incoming X-Forwarded header,
-// because most proxies pass a client's values on unchanged.
+// appendForwarded appends Host, and X-Forwarded headers with the client's address, the scheme, the host if it is trusted, and the prefix of
+// a /room/ URL. It never takes the host or the prefix from an incoming X-Forwarded header, because most proxies pass a client's values on.
 func (c *Call) appendForwarded(dst wire.Headers) wire.Headers {
 	from := c.From
 	host, trusted := c.host(from.Local)
@@ -154,7 +158,8 @@ func (c *Call) appendForwarded(dst wire.Headers) wire.Headers {
 	return append(dst, "X-Forwarded-Proto: http\r\n"...)
 }
 
-// withoutLogins returns a client's header value without the node's login cookies and tokens. ok is false if the header must be dropped.
+// withoutLogins returns a client's header value without the console's cookie and, at a room's own host, the login cookie. ok is false if
+// the header must be dropped, because no cookie is left or because a Referer at a room's host contains a token.
 func (s Site) withoutLogins(name, value string) (_ string, ok bool) {
 	switch name {
 	case "Cookie":

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 )
 
-// host returns the Host header that the backend gets, and whether it is trusted. Servers build links from it, so it is trusted only if it
-// leads to the app or the cluster. local is the node's address on the client's connection.
+// host returns the Host header that the backend gets: the client's on an app's own host, else a name of the cluster if it has one, else the
+// client's. Servers build links from it, so it is trusted only if it leads to the app, the cluster or local, the node's own address.
 func (c *Call) host(local netip.Addr) (host string, trusted bool) {
 	host = c.request.Host
 	name := hostroute.HostOf(host)

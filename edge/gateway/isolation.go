@@ -36,7 +36,7 @@ func withoutDomain(setCookie string) string {
 	return strings.Join(parts[:1+len(attributes)], ";")
 }
 
-// nameOf returns the name of an attribute or a directive, in lower case.
+// nameOf returns the part before "=" of a cookie's attribute or a Cache-Control directive, trimmed and in lower case.
 func nameOf(item string) string {
 	name, _, _ := strings.Cut(item, "=")
 	return strings.ToLower(strings.TrimSpace(name))
@@ -80,7 +80,7 @@ func (c *Call) isolate(header http.Header, status uint16) {
 // fieldNames matches a quoted list of header names in Cache-Control, as in private="Set-Cookie", which limits a directive to those headers.
 var fieldNames = regexp.MustCompile(`="[^"]*[^"\d][^"]*"`)
 
-// privately rewrites a Cache-Control value so that only the browser may store the response.
+// privately rewrites a Cache-Control value so that only the browser may store the response: it adds private, and drops public and s-maxage.
 func privately(cacheControl string) string {
 	directives := []string{"private"}
 	for directive := range strings.SplitSeq(fieldNames.ReplaceAllString(cacheControl, ""), ",") {

@@ -115,8 +115,8 @@ func hasNodeToken(url string) bool {
 	return slices.ContainsFunc(strings.FieldsFunc(query, func(c rune) bool { return strings.ContainsRune("?&;=#", c) }), isNodeToken)
 }
 
-// loginOf returns the value of the login cookie. It matches the name case-sensitively, because older browsers let other hosts set a cookie
-// whose name differs only in case.
+// loginOf returns the value of the login cookie, or of the first one with a JWT for an app if there are several. It matches the name
+// case-sensitively, because older browsers let other hosts set a cookie whose name differs only in case.
 func loginOf(cookieHeaders []string) (token string) {
 	for _, line := range cookieHeaders {
 		for pair := range strings.SplitSeq(line, ";") {
@@ -142,17 +142,18 @@ func isLoginCookie(text string) bool {
 	return false
 }
 
-// LoginURL is a request whose token a browser exchanges for the login cookie.
+// LoginURL describes a login link that a browser has opened: its token, where to redirect the browser, and which login cookies to set.
 type LoginURL struct {
 	token    string
 	location string // the request's target without the token
 	isSecure bool   // the browser accepts a Secure cookie
 
 	isPartitioned bool // the browser also gets a cookie for frames on another site
-	inFrame       bool // see Call.inNamedFrame
+	inFrame       bool // the link opens in a frame, on a page that the route's --frame-ancestors allows
 }
 
-// Exchange returns the redirect that sets the login cookie for lifetime. The link's token must be valid for exactly the link's room.
+// Exchange returns the 303 redirect that sets the login cookie for lifetime, and leads to the link's URL without the token. It returns an
+// error response without HTTPS, or if the token is too large for a cookie. The token must be valid for exactly the link's room.
 func (l *LoginURL) Exchange(lifetime time.Duration) *Problem {
 	switch {
 	case !l.isSecure:
@@ -183,8 +184,8 @@ func (l *LoginURL) cookies(lifetime time.Duration) []string {
 	return []string{partitioned.String(), ordinary.String()}
 }
 
-// localReference returns a Location that leads to a target on the same host. It names neither scheme nor port, which a proxy may
-// have changed.
+// localReference escapes a request's target so that, as a Location, a browser cannot read it as a URL of another host. The result names
+// neither scheme nor port, which a proxy may have changed.
 func localReference(target string) string {
 	path, _, _ := strings.Cut(target, "?")
 	reference := strings.ReplaceAll(path, `\`, "%5C") + target[len(path):] // a browser reads a backslash as a slash

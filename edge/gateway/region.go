@@ -15,7 +15,8 @@ const RegionHeader = "Trunkline-Region"
 
 var badRegion = &Problem{Status: http.StatusBadRequest, Code: "bad_region", Message: "The region must be at most 64 bytes of printable text."}
 
-// ParseRegion returns the region in a value of RegionHeader, which may be percent-encoded, or wire.ErrRegion.
+// ParseRegion returns the region in a value of RegionHeader, after percent-decoding it if possible. The error is wire.ErrRegion if the
+// region is not valid.
 func ParseRegion(value string) (string, error) {
 	region, err := url.PathUnescape(value)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file decides which headers of a response the client sees.
+// This file decides which headers of a backend's response the client sees, and adds the node's own headers and a redirect's token.
 
 // UnknownLength is the length of a response body that is still being produced.
 const UnknownLength = -1
@@ -31,7 +31,8 @@ func changesOrigin(folded []byte) bool {
 // body's framing. The header lines must be valid.
 func (s Site) CopyFields(dst http.Header, lines wire.Headers) { s.filter(lines, dst.Add) }
 
-// AppendFields is like CopyFields, but keeps the spelling of the names, on which some WebSocket libraries depend.
+// AppendFields appends to dst those of a backend's response headers that the client may see. Unlike CopyFields, it keeps the spelling of
+// the names, on which some WebSocket libraries depend.
 func (s Site) AppendFields(dst, lines wire.Headers) wire.Headers {
 	s.filter(lines, func(name, value string) { dst = wire.AppendHeader(dst, name, value) })
 	return dst
@@ -103,7 +104,7 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 
 var sandbox, noSniff, byAuthorization = []string{"sandbox"}, []string{"nosniff"}, []string{"Authorization"}
 
-// addShared is like Header.Add for a canonical name, and usually allocates nothing.
+// addShared adds values to the header with a canonical name. If the header is new, it stores the slice itself, and so allocates nothing.
 func addShared(dst http.Header, name string, values []string) {
 	if own := dst[name]; own != nil {
 		values = append(own, values...)

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Problem is a response of the node itself, nearly always an error, in the format of its API.
+// Problem is an HTTP response of the node itself, nearly always an error: a status, headers, and a JSON body with a code and a message.
 type Problem struct {
 	Status  int         `json:"-"`
 	Code    string      `json:"code"`
@@ -54,7 +54,7 @@ func (p Problem) Encode(header http.Header, origin string) (body []byte) {
 
 var retrySoon = http.Header{"Retry-After": {"1"}}
 
-// BadRequest returns a response with status 400.
+// BadRequest returns a response with status 400, the code bad_request and the given message.
 func BadRequest(message string) *Problem {
 	return &Problem{Status: http.StatusBadRequest, Code: "bad_request", Message: message}
 }
@@ -69,7 +69,7 @@ func Unauthorized(message string) *Problem {
 	return &Problem{Status: http.StatusUnauthorized, Code: "invalid_token", Message: message, Header: http.Header{"Www-Authenticate": {"Bearer"}}}
 }
 
-// Forbidden returns a response with status 403.
+// Forbidden returns a response with status 403, the code forbidden and the given message.
 func Forbidden(message string) *Problem {
 	return &Problem{Status: http.StatusForbidden, Code: "forbidden", Message: message}
 }

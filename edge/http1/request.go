@@ -26,7 +26,7 @@ func (f *Field) Is(name string) bool { return isFold(f.Name, name) }
 
 func isFold(b []byte, s string) bool { return len(b) == len(s) && bytes.EqualFold(b, []byte(s)) }
 
-// Request is the head of an upgrade. Its slices point into the parsed buffer.
+// Request is the parsed head of a WebSocket's upgrade request: its host, path, query and headers. Its slices point into the parsed buffer.
 type Request struct {
 	Host     []byte // from an absolute target, or else from the first Host header
 	Path     []byte
@@ -102,7 +102,7 @@ func parseField(line []byte) (f Field, ok bool) {
 	return Field{name, trim(value)}, ok
 }
 
-// splitTarget splits the target of a request line. The host is nil unless the target is an absolute URL.
+// splitTarget splits the target of a request line into host, path and query. The host is nil unless the target is an absolute HTTP(S) URL.
 func splitTarget(target []byte) (host, path, query []byte) {
 	path, query, _ = bytes.Cut(target, []byte("?"))
 	if len(path) == 0 || path[0] == '/' {

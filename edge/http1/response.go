@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// AppendSwitch begins the response that accepts an upgrade with the given Sec-WebSocket-Key. The caller appends further
-// headers and the empty line.
+// AppendSwitch appends the start of the 101 response that accepts a WebSocket, up to the Sec-WebSocket-Accept header that it computes from
+// the client's key. The caller appends further headers and the empty line.
 func AppendSwitch(dst []byte, key string) []byte {
 	sum := sha1.Sum([]byte(key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) //nolint:gosec // RFC 6455 requires it
 	dst = append(dst, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: "...)
@@ -18,6 +18,7 @@ func AppendSwitch(dst []byte, key string) []byte {
 }
 
 // AppendRefusal appends a whole HTTP/1.1 response with the given status, headers and body, which announces that the connection closes.
+// It adds a Date to header if that has none.
 func AppendRefusal(dst []byte, status int, header http.Header, body []byte) []byte {
 	if header["Date"] == nil {
 		header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
