@@ -26,7 +26,7 @@ const Timeout = 20 * time.Second
 // Bearer has the Host and Authorization lines of a raw HTTP request that authenticates with Token.
 const Bearer = "Host: x\r\nAuthorization: Bearer " + Token + "\r\n"
 
-// UpgradeHeaders make a request the upgrade of a WebSocket.
+// UpgradeHeaders are the header lines of a WebSocket's upgrade request, which offers the subprotocols v2 and v1 and permessage-deflate.
 const UpgradeHeaders = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n" +
 	"Sec-WebSocket-Protocol: v2, v1\r\nSec-WebSocket-Extensions: permessage-deflate\r\n"
 
@@ -52,7 +52,7 @@ type Node struct {
 	server    Server
 }
 
-// NewNode returns a Node that has yet to be started.
+// NewNode returns a Node with a new fake router and an empty log, which has yet to be started.
 func NewNode(t testing.TB) *Node { return &Node{T: t, Router: NewRouter(), Log: &testenv.Buffer{}} }
 
 // Logger returns a logger that writes to n.Log and to standard error.
@@ -60,7 +60,8 @@ func (n *Node) Logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(io.MultiWriter(n.Log, os.Stderr), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// Loops returns the event loops for the server's readers. It returns nil under "make plain", which tests the code without loops.
+// Loops returns a new group of up to two event loops for the server's readers, which closes when the test ends. It returns nil under
+// "make plain", which tests the code without loops.
 func (n *Node) Loops() *loop.Group {
 	if os.Getenv("TRUNKLINE_NO_LOOPS") != "" {
 		return nil
@@ -80,8 +81,8 @@ func EchoBody(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(b)
 }
 
-// Start runs the server until the test ends. The test then fails if the server has leaked a resource, or has logged a token.
-// Under memnet.Test, the server listens in memory, and its connections have no buffer.
+// Start runs the server on a new HTTP and a new TCP listener until the test ends. The test then fails if the server has returned an error,
+// leaked a resource or logged a token. Under memnet.Test, the server listens in memory, and its connections have no buffer.
 func (n *Node) Start(server Server) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.server = server
@@ -129,7 +130,7 @@ func (n *Node) Metric(name string, labels ...string) float64 {
 	return testenv.Metric(n.server.Collect, name, labels...)
 }
 
-// DialRaw connects to one of the node's ports, until the test ends.
+// DialRaw returns a connection to one of the node's ports, with a deadline of twice Timeout. It is closed when the test ends.
 func (n *Node) DialRaw(addr net.Addr) net.Conn {
 	n.T.Helper()
 	c := memnet.Dial(n.T, addr.String())
@@ -144,14 +145,15 @@ type RawHTTP struct {
 	Reader *bufio.Reader
 }
 
-// SendRaw sends request on a new connection.
+// SendRaw writes request to a new connection to the node's HTTP port, and returns the client from which to read the response.
 func (n *Node) SendRaw(request string) *RawHTTP {
 	c := n.DialRaw(n.HTTP)
 	_, _ = io.WriteString(c, request)
 	return &RawHTTP{n.T, c, bufio.NewReader(c)}
 }
 
-// Call sends a request without a body to the room "abc", and waits until the router's session has received the request.
+// Call sends a request with Token and without a body to the room "abc", and waits until the fake router has received it. It returns the
+// client and the request's Session.
 func (n *Node) Call(method, headers string) (*RawHTTP, *Session) {
 	n.T.Helper()
 	c := n.SendRaw(method + " /room/abc HTTP/1.1\r\n" + Bearer + headers + "\r\n")
@@ -195,7 +197,7 @@ func (c *RawHTTP) ExpectEnd() {
 	}
 }
 
-// Request sends POST /status with extra headers on a connection, and returns the response's body. The connection must stay reusable.
+// Request sends POST /status with extra headers on a connection, and returns the response's body. The test fails if the response closes it.
 func (n *Node) Request(c net.Conn, headers ...string) string {
 	n.T.Helper()
 	_, _ = fmt.Fprintf(c, "POST /status HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n%s\r\n{}", strings.Join(headers, ""))

@@ -29,8 +29,8 @@ var (
 // Token is a valid token of the user "alice" in App. No log may contain it.
 const Token = "good.alice.0123456789012345canary-token45678901234567890"
 
-// Auth accepts the tokens "good.USER.…" for App and "other.USER.…" for OtherApp. The token "bound.USER.…" is valid
-// only for App's room "abc".
+// Auth is a fake authenticator. It accepts the tokens "good.USER.…" for App, which end at Expires, and "other.USER.…" for OtherApp. The
+// token "bound.USER.…" is valid only for App's room "abc", and "server.….…" is a server token of App.
 type Auth struct{ Expires time.Time }
 
 func (a Auth) Verify(token []byte) (entrance.Claims, error) {
@@ -48,7 +48,7 @@ func (a Auth) Verify(token []byte) (entrance.Claims, error) {
 	return entrance.Claims{}, errors.New("bad token")
 }
 
-// Session is an entrance.Session that sends each client message to a channel for the test to read.
+// Session is a fake entrance.Session. It passes the client's messages to the test on Got, and closes Gone when the client leaves.
 type Session struct {
 	Join entrance.JoinRequest
 	Out  entrance.Out
@@ -107,8 +107,8 @@ func (s *Session) Leave(bool) {
 	}
 }
 
-// Router is a fake entrance.Router that accepts all clients, or refuses them with Refusal if that is set. Tests must set the hooks before
-// the first client connects.
+// Router is a fake entrance.Router that accepts all clients and hands their sessions to the test on Sessions, or refuses them with Refusal
+// if that is set. Tests must set the hooks before the first client connects.
 type Router struct {
 	Sessions   chan *Session
 	Refusal    *entrance.Refusal
@@ -158,7 +158,7 @@ func (f *Router) Create(_ context.Context, r entrance.CreateRequest) (wire.RoomI
 	return 46655, nil // 46655 is "zzz" in base 36
 }
 
-// NextMessage waits for the next message of the client.
+// NextMessage waits for the client's next message and returns it. The test fails if none arrives.
 func (s *Session) NextMessage(t testing.TB) string {
 	t.Helper()
 	return testenv.Receive(t, s.Got, "no message arrived")
@@ -170,7 +170,7 @@ func (s *Session) AwaitLeave(t *testing.T) {
 	testenv.Receive(t, s.Gone, "Session.Leave was not called")
 }
 
-// Head returns the head of the request.
+// Head decodes and returns the head of the HTTP request that opened the session. It panics if the head is invalid.
 func (s *Session) Head() (head wire.RequestHead) {
 	if err := head.Decode(s.Join.Request); err != nil {
 		panic(err)
@@ -196,7 +196,8 @@ func (s *Session) Answer(status uint16, headers, body string) {
 	s.Out.Kick(wire.CodeNormal, "")
 }
 
-// Request reports an attempt to the test as a Session, whose Out forwards to the given Responder.
+// Request starts a fake attempt, and reports it to the test as a Session whose Out forwards to the given Responder. It refuses a request
+// whenever Join does, and refuses a streamed one unless IsProxy is set.
 func (f *Router) Request(ctx context.Context, r *entrance.JoinRequest, to entrance.Responder) (entrance.Attempt, *entrance.Refusal) {
 	if wire.RequestFlags(r.Request[0])&wire.RequestStreamed != 0 && !f.IsProxy {
 		return nil, &entrance.Refusal{Code: wire.CodeNoProxy}
@@ -223,7 +224,8 @@ func Echo(s *Session, body []byte) error {
 	return nil
 }
 
-// BlockInJoin returns a value for Router.BeforeJoin. Each Join then blocks as if it waited for a backend, and reports its start and end.
+// BlockInJoin returns a value for Router.BeforeJoin that makes each Join block, as if it waited for a backend, until its context ends. The
+// Join is then refused with CodeGoingAway. The hook sends "waits" to events before it blocks, and "ends" afterwards.
 func BlockInJoin(events chan<- string) func(context.Context, entrance.JoinRequest) *entrance.Refusal {
 	return func(ctx context.Context, r entrance.JoinRequest) *entrance.Refusal {
 		r.Out.Waiting()

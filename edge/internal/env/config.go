@@ -20,7 +20,7 @@ type Config struct {
 	Hold time.Duration
 	// Grace is how long a native backend keeps its rooms after its tunnel breaks.
 	Grace time.Duration
-	// LegacyGrace is like Grace, but for legacy backends.
+	// LegacyGrace is how long a legacy backend keeps its rooms after its tunnel breaks.
 	LegacyGrace time.Duration
 	// TunnelStall is how long the node waits for a backend that has stopped reading before it closes the tunnel.
 	TunnelStall time.Duration
@@ -68,10 +68,10 @@ const clientIdleTimeout = 45 * time.Second
 // minGrace is the lowest Config.Grace. A backend's lease is shorter than that, and must last for a renewal over a distant link.
 const minGrace = 500 * time.Millisecond
 
-// BackendLease returns the longest lease of a backend.
+// BackendLease returns the longest lease that the node grants a backend: one that ends within Grace, and lasts at most a minute.
 func (c *Config) BackendLease() time.Duration { return min(tunnel.LeaseWithin(c.Grace), time.Minute) }
 
-// Validate returns an error for the first invalid field.
+// Validate returns an error for the first timeout or maximum that is not positive, a Grace below minGrace, or a Hold that is too long.
 func (c *Config) Validate() error {
 	for _, d := range []struct {
 		name string

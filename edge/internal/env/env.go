@@ -56,7 +56,7 @@ type Env struct {
 	wg     sync.WaitGroup // the goroutines of Go
 }
 
-// New returns an Env that uses placer's table and lease.
+// New returns an Env that uses placer's table and lease, with a Gate that accepts everything. It starts no goroutine.
 func New(cfg Config, placer Placer, log *slog.Logger) *Env {
 	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID(), Gate: openGate{}}
 	e.VersionUse = VersionUse{table: e.Table, lastSeen: map[wire.AppID]time.Time{}}
@@ -64,7 +64,7 @@ func New(cfg Config, placer Placer, log *slog.Logger) *Env {
 	return e
 }
 
-// Go runs f in a new goroutine and recovers from its panics. After Stop, Go does nothing.
+// Go runs f in a new goroutine that Wait waits for, with a context that Stop cancels, and logs a panic of f. After Stop, Go does nothing.
 func (e *Env) Go(f func(ctx context.Context)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -76,7 +76,7 @@ func (e *Env) Go(f func(ctx context.Context)) {
 	}
 }
 
-// Stop cancels the context that Go passes to its goroutines.
+// Stop cancels the context that Go passes to its goroutines, and makes Go start no more. It does not wait for them.
 func (e *Env) Stop() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -108,7 +108,7 @@ func (e *Env) Consumer(app wire.AppID) ratelimit.Consumer {
 	return ratelimit.AppConsumer(app, e.Table.IsListed(app))
 }
 
-// Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.
+// Recover recovers from a panic, counts and logs it, and then calls cleanup, which may be nil. It must be deferred directly.
 func (e *Env) Recover(cleanup func()) {
 	p := recover()
 	if p == nil {

@@ -20,7 +20,7 @@ type Placer interface {
 
 	// Create chooses an ID and a backend for a new room, and commits its row. The row is pending below placement.FinalCreateLevel.
 	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
-	// Place chooses a backend for a room that is not in the table or has lost its backend.
+	// Place chooses a backend for a room that is not in the table or has lost its backend, commits that choice, and returns the room's row.
 	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)
 	// Confirm records that the backend has the room. Like Remove and Release, it changes a row only if the row still has the
 	// given epoch.
@@ -48,7 +48,7 @@ type Placer interface {
 	// Untaint records that a backend has dropped its stale copy of a room.
 	Untaint(ctx context.Context, app wire.AppID, roomID wire.RoomID, backendName string) error
 
-	// Register records that a backend has attached to this node.
+	// Register records in the table that a backend has attached to this node, and returns the result of that registration.
 	Register(ctx context.Context, q placement.RegisterRequest) (placement.Attached, error)
 	// FillStore records the store of a backend that has registered below placement.MemosLevel.
 	FillStore(ctx context.Context, id wire.BackendID, store wire.StoreID) error

@@ -8,13 +8,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// LogFailedProposal logs and counts a failed change of a room's row, as ReportProposal does.
+// LogFailedProposal passes a failed change of a room's row to ReportProposal, which counts and logs it, with the room's ID as an attribute.
 func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, err error) {
 	e.ReportProposal(command, app, err, "room", id.String())
 }
 
-// ReportProposal logs why a change of the table was not applied. A failure is counted, and logged as a warning at a limited rate.
-// attrs describe the subject of the change.
+// ReportProposal logs why a change of the table was not applied. A failure is counted, and logged as a warning at a limited rate. An error
+// that a healthy cluster has too is only logged at debug level. attrs describe the subject of the change.
 func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ...any) {
 	attrs = append([]any{"command", command, "app", app.String(), "err", err}, attrs...)
 	failed := e.CountFailedProposal(err)

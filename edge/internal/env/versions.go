@@ -14,7 +14,7 @@ import (
 // requests for the new version must not reach the old backends while the new ones restart.
 const versionMemory = time.Hour
 
-// VersionUse knows which apps give their backends versions. It is safe for concurrent use.
+// VersionUse remembers which apps have had a backend with a version within versionMemory. It is safe for concurrent use.
 type VersionUse struct {
 	table *placement.Table
 
@@ -30,7 +30,8 @@ func (v *VersionUse) Applies(app wire.AppID, room wire.RoomID) bool {
 	return seen || v.table.Needs(app, room).Version != "" || slices.ContainsFunc(v.table.Backends(app), hasVersion)
 }
 
-// Sweep notes the apps that have a backend with a version now, and forgets those that have had none for versionMemory.
+// Sweep stores the current time for each app that has a backend with a version. It removes the apps that have had none for versionMemory,
+// and those that have left the table.
 func (v *VersionUse) Sweep() {
 	backends := v.table.AllBackends()
 	now := time.Now()

@@ -28,7 +28,8 @@ const (
 	maxCrashedApps  = 10_000
 )
 
-// crashLog counts the recent crashes of backends that had just got a frame for an unknown room.
+// crashLog counts the recent crashes of legacy backends on rooms that they may not have had, for each app and for each room. The counts
+// decide which rooms the next backend gets.
 type crashLog struct {
 	env *env.Env // constant
 
@@ -55,7 +56,7 @@ func (c *crashLog) sweep() {
 	c.rooms.Sweep()
 }
 
-// RoomsEnd reports whether the app's rooms end with their backend, by its settings or after its crashes.
+// RoomsEnd reports whether the app's rooms end with their backend, because its settings say so or it has had maxCrashes recent crashes.
 func (c *crashLog) RoomsEnd(id wire.AppID) bool {
 	app, _ := c.env.Table.App(id)
 	crashes, _ := c.apps.Get(id)
@@ -100,9 +101,9 @@ func (c *crashLog) forget(app wire.AppID) {
 	c.apps.Take(app)
 }
 
-// recordCrash is called when the backend has closed its tunnel. It counts the crash against the app, each room that the
-// backend was taking over, and the room that it began to load last. It removes a room that had started loading and was also
-// involved in an earlier crash.
+// recordCrash is called when the backend has closed its tunnel. It counts a crash for the app if the backend has just got a frame for an
+// unknown room, and otherwise clears the app's count. It also counts one for each unknown room that the backend was taking over, and for
+// the one that it began to load last. It removes a room that had started loading and was also involved in an earlier crash.
 func (d *driver) recordCrash() {
 	crashes := d.crashes
 	app := d.process.App

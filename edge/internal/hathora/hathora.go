@@ -31,7 +31,8 @@ const (
 	maxDuplicates     = 10_000
 )
 
-// Protocol has a node's state for all legacy backends. It is safe for concurrent use.
+// Protocol implements owner.Protocol for all legacy backends of a node. It counts each user's sessions, exchanges notices with the peers,
+// tracks crashes and duplicate backend names, and remembers each client's last message. It is safe for concurrent use.
 type Protocol struct {
 	users    // counts each user's sessions
 	notices  // exchanges notices with the peers
@@ -51,7 +52,7 @@ type backend struct {
 	senders senders       // has its own lock
 }
 
-// New returns the Protocol of a node. The caller must call Sweep once per second.
+// New returns a node's Protocol for legacy backends, with empty state. The caller must call Sweep once per second.
 func New(e *env.Env, rooms *room.Registry, leaves *owner.Leaves, peers Peers) *Protocol {
 	p := &Protocol{users: users{leaves: leaves}, env: e, rooms: rooms, backends: make(map[wire.BackendID]*backend)}
 	p.notices = notices{env: e, peers: peers, users: &p.users}
@@ -89,7 +90,7 @@ func (p *Protocol) backend(id wire.BackendID) *backend {
 	return p.backends[id]
 }
 
-// Sweep frees expired state, and the state of backends that are gone.
+// Sweep frees the expired records of crashes, "synced" notices, duplicate names and clients' last messages, and the state of gone backends.
 func (p *Protocol) Sweep() {
 	p.crashLog.sweep()
 	p.synced.Sweep()

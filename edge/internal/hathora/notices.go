@@ -46,7 +46,8 @@ type syncKey struct {
 	owner.TunnelID
 }
 
-// Peers carries notices to the other nodes. *bridge.Bridge implements it.
+// Peers tells which other nodes exist, flushes the flow to a backend, sends notices to those nodes, and waits for them. *bridge.Bridge
+// implements it.
 type Peers interface {
 	IsPeer(node wire.LeaseID) bool
 	IsOnlyNode() bool
@@ -55,7 +56,8 @@ type Peers interface {
 	AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool
 }
 
-// notices sends and receives a node's notices. It is safe for concurrent use.
+// notices sends and receives the notices about legacy backends that nodes exchange: that a node has reopened its sessions, and that users
+// have left. It is safe for concurrent use.
 type notices struct {
 	// These fields are constant.
 	env   *env.Env
@@ -66,8 +68,8 @@ type notices struct {
 	early  atomic.Int64                    // number of notices that wait for their backend to appear in the table
 }
 
-// SendSynced tells a legacy backend's owner node that this node has reopened its sessions after the backend reconnected. While the
-// flow to that node is being replaced it sends nothing, because the router calls SendSynced again afterwards.
+// SendSynced flushes the flow to a legacy backend that has reconnected to a peer, and then tells that peer that this node has reopened its
+// sessions. While the flow is being replaced it sends nothing, because the router calls SendSynced again afterwards.
 func (n *notices) SendSynced(entry *placement.Backend) {
 	if entry.Native || entry.Gen == 1 || !n.peers.IsPeer(entry.Node) {
 		return
@@ -113,7 +115,8 @@ func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
 		return
 	}
 
-	// The backend is not in this node's table yet, so retry in the background whenever the table changes.
+	// The backend is not in this node's table yet, so retry in the background whenever the table changes, for up to syncTimeout. If too many
+	// notices wait already, drop this one.
 	if n.early.Load() >= maxEarlyNotices {
 		n.env.Stats.NoticesRejected.Add(1)
 		return

@@ -21,7 +21,7 @@ const loadTimeout = time.Second
 // isolationTimeout is how long a room waits for its turn to load alone, after a backend has died while loading it. Then it loads anyway.
 const isolationTimeout = 3 * time.Second
 
-// roomLoad tracks a room that the backend is loading. The room's lock guards all fields.
+// roomLoad records how far a legacy backend has got in loading one room, and lets others wait for the end. The room's lock guards it.
 type roomLoad struct {
 	takeover bool          // the room already had users on an earlier tunnel
 	started  bool          // the first user has been announced
@@ -154,8 +154,8 @@ func (r *roomDriver) announceFirstUser(l *roomLoad) {
 	}
 }
 
-// announceOtherUsers subscribes the remaining users once the backend has loaded the room. It keeps the join order, because
-// many games give the first player a special role.
+// announceOtherUsers ends a room's load: it clears the room's count of crashes, subscribes the remaining users, and then sends the queued
+// leave notifications. It keeps the join order, because many games give the first player a special role. It ignores a load that has ended.
 func (r *roomDriver) announceOtherUsers(l *roomLoad) {
 	if r.load != l {
 		return

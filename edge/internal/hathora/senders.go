@@ -28,7 +28,8 @@ type senderKey struct {
 	client wire.ClientID
 }
 
-// sender records the last message of one client that was forwarded to a backend, across its sessions. The room's lock guards the fields.
+// sender holds the sequence number of one client's last message that was forwarded to a backend, and counts the client's sessions, which
+// share it. The room's lock guards the fields.
 type sender struct {
 	forwarded uint64 // sequence number of the last message that was written to a tunnel
 	sessions  int    // the number of sessions that have not been released
@@ -54,8 +55,8 @@ func (p *Protocol) NewFilter(backend wire.BackendID, s *tunnel.Session) owner.Fi
 	return f
 }
 
-// Release records that one of a client's sessions has ended. After the last, the node remembers the client's last forwarded message for
-// senderTTL.
+// Release lowers a client's count of sessions, because one has ended. After the last, the node remembers the client's last forwarded
+// message for senderTTL, or drops the client at once if it has forwarded none.
 func (f *filter) Release() {
 	f.sessions--
 	if current, _ := f.all.Get(f.key); current == f.sender && f.sessions == 0 {

@@ -19,8 +19,8 @@ import (
 // arrive in one TCP segment.
 const greetingPause = 50 * time.Millisecond
 
-// driver implements owner.Driver for the tunnel of one legacy backend. It tracks which rooms the backend is known to have, because the
-// backend has created them or sent a message for them.
+// driver implements owner.Driver for the tunnel of one legacy backend. It tracks which rooms the backend is loading, and which it is known
+// to have, because it has created them or sent a message for them. A crash can thus be blamed on a room that the backend did not have.
 type driver struct {
 	// These fields are constant.
 	tunnel  *owner.Tunnel
@@ -50,8 +50,8 @@ type unknownFrame struct {
 	sent time.Time
 }
 
-// Drive returns the driver for a legacy backend's new tunnel. If the backend has come from another node, the tunnel's leave notifications
-// are held back until the peers have reopened their sessions.
+// Drive returns the driver for a legacy backend's new tunnel, and resets the backoff for duplicates of its name. If the backend has come
+// from another node, the tunnel's leave notifications are held back until the peers have reopened their sessions.
 func (p *Protocol) Drive(t *owner.Tunnel, process owner.Process, moved bool) owner.Driver {
 	p.duplicates.Take(process)
 	d := &driver{
@@ -71,8 +71,8 @@ func (d *driver) Confirmed() {
 		time.Sleep(greetingPause)
 	}
 
-	// Assume that a backend which comes from another node still has its rooms, because that node would otherwise have marked it as gone.
-	// A backend that returns to the same node may have restarted.
+	// Store the tunnel's generation. If one was skipped, the backend comes from another node, so count all current rows as rooms that it still
+	// has: that node would otherwise have marked it as gone. A backend that returns to the same node may have restarted.
 	gen := uint32(d.tunnel.Gen)
 	lastGen := d.backend.lastGen.Swap(gen)
 	if gen > lastGen+1 {
@@ -125,7 +125,7 @@ func (d *driver) knows(id wire.RoomID) bool {
 	return ok
 }
 
-// addKnown records that the backend has a room. Each time the set has doubled, it drops the rooms that have left the table.
+// addKnown adds a room to the set of those that the backend has. Each time the set has doubled, it drops those that have left the backend.
 func (d *driver) addKnown(id wire.RoomID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -151,7 +151,8 @@ func (d *driver) swapLastUnknown(f unknownFrame) unknownFrame {
 	return previous
 }
 
-// hasEnded reports whether a room must not reach the backend, because the backend does not have it and cannot load it.
+// hasEnded reports whether a room that the backend is not known to have must not reach it. That is so if recent crashes rule the room out,
+// or if the app's rooms end with their backend and the backend has not brought this room from another node.
 func (d *driver) hasEnded(id wire.RoomID, epoch wire.Epoch) bool {
 	if d.knows(id) {
 		return false
