@@ -22,7 +22,7 @@ func (a *acknowledger) init(delay time.Duration, onDue func()) {
 	a.timer.Stop()
 }
 
-// add counts n received bytes and schedules their acknowledgement.
+// add counts n received bytes. If they are the first unacknowledged ones, it starts the timer for their acknowledgement.
 func (a *acknowledger) add(n int) {
 	received := a.received.Add(uint64(n))
 	if received-a.sent.Load() == uint64(n) { // the first unacknowledged bytes

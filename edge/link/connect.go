@@ -17,8 +17,8 @@ import (
 // it has ended or the main stream has lost its connection, or a connection has ended without delivering a record.
 var errAbandoned = errors.New("dial abandoned")
 
-// dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. The backoff
-// also follows a connection that delivers no record.
+// dialLoop keeps an outgoing stream connected until it ends, and retries failed dials with exponential backoff. The backoff also follows a
+// connection that delivers no record. It ends the stream if the peer cannot resume it or holds another lease.
 func (s *stream) dialLoop(ctx context.Context) {
 	pause := s.links.cfg.Redial
 	for s.endError() == nil && !s.retired.Load() && ctx.Err() == nil {
@@ -64,7 +64,8 @@ func (s *stream) replaceConn(ctx context.Context, nc net.Conn) error {
 	return err
 }
 
-// connect makes one attempt to connect the stream.
+// connect makes one attempt to connect the stream. An extra stream first waits for the main stream's connection, dials on the same network
+// path, and gives up with errAbandoned if that connection is dropped.
 func (s *stream) connect(ctx context.Context) error {
 	if s.lane == mainLane {
 		return s.dial(ctx, s.links.deps.Dial)
@@ -127,7 +128,7 @@ func (s *stream) dialBeside(ctx context.Context, main *connection) error {
 	return s.dial(ctx, func(ctx context.Context, to wire.LeaseID) (net.Conn, error) { return deps.DialBeside(ctx, to, main.nc) })
 }
 
-// dial opens a connection to the peer and performs the handshake. It times out after handshakeTimeout.
+// dial drops the stream's old connection, opens a new one with open, and performs the handshake on it. It times out after handshakeTimeout.
 func (s *stream) dial(ctx context.Context, open func(context.Context, wire.LeaseID) (net.Conn, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -146,7 +147,8 @@ func (s *stream) dial(ctx context.Context, open func(context.Context, wire.Lease
 	return nil
 }
 
-// handshake sends the hello on nc. If the peer accepts the hello, nc becomes the stream's connection.
+// handshake sends the hello on nc, and reads the answer. If the peer accepts the hello, nc becomes the stream's connection. It returns
+// ErrLost if the peer does not know the stream, and ErrWrongLease if the peer holds another lease.
 func (s *stream) handshake(nc net.Conn) error {
 	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
@@ -182,8 +184,8 @@ func (s *stream) handshake(nc net.Conn) error {
 	return s.attach(nc, peerReceived, time.Since(began))
 }
 
-// Serve attaches an incoming connection to its link. On error it closes the connection. The caller must have verified that
-// the peer holds the given lease.
+// Serve reads and answers the hello of an incoming connection, and attaches the connection to the new or resumed stream that the hello
+// names. On error it counts a refusal and closes the connection. The caller must have verified that the peer holds the given lease.
 func (l *Links) Serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error {
 	err := l.serve(ctx, nc, from)
 	if err != nil {

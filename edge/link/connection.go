@@ -14,7 +14,8 @@ import (
 
 const readBuffer = 64 << 10
 
-// connection is one network connection of a stream. Deps.Dial decides whether it is direct or leads through a relay.
+// connection is one network connection of a stream, with its read buffer, its read timeout and its position in the current record.
+// Deps.Dial decides whether it is direct or leads through a relay.
 type connection struct {
 	nc            net.Conn      // constant, like base and r
 	base          *pipe.Conn    // the pipe.Conn underneath nc
@@ -39,7 +40,8 @@ func (c *connection) takeData(buf, data []byte) (_ []byte, n int) {
 	return buf, n
 }
 
-// connState knows which connection a stream has, and since when. The stream's lock guards it, except for the last three fields.
+// connState holds a stream's current connection, the one that its reader uses, and when it last connected and disconnected. The stream's
+// lock guards it, except for the last three fields.
 type connState struct {
 	current   *connection // nil while the stream is disconnected
 	reading   *connection // the connection that the reader is using, or nil; it may have been dropped
@@ -61,7 +63,8 @@ func (cs *connState) install(c *connection) {
 	cs.isUp.Store(true)
 }
 
-// drop marks the stream as disconnected if c is its current connection, and reports whether it was. Dropping an older one does nothing.
+// drop marks the stream as disconnected if c is its current connection, wakes those who wait for that, and reports whether it was. It does
+// not close the socket. Dropping an older connection does nothing.
 func (cs *connState) drop(c *connection) (wasCurrent bool) {
 	if cs.current != c {
 		return false

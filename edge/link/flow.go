@@ -59,8 +59,8 @@ type Flow struct {
 	closed   atomic.Bool // the flow has ended, so Send fails; it stays set
 }
 
-// Flow opens a flow to a backend on another node. The link buffers frames until that node is reachable. If the flow ends,
-// the caller should back off before opening another.
+// Flow opens a flow to a backend on another node, whose frames and events go to receiver. It starts to dial a link if there is none, and
+// the link buffers frames until that node is reachable. If the flow ends, the caller should back off before opening another.
 func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
 	for { // an ended link is no longer registered, so the next pass gets a new one
 		f := l.outgoingStream(to, l.linkIndex(backend)).link.openFlow(backend, gen, receiver)
@@ -76,8 +76,8 @@ func (l *Links) linkIndex(backend wire.BackendID) int {
 	return int(mix(uint64(backend)) % uint64(l.cfg.Links))
 }
 
-// Notify sends body to the peer's Deps.OnNotice. The notice stays in order with the frames that this node sends to the given
-// backend.
+// Notify sends body to the peer's Deps.OnNotice, in order with the frames that this node sends to the given backend. It opens the link if
+// necessary, and fails for a body above MaxNotice.
 func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) error {
 	if len(body) > MaxNotice {
 		return fmt.Errorf("link: notice of %d bytes exceeds the limit of %d", len(body), MaxNotice)
@@ -85,8 +85,8 @@ func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) err
 	return l.outgoingStream(to, l.linkIndex(backend)).link.sendNotice(backend, body)
 }
 
-// Close ends the flow. Frames that are already queued are still sent. Close does not wait for a running Receiver.Receive
-// call, and Receiver.Flush is still called afterwards.
+// Close ends the flow and tells the peer, unless the flow has already ended. Frames that are already queued are still sent. Close does not
+// wait for a running Receiver.Receive call, and Receiver.Flush is still called afterwards.
 func (f *Flow) Close() {
 	wasClosed := f.closed.Swap(true)
 	if wasClosed {
@@ -184,7 +184,7 @@ func (l *link) openFlow(backend wire.BackendID, gen wire.Gen, receiver Receiver)
 	return f
 }
 
-// remove removes f from the link. It returns false if f was already removed.
+// remove takes a flow off the link's list and detaches its receiver, without telling the peer. It returns false if it was already removed.
 func (l *link) remove(f *Flow) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -210,7 +210,7 @@ func (f *Flow) sendClosed(reason byte) {
 	_ = f.sendItem(itemClosed, []byte{reason}) // a failed stream ends all flows anyway
 }
 
-// sendNotice sends a notice, in order with all frames of the flows to a backend.
+// sendNotice sends a notice on the link's main stream, in order with all frames of the flows to a backend on any stream.
 func (l *link) sendNotice(backend wire.BackendID, body []byte) error {
 	defer l.s.itemQueued()
 	l.lanes.mu.Lock()
@@ -325,7 +325,7 @@ func (l *link) handleClosed(id uint32, reason byte) {
 	}
 }
 
-// endFlows closes all flows of the link and passes err to their receivers.
+// endFlows flushes the receivers, closes all flows of the link, and passes err to each Receiver.Ended. The link then opens no more flows.
 func (l *link) endFlows(err error) {
 	l.handling.take()
 	defer l.handling.release()

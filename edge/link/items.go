@@ -26,8 +26,8 @@ func (p *progress) add(n int) {
 	p.changed.Broadcast()
 }
 
-// readLoop passes a stream's items to their flows until the stream ends. The end of the main stream then ends all flows of the link, and
-// the end of an extra stream that is in use makes later sends fail.
+// readLoop passes a stream's items to their flows until the stream ends. The end of the main stream then ends all flows of the link and
+// closes its memory account, and the end of an extra stream that is in use makes later sends fail.
 func (l *link) readLoop(s *stream) {
 	err := l.readItems(s)
 	switch {
@@ -87,8 +87,9 @@ func (l *link) handleInOrder(s *stream, b []byte) (used int, err error) {
 	}
 }
 
-// await blocks a stream's reader until another stream of the link has been handled up to position p. It returns false if the waiting stream
-// ends first. Readers cannot deadlock, because the peer queued the bytes before p earlier than the item that refers to p.
+// await blocks a stream's reader until another stream of the link has been handled up to position p, and flushes the receivers before it
+// blocks. It returns false if the waiting stream ends first. Readers cannot deadlock, because the peer queued the bytes before p earlier
+// than the item that refers to p.
 func (l *link) await(s *stream, p position) bool {
 	other := l.findLane(p.lane)
 	if other == nil {

@@ -101,8 +101,8 @@ func (ls *lanes) gather(f *Flow) {
 	}
 }
 
-// use counts a write of n bytes for a strand, which is usually one room of a flow, and returns the strand. It assigns the strand a stream
-// if it has none, and raises its weight if its traffic has grown.
+// use counts a write of n bytes for a strand, which is usually one room of a flow, and returns the strand, which it creates if necessary.
+// It assigns the strand a stream if it has none, and raises its weight if its traffic has grown.
 func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	st := f.strands[number]
 	if st == nil {
@@ -135,8 +135,8 @@ func (ls *lanes) raiseWeight(st *strand, weight int) {
 	ls.demandChanged()
 }
 
-// activate assigns the link's least used stream to a room's strand that starts to send. A strand with unacknowledged frames keeps its
-// former stream instead, because the new one would have to wait for those frames.
+// activate lists a room's strand that starts to send as active and quiet, assigns it the link's least used stream, and asks for more
+// streams if needed. A strand with unacknowledged frames keeps its former stream, because a new one would have to wait for those frames.
 func (ls *lanes) activate(st *strand) {
 	to := ls.leastUsed()
 	for _, former := range ls.list {

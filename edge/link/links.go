@@ -82,7 +82,8 @@ type Deps struct {
 	Log *slog.Logger
 }
 
-// Links manages the links between this node and its peers.
+// Links owns all links between this node and its peers: it dials and accepts their streams, opens flows on them, and counts each peer's
+// traffic.
 type Links struct {
 	cfg  Config
 	deps Deps
@@ -111,7 +112,7 @@ type streamKey struct {
 	lane laneID
 }
 
-// New returns a Links. It starts no goroutines.
+// New returns a Links that has no link yet, and discards its log if deps has none. It starts no goroutines.
 func New(cfg Config, deps Deps) *Links {
 	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	l := &Links{
@@ -200,7 +201,8 @@ func (l *link) findLane(id laneID) *stream {
 	return streams[streamKey{l.s.peer, l.s.number, id}]
 }
 
-// End closes all links to and from a peer whose lease has ended. Afterwards, Peers no longer lists that peer.
+// End closes all links to and from a peer with ErrLeaseEnded, because its lease has ended. The peer's traffic stays in the node's totals,
+// but Peers no longer lists that peer.
 func (l *Links) End(peer wire.LeaseID) {
 	for _, s := range l.streams() {
 		if s.peer == peer {

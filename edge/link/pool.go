@@ -97,8 +97,8 @@ func (ls *lanes) log(message string) {
 	main.links.deps.Log.Info(message, "peer", uint64(main.peer), "link", main.number, "rtt", ls.roundTrip.Round(time.Millisecond))
 }
 
-// review runs periodically. It takes idle rooms off the link's streams, redistributes the other rooms, and closes the extra streams that
-// have been unneeded for a while.
+// review runs periodically. It takes idle rooms off the link's streams, weighs and redistributes the other rooms, and asks for the streams
+// that they need. The dialer also lowers an inflated round trip, and closes the extra streams that have been unneeded for a while.
 func (ls *lanes) review() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -163,8 +163,8 @@ func (ls *lanes) retire(s *stream) {
 	s.wakeWriter()
 }
 
-// handleRetire handles the peer's announcement that it sends no more on an extra stream. The accepting end then stops using the stream
-// too, and the dialer closes it.
+// handleRetire marks an extra stream as retired, after the peer has announced that it sends no more on it. The accepting end then moves its
+// rooms off the stream and announces the same, and the dialer closes it.
 func (ls *lanes) handleRetire(s *stream) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -190,8 +190,8 @@ func (ls *lanes) refuseFrames(err error) {
 	ls.err = err
 }
 
-// connected starts to use a stream that has just got a connection, and redistributes the link's rooms. The dialer also updates the link's
-// round trip with the one that it has measured in the handshake.
+// connected starts to use a stream that has just got a connection, limits its unsent bytes on a long line, and redistributes the link's
+// rooms. The dialer also updates the link's round trip with the one that it has measured in the handshake.
 //
 // Within a region, a slow handshake means a busy machine, which the handshakes of more streams would overwhelm. So within a region, only
 // noticeLongLine may classify the round trip as long.
@@ -242,8 +242,8 @@ func (ls *lanes) handleRoundTrip(roundTrip time.Duration) {
 	ls.setRoundTrip(roundTrip)
 }
 
-// setRoundTrip records the link's round trip, and spreads frames over extra streams only while it is long. The dialer sends the value to
-// the peer, unless extra streams are used neither before nor after the change.
+// setRoundTrip records the link's round trip, and spreads frames over extra streams only while it is long. A long one also limits the
+// kernel's unsent bytes. The dialer sends the value to the peer, unless extra streams are used neither before nor after the change.
 func (ls *lanes) setRoundTrip(roundTrip time.Duration) {
 	main := ls.link.s
 	ls.roundTrip = roundTrip

@@ -9,8 +9,8 @@ import (
 
 // This file turns the records of a stream's connections into its bytes. items.go passes those bytes to the flows.
 
-// read appends the peer's data to buf, within its capacity. If buf is nil, read takes a pooled buffer once there is data. While the
-// stream is disconnected, read waits for a new connection.
+// read waits for the peer's data, appends it to buf within its capacity, and counts it for acknowledgement. If buf is nil, read takes a
+// pooled buffer once there is data. It drops a connection that fails and waits for a new one, so it fails only when the stream ends.
 func (s *stream) read(buf []byte) ([]byte, error) {
 	for {
 		c, err := s.beginRead()
@@ -39,7 +39,8 @@ func (s *stream) read(buf []byte) ([]byte, error) {
 	}
 }
 
-// beginRead waits for a connection and marks it as in use by read.
+// beginRead waits for a connection, marks it as in use by read, and returns it, or the stream's error once that has ended. Before it waits,
+// it flushes the flows' receivers.
 func (s *stream) beginRead() (*connection, error) {
 	for {
 		s.mu.Lock()
@@ -75,7 +76,8 @@ func (s *stream) endRead(c *connection) {
 	s.conn.readDone.Broadcast()
 }
 
-// awaitData handles control records until it finds data, and returns the buffered part of that record.
+// awaitData reads records until it finds data, and returns the buffered part of that record. On the way it applies acknowledgements and
+// answers pings. An end record makes it return errPeerClosed.
 func (s *stream) awaitData(c *connection) ([]byte, error) {
 	for c.dataRemaining == 0 {
 		head, err := s.fill(c, recordHeaderSize)
@@ -122,8 +124,8 @@ func (s *stream) awaitData(c *connection) ([]byte, error) {
 	return b[:min(len(b), c.dataRemaining)], nil
 }
 
-// fill waits until at least n bytes are buffered, and returns all buffered bytes. Before it blocks, it flushes the flows'
-// receivers, and sends an acknowledgement if much input is still unacknowledged.
+// fill waits until at least n bytes are buffered, and returns all buffered bytes. Before it blocks, it flushes the flows' receivers, sends
+// an acknowledgement if much input is still unacknowledged, and extends the read timeout. At the dialer, it marks the link as heard.
 func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	if b := c.r.Buffered(); len(b) >= n {
 		return b, nil
@@ -142,7 +144,7 @@ func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	return b, err
 }
 
-// handleAck frees acknowledged bytes and wakes paused flows.
+// handleAck frees the bytes that the peer has acknowledged, and wakes paused flows. It fails for a position that is out of range.
 func (s *stream) handleAck(to uint64) error {
 	s.mu.Lock()
 	err := s.out.ack(to)

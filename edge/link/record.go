@@ -32,7 +32,7 @@ const (
 	flagExtra                  // the stream is an extra lane
 )
 
-// Status codes in the reply to a hello.
+// These are the statuses in the answer to a hello: it is accepted, the stream is unknown, or the dialed node holds another lease.
 const (
 	statusOK byte = iota
 	statusUnknown
@@ -53,7 +53,8 @@ func (id streamID) sharesLink(other streamID) bool {
 	return [linkIDSize]byte(id[:]) == [linkIDSize]byte(other[:])
 }
 
-// hello is the dialer's first message on a connection.
+// hello is the dialer's first message on a connection. It names the link, the stream and both nodes' leases, says whether the stream is
+// new or an extra one, and tells how many bytes the dialer has received, so that the peer can resume there.
 type hello struct {
 	fresh      bool
 	knowsLanes bool

@@ -7,7 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
-// ring is a circular buffer of unacknowledged bytes. Positions are offsets from the start of the stream.
+// ring is a growing circular buffer of a stream's unacknowledged bytes, which also samples how long their acknowledgements take. Positions
+// are offsets from the start of the stream.
 type ring struct {
 	buf   []byte // nil while the stream is idle, and otherwise at least minRingSize bytes
 	head  int    // index of the oldest byte in buf
@@ -113,7 +114,7 @@ func (r *ring) read(p []byte, from uint64) {
 	copy(p[n:], r.buf)
 }
 
-// ack discards the bytes before the given position.
+// ack discards the bytes before the given position. If those include the write that is being timed, it records that latency sample.
 func (r *ring) ack(to uint64) {
 	n := int(to - r.acked)
 	r.acked = to

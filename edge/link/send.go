@@ -15,8 +15,8 @@ import (
 // This file implements the sending side of a link. Flows queue their frames in a stream's sender, and flush writes them
 // to the connection.
 
-// Send sends a batch of complete frames, and does not retain the slice. The link buffers any bytes that it cannot write
-// immediately.
+// Send sends a batch of complete frames without blocking, and does not retain the slice. The link buffers any bytes that it cannot write
+// immediately, but drops unreliable frames if it lags. Send fails if the flow or its link has ended, or for a truncated or oversized frame.
 func (f *Flow) Send(batch []byte) error {
 	s := f.link.s
 	n := int64(len(batch))
@@ -108,8 +108,8 @@ func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
 	binary.BigEndian.PutUint32(b[4:], flow)
 }
 
-// Pending returns the link's backlog in bytes. If the result is 64 KiB or more, the caller must stop sending until
-// Receiver.Writable is called.
+// Pending returns the link's backlog in bytes. If the result is 64 KiB or more, Pending registers the flow for a call of Receiver.Writable,
+// and the caller must stop sending until that call.
 func (f *Flow) Pending() int {
 	s := f.link.s
 	if n := f.link.backlog(); n < pauseThreshold {
@@ -202,7 +202,9 @@ func (s *stream) fastestAck() time.Duration {
 
 func (s *stream) wakeWriter() { chans.Wake(s.wake) }
 
-// writeLoop flushes queued items, delayed acknowledgements and heartbeats until the stream ends.
+// writeLoop flushes queued items, delayed acknowledgements and heartbeats, and wakes paused flows, until the stream ends. At each heartbeat
+// it ends a stream that has been disconnected for too long, and checks whether the line has become long. It shuts the stream down when the
+// node stops or the main stream ends, and at the dialer when the stream is retired.
 func (s *stream) writeLoop(ctx context.Context) {
 	interval := s.heartbeatInterval()
 	beat := time.NewTicker(interval)
@@ -244,8 +246,8 @@ func (s *stream) writeLoop(ctx context.Context) {
 
 const maxWritesPerFlush = 32
 
-// flush writes the queued bytes, unless another goroutine is already flushing. After maxWritesPerFlush writes, it wakes
-// writeLoop to send the rest. If ping is set and the queue is empty, flush sends a ping.
+// flush writes the queued bytes and any due acknowledgement, unless another goroutine is already flushing. It wakes writeLoop to send the
+// rest after maxWritesPerFlush writes, or to resume paused flows. If ping is set and there is nothing else to send, flush sends a ping.
 func (s *stream) flush(ping bool) {
 	s.mu.Lock()
 	if s.writing {
@@ -277,8 +279,8 @@ func (s *stream) flush(ping bool) {
 	}
 }
 
-// nextRecordsLocked encodes the records for the next write. It returns nil if there is nothing to send, or if the connection
-// is down or congested.
+// nextRecordsLocked returns the connection and the records for the next write, and counts them as sent: a due acknowledgement, unsent data,
+// the end record in a shutdown, or else a ping. It returns nil if there is nothing to send, or if the connection is down or congested.
 func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
 	c := s.conn.current
 	if c == nil || s.err != nil || c.endSent || c.base.Pending() >= maxBacklog {
@@ -309,7 +311,7 @@ func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
 	return c, b
 }
 
-// writeRecords writes records to a connection, and drops the connection if that fails.
+// writeRecords writes records to a connection and counts their bytes, or drops the connection if the write fails.
 func (s *stream) writeRecords(c *connection, b []byte) {
 	if _, err := c.base.WriteLayered(c.nc, b); err != nil {
 		s.dropConn(c, err)

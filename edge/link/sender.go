@@ -28,15 +28,15 @@ func (s *sender) unsent() uint64 { return s.ring.end - s.sent }
 // hasQueued reports whether any byte has ever been queued on the stream.
 func (s *sender) hasQueued() bool { return s.ring.end > 0 }
 
-// queue copies a header and its payload to the ring. The caller enforces the size limit.
+// queue copies a header and its payload to the ring, and updates the counts of bytes and memory. The caller enforces the size limit.
 func (s *sender) queue(head, p []byte) {
 	s.ring.write(head)
 	s.ring.write(p)
 	s.publish()
 }
 
-// appendData appends a record with the next n unsent bytes to b, which must have the capacity. If the record completes a write whose
-// latency is being sampled, appendData adds a ping.
+// appendData appends a record with the next n unsent bytes to b, which must have the capacity, and counts them as sent. If the record
+// completes a write whose latency is being sampled, appendData adds a ping.
 func (s *sender) appendData(b []byte, n int) []byte {
 	b = appendRecordHeader(b, kindData, n)
 	at := len(b)
@@ -63,8 +63,8 @@ func (s *sender) ack(to uint64) error {
 	return nil
 }
 
-// resume prepares a new connection: it frees the bytes that the peer has received, and resends from the next one. It returns ErrLost if
-// the peer's position is outside the buffered bytes.
+// resume sets the sender up for a new connection: it frees the bytes that the peer has received, rewinds to resend from the next one, and
+// discards the latency samples. It returns ErrLost if the peer's position is outside the buffered bytes.
 func (s *sender) resume(peerReceived uint64) error {
 	if peerReceived < s.ring.acked || peerReceived > s.ring.end {
 		return fmt.Errorf("%w: peer is at position %d, outside the buffered range [%d, %d]", ErrLost, peerReceived, s.ring.acked, s.ring.end)

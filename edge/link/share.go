@@ -62,7 +62,8 @@ func newDialQueue() *dialQueue {
 	return &dialQueue{head: make(turn, 1), finished: make(chan struct{}, 1)}
 }
 
-// enter waits until a dial may start, and returns false if ctx ends first. Otherwise, the caller must call leave after its dial.
+// enter waits until fewer than limit dials run, and the last one began at least 1/limit seconds ago, and then counts a running dial. It
+// returns false if ctx ends first. Otherwise, the caller must call leave after its dial.
 func (q *dialQueue) enter(ctx context.Context, limit int) bool {
 	select {
 	case q.head <- struct{}{}:

@@ -19,7 +19,8 @@ type stallWatch struct {
 	since time.Time // the link has waited for an acknowledgement since then, without any input; zero otherwise
 }
 
-// awaitPath watches the link until it stalls, and then dials and returns a new connection to the peer. It returns nil once ctx ends.
+// awaitPath watches the link until it stalls, and then dials and returns a new connection to the peer. If that dial fails, it pauses and
+// goes on watching. It returns nil once ctx ends.
 func (w *stallWatch) awaitPath(ctx context.Context) net.Conn {
 	for chans.Sleep(ctx, stallCheck) {
 		if !w.check() {
@@ -33,7 +34,8 @@ func (w *stallWatch) awaitPath(ctx context.Context) net.Conn {
 	return nil
 }
 
-// check reports whether the peer has been silent for much longer than an acknowledgement takes.
+// check reports whether a link with a long round trip has waited for an acknowledgement, without any input, for Config.AckDelay plus two
+// round trips. It clears the link's flag for input, and restarts the wait if that was set or nothing is awaited.
 func (w *stallWatch) check() bool {
 	roundTrip, isWaiting := w.link.lanes.waitsOnALongLine()
 	wasHeard := w.link.heard.Swap(false)

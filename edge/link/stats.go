@@ -15,7 +15,7 @@ type peerCounters struct {
 	laneDials *dialQueue
 }
 
-// Peer describes the links to and from another node.
+// Peer has the statistics of the links to and from another node: their streams, their longest ongoing disconnection, and their traffic.
 type Peer struct {
 	Lease wire.LeaseID
 	// Links counts the streams of the links in both directions, and Connected counts those that are currently connected.
@@ -44,7 +44,7 @@ func (l *Links) peerCountersLocked(peer wire.LeaseID) *peerCounters {
 	return c
 }
 
-// Peers returns the statistics of all current peers, in no particular order.
+// Peers returns the link statistics of each peer, in no particular order. It omits peers whose links have only begun to open in advance.
 func (l *Links) Peers() []Peer {
 	l.mu.Lock()
 	out := make([]Peer, 0, len(l.counts))

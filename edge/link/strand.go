@@ -118,8 +118,9 @@ func (st *strand) recentWeight() int {
 	return quietWeight
 }
 
-// review recomputes the weight of a room's strand at the end of an interval, and reports whether it is still active. One that has been idle
-// for idleReviews gives up its stream. A heavy strand stays heavy while its stream has at least heavyBytes unacknowledged.
+// review recomputes the weight of a room's strand at the end of an interval, resets its bytes and halves its writes, and reports whether it
+// is still active. One that has been idle for idleReviews gives up its stream. A heavy strand stays heavy while its stream has at least
+// heavyBytes unacknowledged.
 func (st *strand) review() (active bool) {
 	staysHeavy := st.weight == heavyWeight && st.lane.s.out.unacked.Load() >= heavyBytes
 	if !staysHeavy {

@@ -90,7 +90,8 @@ func (l *Links) newBareStream(shared *link, id streamID, number int, peer wire.L
 	return s
 }
 
-// attach installs nc as the stream's connection, and resumes sending at the first byte that the peer has not received.
+// attach installs nc as the stream's connection, resumes sending at the first byte that the peer has not received, and lets the link use
+// the stream. For a main stream it calls each flow's Receiver.Resumed. It fails if the stream has ended or cannot resume at that byte.
 func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duration) error {
 	base := pipe.Base(nc)
 	if base == nil {
@@ -122,7 +123,8 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 	return nil
 }
 
-// dropConn closes one connection of the stream. The stream stays open and waits for a new connection.
+// dropConn closes one connection of the stream. If that was the current one, it logs the loss, and counts a break for a main stream. The
+// stream stays open and waits for a new connection.
 func (s *stream) dropConn(c *connection, cause error) {
 	s.mu.Lock()
 	current := s.conn.drop(c)
@@ -147,8 +149,8 @@ func (s *stream) detach(ctx context.Context) error {
 	return s.conn.awaitReader(ctx, &s.mu)
 }
 
-// fail ends the stream with err, unless the stream has already ended. It unregisters the stream first, so that a caller that
-// retries gets a new stream. If it is an extra stream that may have lost frames, fail ends the whole link too.
+// fail ends the stream with err and closes its connection, unless the stream has already ended. It unregisters the stream first, so that a
+// caller that retries gets a new stream. If it is an extra stream that may have lost frames, fail ends the whole link too.
 func (s *stream) fail(err error) {
 	if s.lane != mainLane && !s.isSpare() && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 		s.link.s.fail(err)
@@ -200,7 +202,7 @@ func (s *stream) currentConn() *connection {
 	return s.conn.current
 }
 
-// heartbeat pings the peer if the stream has been idle since the last tick. It also shrinks the ring.
+// heartbeat flushes the stream, and pings the peer if nothing was written since the last tick. It also frees the ring's unneeded memory.
 func (s *stream) heartbeat() {
 	s.mu.Lock()
 	idle := s.idle
@@ -210,7 +212,7 @@ func (s *stream) heartbeat() {
 	s.flush(idle)
 }
 
-// shutdown closes the stream. If the stream is connected, shutdown first sends the queued bytes and an end record.
+// shutdown closes the stream. If the stream is connected, it first sends the queued bytes and an end record, for up to Config.Silence.
 func (s *stream) shutdown() {
 	s.mu.Lock()
 	s.shuttingDown = true

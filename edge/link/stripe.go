@@ -35,9 +35,9 @@ type stripes struct {
 	channels     uint64 // a bit for each channel with small frames; channels may share a bit
 }
 
-// laneFor returns the stream for a room's next frames: the room's own, or for a heavy room each of its streams in turn. A bulk transfer
-// keeps the whole room on its own stream until the transfer is acknowledged, so that it takes no more of a narrow line's bandwidth than a
-// direct connection would.
+// laneFor returns the stream for a room's next frames: the room's own, or for a heavy room, whose traffic it also counts, each of its
+// streams in turn. A bulk transfer keeps the whole room on its own stream until the transfer is acknowledged, so that it takes no more of a
+// narrow line's bandwidth than a direct connection would.
 func (st *strand) laneFor(frames []byte) *lane {
 	if st.weight < heavyWeight {
 		return st.lane
@@ -95,8 +95,8 @@ func (sp *stripes) release(s *stream) {
 	}
 }
 
-// reviewStripes decides how many additional streams each heavy room should have, out of those that no room needs as its own. A room gets no
-// more streams than its players would have direct connections.
+// reviewStripes decides from each heavy room's small frames how many additional streams it should have, out of those that no room needs as
+// its own, and resets those measurements. A room gets no more streams than its players would have direct connections.
 func (ls *lanes) reviewStripes() {
 	free := ls.limit() - spareLanes - ls.strandLanes()
 	ls.pool.stripes = 0
