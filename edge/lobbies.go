@@ -86,7 +86,8 @@ func (l *lobbyStore) replaceLocked(app wire.AppID, kept []api.Lobby) {
 	}
 }
 
-// listPublic returns up to limit public lobbies, newest first. As a side effect, it drops lobbies whose room has ended.
+// listPublic returns up to limit of an app's public lobbies, newest first, and only those of region unless that is empty. As a side
+// effect, it drops the app's lobbies whose room has ended.
 func (l *lobbyStore) listPublic(app wire.AppID, region string, limit int) []api.Lobby {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -66,7 +66,8 @@ func (q *activityQuestions) answered(n tunnel.Measured) {
 	q.end(assignment{q.conn.key(n.Room), n.Epoch}, n.Activity)
 }
 
-// end passes a backend's answer about a room's activity, or nil, to the callers that wait for it. It does nothing if no question is open.
+// end closes the open question about a room's activity, if any, stops its timeout, and passes the backend's answer, or nil, to the callers
+// that wait for it.
 func (q *activityQuestions) end(about assignment, answer *wire.Activity) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

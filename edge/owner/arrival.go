@@ -37,7 +37,8 @@ var (
 	errArrivalMoved = errors.New("its assignment changed before the target had loaded it")
 )
 
-// ProbeTarget returns ErrTargetSilent if a backend of this node has no tunnel, or fails to reply to a heartbeat.
+// ProbeTarget checks that a move's target backend on this node responds. It returns ErrTargetSilent if the backend has no tunnel, or does
+// not reply to a heartbeat within targetProbeTimeout. A backend whose protocol has no heartbeats passes.
 func (mv *mover) ProbeTarget(ctx context.Context, id wire.BackendID) error {
 	ctx, cancel := context.WithTimeout(ctx, targetProbeTimeout)
 	defer cancel()
@@ -117,7 +118,8 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 }
 
 // requestLoad makes a move's target load a room that may have no sessions, by sending it the room's Handled frames, or an empty one if
-// there are none. A room that is suspected of crashing its backends counts as arrived without being loaded.
+// there are none. It does nothing if a session has already caused that, or the room is frozen or assigned elsewhere. A room that is
+// suspected of crashing its backends counts as arrived without being loaded.
 func (mv *mover) requestLoad(t *Tunnel, key room.Key, epoch wire.Epoch) {
 	mv.rooms.Update(key, func(r *room.Room) { // the room's lock orders the list before the first Open
 		h := hostedRoomOf(r)
@@ -156,7 +158,8 @@ func (mv *mover) noteLoaded(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// noteRefused records that a backend has refused to load a room, which fails the wait of a move to it. It returns the code and reason.
+// noteRefused fails the wait of any move to a backend that has refused to load the room. It returns the refusal: its code and reason, and
+// whether the room has moved there although no backend has ever loaded it.
 func (mv *mover) noteRefused(t *Tunnel, id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) *refusal {
 	why := &refusal{code: code, reason: cmp.Or(string(reason), code.Reason())}
 	why.unproven = mv.arrivals.isUnproven(arrivalKey{t.key(id), t.Backend})
@@ -182,7 +185,8 @@ type arrivalKey struct {
 	to wire.BackendID
 }
 
-// arrival records whether the target backend of a move has loaded or refused the room, by its first response. The fields are constant.
+// arrival records whether the target backend of a move has loaded or refused the room, by its first response. It also says whether no
+// backend has loaded the room before, and to which backend a refused trial returns. The fields are constant.
 type arrival struct {
 	outcome  context.Context         // ends with the response, whose cause is errArrived or the target's refusal
 	decide   context.CancelCauseFunc // ends outcome; only the first call counts
@@ -209,7 +213,7 @@ func (s *arrivals) outcome(key arrivalKey) (_ context.Context, expected bool) {
 	return a.outcome, expected
 }
 
-// isUnproven reports whether a room has moved here although no backend has ever loaded it.
+// isUnproven reports whether a room has moved here although no backend has ever loaded it, and its new backend has yet to answer.
 func (s *arrivals) isUnproven(key arrivalKey) bool {
 	a, ok := s.expected.Get(key)
 	return ok && a.unproven && a.outcome.Err() == nil

@@ -14,8 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// backend is the state of a backend that has attached to this node. The state persists across tunnels until the table
-// marks the backend as gone. It is safe for concurrent use.
+// backend is the state of a backend that has attached to this node: its protocol, its current tunnel, its hosted rooms and its grace
+// periods. The state persists across tunnels until the table marks the backend as gone. It is safe for concurrent use.
 type backend struct {
 	// These fields are constant.
 	Process
@@ -59,8 +59,9 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 	return ok && entry.Gen == gen
 }
 
-// attach makes a new tunnel the backend's current one, in place of any older one, and updates the backend's rooms so that they use it. It
-// returns false if a newer tunnel has registered or the backend is gone.
+// attach queues the pending leave notifications on a new tunnel, and makes it the backend's current one after closing any older one. It
+// then updates the backend's rooms so that they use it, and tells the router and the tunnel's driver. It returns false if a newer tunnel
+// has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	b.owner.Leaves.queueOn(t, nil) // must precede reopening the sessions, or a leave could follow the user's new join
 	replaced := b.replaceTunnel(ctx, t)
@@ -102,7 +103,8 @@ func (b *backend) replaceTunnel(ctx context.Context, t *Tunnel) bool {
 	}
 }
 
-// detach pauses the backend's rooms after tunnel t has ended. It starts the grace period if the backend may reconnect.
+// detach takes a tunnel that has ended off its backend, pauses the backend's rooms, and counts and logs the reason. It then starts the
+// grace period if the backend may reconnect, and otherwise marks the backend as gone.
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
 	e.CallWithRecover(t.Flush)

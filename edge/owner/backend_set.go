@@ -38,7 +38,7 @@ func (s *backendSet) Tunnels() (tunnels []*Tunnel) {
 	return tunnels
 }
 
-// Rooms returns the rooms that this node has for a backend.
+// Rooms returns the rooms that this node hosts for a backend as its owner node, or nil for a backend that it does not have.
 func (s *backendSet) Rooms(id wire.BackendID) (rooms []*room.Room) {
 	if b := s.find(id); b != nil {
 		for _, h := range b.allRooms() {

@@ -39,7 +39,7 @@ type suspectTurn struct {
 	wait           *turnWait // nil until a suspect message has waited on the current tunnel
 }
 
-// A turnWait is the wait of one suspect message for its turn. Its fields are constant.
+// A turnWait names a message that is suspected of a crash and waits to be sent alone, and signals the end of that wait. It is constant.
 type turnWait struct {
 	seq   uint64
 	ready chan struct{} // closed when the message has its turn, or waits no longer
@@ -99,7 +99,8 @@ func (x *byAcks) report(wasTraced bool, open func() []room.InFlight) {
 	x.deps.Remote.AnnounceInFlight(c.process.App, c.Backend, report)
 }
 
-// takeUnacknowledged returns one range for each client that has messages in flight, and forgets the closed sessions.
+// takeUnacknowledged returns one range for each client that has unacknowledged messages, from its open sessions, which the callback
+// supplies, and its recently closed ones. It clears the record of the closed sessions.
 func (x *byAcks) takeUnacknowledged(open func() []room.InFlight) (report []room.InFlight) {
 	all := x.departed.TakeAll()
 	for _, f := range open() {

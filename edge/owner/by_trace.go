@@ -57,8 +57,9 @@ type clearance struct {
 
 func (c clearance) allowsFrame() bool { return c.refusal == "" && (c.tryAt.IsZero() || c.onlyMessages) }
 
-// clearToLoad decides whether a frame that can load a room may be sent, and must be called before each such frame. s is the session that
-// the frame opens, or nil. If the frame may be sent, clearToLoad starts the room's trace if the room needs one.
+// clearToLoad decides from a room's crashes whether a frame that can load the room is sent, postponed or refused, and must be called before
+// each such frame. s is the session that the frame opens, or nil. If the frame may be sent, clearToLoad starts the room's trace if the
+// room needs one, and tells the backend to skip those messages of the session that have caused crashes.
 func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
 	c := x.lookup(id)
 	if c.TraceFor == 0 {
@@ -101,8 +102,8 @@ func (x *byTrace) addWaiting(id wire.RoomID) {
 	x.trace.AddWaiting(id)
 }
 
-// startTrace tells the backend to report each handler call of a room. It does so once per epoch, and again if isTry says that the call
-// which is suspected of a crash is about to run.
+// startTrace tells the backend to report each handler call of a room, whether the room has blocked a backend, and which of its alarms has
+// crashed one. It does so once per epoch, and again if isTry says that the call which is suspected of a crash is about to run.
 func (x *byTrace) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -156,7 +157,8 @@ func (x *byTrace) answerAsk(f tunnel.Trace) {
 	x.conn.Conn.Flush()
 }
 
-// started records that a room's handler call has begun. If that call is suspected of an earlier crash, it probes the backend soon after.
+// started records that a room's handler call has begun, and that the backend is alive. If that call is suspected of an earlier crash, it
+// probes the backend soon after.
 func (x *byTrace) started(f tunnel.Trace) {
 	call := x.callIn(f)
 	x.mu.Lock()
@@ -184,7 +186,8 @@ func (x *byTrace) probeAfterStart(ctx context.Context) {
 	}
 }
 
-// ended records that a room's running handler call has ended. If that clears the call of causing crashes, it tells all nodes.
+// ended records that a room's running handler call has ended, and that the backend is alive. If that clears the call of causing crashes,
+// it sends all nodes the room's changed crash record.
 func (x *byTrace) ended(id wire.RoomID) {
 	x.mu.Lock()
 	x.heardAt = time.Now()
@@ -201,7 +204,7 @@ func (x *byTrace) ended(id wire.RoomID) {
 	}
 }
 
-// heard records that the backend is alive now, so that judgeCrash can tell a blocked backend from a crashed one.
+// heard stores the current time as the backend's last sign of life, so that judgeCrash can tell a blocked backend from a crashed one.
 func (x *byTrace) heard() {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -57,7 +57,8 @@ func newCheckRelay(conn *backendConn) *checkRelay {
 	return &checkRelay{conn: conn, open: map[CheckQuestion]*openCheck{}, unanswered: map[uint64]*openCheck{}}
 }
 
-// Abilities returns what a backend can do in a rollout. It fails unless the backend is attached to this node and responds.
+// Abilities returns whether a backend's rooms move with their state, and whether it answers a rollout's checks, which it tests with a
+// ping. It fails if the backend has no tunnel to this node, or does not answer the heartbeat that follows the ping.
 func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, error) {
 	t := o.Tunnel(id)
 	if t == nil {
@@ -79,8 +80,8 @@ func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, er
 	return can, nil
 }
 
-// Check sends a question to a backend of this node, unless the same question is already open, and waits for the answer. It returns nil
-// if ctx ends first.
+// Check sends a rollout's question to a backend of this node, unless the same question is already open, and waits for the answer. It fails
+// if the backend is too old, has no tunnel or loses it. If ctx ends first, it returns nil without an error, and the question stays open.
 func (o *Owner) Check(ctx context.Context, id wire.BackendID, q CheckQuestion) (*CheckAnswer, error) {
 	t := o.Tunnel(id)
 	if t == nil {

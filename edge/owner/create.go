@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A Creator passes new rooms to one backend.
+// A Creator sends new rooms to one backend, cancels their creation, and signals when the connection to that backend has ended.
 type Creator interface {
 	// Create sends a new room to the backend. It calls done at most once, and done must not block.
 	Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply))
@@ -16,7 +16,7 @@ type Creator interface {
 	Done() <-chan struct{}
 }
 
-// CreateReply is the result of a Create.
+// CreateReply is the result of sending a new room to a backend: code 0 on success, and otherwise the refusal's code and perhaps a reason.
 type CreateReply struct {
 	Code   wire.Code // 0 on success
 	Reason string    // the backend's text for the creator; only with wire.CodeUnknownKind or an agent's refusal
@@ -44,12 +44,12 @@ func (c *PendingCreates) Add(id wire.RoomID, epoch wire.Epoch, done func(CreateR
 	c.callbacks.Store(wire.Held{Room: id, Epoch: epoch}, done)
 }
 
-// Finish passes code to the pending Create call for the room and epoch. It reports whether such a call existed.
+// Finish ends the pending Create call for the room and epoch with code, which is 0 on success. It reports whether such a call existed.
 func (c *PendingCreates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool {
 	return c.Refuse(id, epoch, CreateReply{Code: code})
 }
 
-// Refuse passes a code and a reason to the pending Create call for the room and epoch. It reports whether such a call existed.
+// Refuse ends the pending Create call for the room and epoch, by passing reply to its callback. It reports whether such a call existed.
 func (c *PendingCreates) Refuse(id wire.RoomID, epoch wire.Epoch, reply CreateReply) bool {
 	done, ok := c.callbacks.LoadAndDelete(wire.Held{Room: id, Epoch: epoch})
 	if ok {
@@ -58,8 +58,9 @@ func (c *PendingCreates) Refuse(id wire.RoomID, epoch wire.Epoch, reply CreateRe
 	return ok
 }
 
-// Create sends a new room and its data to the backend, and calls done with the backend's reply, or at once if the room cannot be sent. If
-// the backend sends no acknowledgements, Create reports success once it has flushed the frame.
+// Create sends a new room and its data to the backend, and calls done with the backend's reply. It fails at once if the data is too large,
+// the tunnel has ended, or the room is leaving or held back for crashes. A room whose row is not pending takes no session until the backend
+// accepts it. If the backend sends no acknowledgements, Create reports success once it has flushed the frame.
 func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply)) {
 	if t.maxMessage > 0 && len(data) > t.maxMessage {
 		done(CreateReply{Code: wire.CodeTooBig})
@@ -106,8 +107,9 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data 
 	}
 }
 
-// RoomAccepted reports success to the pending Create call. If the room's creation was already rolled back, the backend is
-// asked to drop the room.
+// RoomAccepted handles a backend's report that it has created or loaded a room. It ends the waits of a move and of requests for that load,
+// clears the room's Fault, and reports success to any pending Create call. If there is none, and the table does not assign the room to the
+// backend, as after a rolled-back creation, the backend is asked to drop the room.
 func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	t.owner.mover.noteLoaded(t, id, epoch)
 	t.noteLoaded(id, epoch)

@@ -47,7 +47,8 @@ func (c *Creations) NoteCommit(key room.Key, epoch wire.Epoch, gen wire.Gen) {
 	}
 }
 
-// begin marks a new room as waiting for its backend's acceptance. It returns false if the room has begun to leave that backend.
+// begin marks a new room as waiting for its backend's acceptance, so that it takes no session. It returns false if the room is moving or
+// frozen, or is no longer assigned to that backend.
 func (c *Creations) begin(conn *backendConn, a assignment) bool {
 	c.update(a, conn.Gen, func(e *creation) { e.waits = true })
 
@@ -117,7 +118,8 @@ func (c *Creations) waits(a assignment) bool {
 	return e != nil && e.waits
 }
 
-// sweep forgets the creates that have ended, and removes the rows of the creates that their creator has left unfinished.
+// sweep stops tracking the creates that have ended, and reconciles their rooms. It proposes to remove the rows of the creates that their
+// creator has left unfinished.
 func (c *Creations) sweep() {
 	ended, unfinished := c.takeOld()
 	for _, a := range ended {

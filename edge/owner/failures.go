@@ -14,7 +14,8 @@ import (
 // epoch, and would otherwise cause one for each client and request.
 const failureRepeatInterval = 10 * time.Second
 
-// failureReports commits the failures of handlers that one tunnel's backend reports. It is safe for concurrent use.
+// failureReports proposes the failures of handlers that one tunnel's backend reports, so that all nodes learn of them. It allows one
+// proposal at a time for each room, and skips recent repeats. It is safe for concurrent use.
 type failureReports struct {
 	conn *backendConn // constant
 
@@ -30,8 +31,9 @@ type failure struct {
 	handler wire.Handler
 }
 
-// propose commits a failure in the background, and reports whether it has started a proposal. A room has one proposal at a time, so that
-// a backend cannot cause one commit for each frame.
+// propose commits a handler's failure in the background, and reports whether it has started a proposal. It skips a recent repeat, a room
+// that is assigned elsewhere, and everything below placement.FailuresLevel. A room has one proposal at a time, so that a backend cannot
+// cause one commit for each frame.
 func (r *failureReports) propose(failed failure) (isNews bool) {
 	c := r.conn
 	if c.env.Table.Level() < placement.FailuresLevel || !c.isAssigned(failed.room, failed.epoch) {

@@ -37,7 +37,7 @@ func (f *Faults) init(e *env.Env) {
 	f.rooms.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
 }
 
-// Of returns a room's fault, if it has one.
+// Of returns the record of a room's failed load or rejected commit, and reports whether the room has one that has not expired.
 func (f *Faults) Of(key room.Key) (Fault, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

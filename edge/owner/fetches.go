@@ -103,7 +103,8 @@ func (r *fetchRelay) start(id uint64, fetch *relayedFetch, request []byte) {
 	})
 }
 
-// respond performs a fetch and returns the encoded response. Meanwhile the fetch counts against its app's limits as a request.
+// respond passes one room's HTTP request to its target room, waits for up to fetchTimeout, and returns the encoded response. Meanwhile the
+// fetch counts against its app's limits as a request. It gets a 503 response if those are reached, and an error response if it is invalid.
 func (r *fetchRelay) respond(ctx context.Context, fetch *relayedFetch, request []byte) (response []byte, err error) {
 	var q wire.FetchRequest
 	if err := q.Decode(request); err != nil {
@@ -153,7 +154,7 @@ func (r *fetchRelay) remove(id uint64) {
 	delete(r.open, id)
 }
 
-// cancelAll ends the fetches of a tunnel whose reader has returned.
+// cancelAll cancels all running fetches of a tunnel, once the tunnel's reader has returned.
 func (r *fetchRelay) cancelAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

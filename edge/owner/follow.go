@@ -65,7 +65,9 @@ func (f *follower) sweep() {
 	}
 }
 
-// observeRooms records which region has most of each room's users, and returns the rooms that are due to move, with their new regions.
+// observeRooms records for each room which other region has at least two thirds of its users. It returns the rooms in which that majority
+// has lasted for Config.FollowAfter, with their new regions. It skips tentative rooms, those with a named home, and those that cannot be
+// saved.
 func (f *follower) observeRooms(backends []*backend) map[*HostedRoom]string {
 	due := map[*HostedRoom]string{}
 	for _, b := range backends {
@@ -132,14 +134,15 @@ func majorityRegion(counts map[string]int, total int) string {
 	return ""
 }
 
-// majority records which other region has most of a room's users. The room's lock guards the fields.
+// majority records which other region has most of a room's users, and from when the room may move there. The room's lock guards the fields.
 type majority struct {
 	region  string    // empty if no other region has a clear majority
 	due     time.Time // when the majority will have lasted for Config.FollowAfter
 	retryAt time.Time // the earliest try after a failed move, or zero
 }
 
-// observe records the region that has the majority now, and reports whether the room is due to move there.
+// observe records the region that has the majority now, and restarts the wait if that region has changed. It reports whether the room is
+// due to move there, because that wait and any delay after a failed move have passed.
 func (m *majority) observe(region string, now time.Time, after time.Duration) (isDue bool) {
 	if m.region != region {
 		m.region = region

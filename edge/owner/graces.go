@@ -29,7 +29,8 @@ type graceKeeper struct {
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease, or nil
 }
 
-// tunnelEnded starts the grace period of t's backend, or marks the backend as gone if it will not return or has lost its rooms.
+// tunnelEnded starts the grace period of t's backend, or marks the backend as gone if it will not return or has lost its rooms. It does
+// nothing if the backend has registered again, and starts no grace period while the node stops.
 func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool) {
 	b := t.backend
 	if g.env.Stopped() || !b.isCurrent(t.Gen) {
@@ -46,11 +47,11 @@ func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool
 	}
 }
 
-// startGrace marks the backend as gone after grace, unless the backend has started to register again. A silent backend may
-// keep its rooms for longer, while it has no replacement.
+// startGrace starts a goroutine that waits for a leader and then for grace, and marks the backend as gone unless it has started to register
+// again. The wait is longer just after this node had no lease, and while a silent backend has no replacement.
 func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration) {
-	// Note how many tunnels have ended, so that this grace period has no effect if another one ends. It can start just before a registered
-	// tunnel attaches, and the lease from that tunnel would outlast it.
+	// Note how many tunnels have ended, so that this grace period has no effect if another one ends. The period can start just before a
+	// registered tunnel attaches, and the lease from that tunnel would outlast it.
 	ended := b.endedTunnels.Load()
 	b.runningGraces.Add(1)
 	g.env.Go(func(ctx context.Context) {
@@ -86,7 +87,8 @@ func (g *graceKeeper) isDisconnected(b *backend) bool {
 	return b.tunnel.Load() == nil && !g.isRegistering(b.Process)
 }
 
-// markGone marks the backend as gone in the table, which frees its rooms to move to other backends.
+// markGone proposes to mark the backend as gone in the table, which frees its rooms to move to other backends, and counts the outcome. It
+// logs a failure, unless the backend has registered again.
 func (g *graceKeeper) markGone(ctx context.Context, b *backend, gen wire.Gen) {
 	err := g.env.Placer.EndBackend(ctx, b.id, gen, b.endReason())
 	if err == nil {

@@ -31,7 +31,8 @@ var (
 	ErrOtherStore = errors.New("the room would lose its state; give all backends of the app the same store, or use --discard-state")
 )
 
-// Handover carries the last handled message of each client to a room's next backend.
+// Handover announces a moving room to the owner node of its next backend. It carries each client's last handled message, what that backend
+// must have and prove, the backends that the room has tried, and where the room returns if it is refused.
 type Handover struct {
 	room.Key
 	To      wire.BackendID
@@ -49,7 +50,7 @@ type Handover struct {
 	ReturnTo wire.BackendID `json:",omitempty"`
 }
 
-// handledList keeps the newest entries that fit in maxHandledBytes.
+// handledList holds the last handled message of each client of a moving room. It drops the oldest entries beyond maxHandledBytes.
 type handledList struct {
 	entries []tunnel.Handled // oldest first
 	bytes   int              // the size charged for the entries
@@ -64,8 +65,9 @@ func (l *handledList) add(h tunnel.Handled) {
 	}
 }
 
-// AcceptHandover keeps a room's list of handled messages until the room's first session opens on the backend q.To. It fails unless that
-// backend has a tunnel to this node and the required store.
+// AcceptHandover makes this node expect a room that moves to its backend q.To. It stores the backends that the room has tried, and keeps
+// the list of handled messages until the backend is asked to load the room. It fails unless that backend has a tunnel to this node and the
+// required store, or if there is no space for the tried backends.
 func (mv *mover) AcceptHandover(q Handover) error {
 	t := mv.backends.Tunnel(q.To)
 	switch {
@@ -89,8 +91,8 @@ func (mv *mover) AcceptHandover(q Handover) error {
 	return nil
 }
 
-// sendHandover sends the backend what the room's previous backend has handled. It must precede the room's first Open, and the caller
-// must hold the room's lock.
+// sendHandover sends the backend, only once, each client's last message that the room's previous backend has handled. It drops that list
+// for a backend that does not support moves. It must precede the room's first Open, and the caller must hold the room's lock.
 func (mv *mover) sendHandover(h *HostedRoom) {
 	if h.handedOver {
 		return

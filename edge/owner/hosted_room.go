@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// HostedRoom connects one room to its backend's tunnel for one epoch. It implements room.HostedRoom. Its methods require the room's
-// lock, unless they say otherwise.
+// HostedRoom connects one room to its backend's tunnel for one epoch, on the owner node. It holds the room's sessions from all nodes, and
+// any move in progress. It implements room.HostedRoom. Its methods require the room's lock, unless they say otherwise.
 type HostedRoom struct {
 	// These fields are constant.
 	owner   *Owner
@@ -47,8 +47,8 @@ func hostedRoomOf(r *room.Room) *HostedRoom {
 	return h
 }
 
-// HostedRoom returns r's hosted room, creating it if necessary. It returns nil unless the table assigns the room to the given
-// backend and epoch on this node. The caller must hold r's lock.
+// HostedRoom returns r's hosted room. It creates one if there is none, or after ending one of an older assignment. It returns nil unless
+// the table assigns the room to the given backend and epoch on this node. The caller must hold r's lock.
 func (o *Owner) HostedRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedRoom {
 	row := o.rooms.Row(r.Key)
 	if !row.Assigns(id, epoch) || row.Node != o.env.Node {
@@ -98,7 +98,8 @@ func (h *HostedRoom) usableTunnel() *Tunnel {
 	return h.backend.tunnel.Load()
 }
 
-// SwitchTunnel takes the room off its old tunnel. If the backend has a usable tunnel, it then opens the room's sessions on that one.
+// SwitchTunnel takes the room off its old tunnel, which pauses its sessions and cancels an undecided move. If the backend has a usable
+// tunnel, it then opens the room's sessions on that one.
 func (h *HostedRoom) SwitchTunnel() {
 	h.leaveTunnel()
 	t := h.usableTunnel()
@@ -177,7 +178,8 @@ func (h *HostedRoom) RemoveAudience(a Audience) {
 	h.audiences = slices.DeleteFunc(h.audiences, func(other Audience) bool { return other == a })
 }
 
-// Path returns a path for this node's own sessions, or nil if the room's backend is not attached here.
+// Path returns a path by which this node's own sessions reach a room's backend, and creates the hosted room if necessary. It returns nil
+// unless the row's backend is on this node.
 func (o *Owner) Path(r *room.Room, row room.Row) room.Path {
 	h := o.HostedRoom(r, row.Backend, row.Epoch)
 	if h == nil {
@@ -207,7 +209,8 @@ func (l localPath) Open(e room.Endpoint, _ room.Channel) room.Channel {
 	return s
 }
 
-// RemoveRoom closes the room's clients with wire.CodeRoomNotFound, and deletes its row. The backend is not notified.
+// RemoveRoom closes the room's clients with wire.CodeRoomNotFound, denies new joins for a while, and freezes the room until its release is
+// committed. The backend is not notified. It does nothing if the room has ended or is frozen.
 func (h *HostedRoom) RemoveRoom() {
 	o := h.owner
 	r := h.room

@@ -87,8 +87,8 @@ func (o *Owner) NewSession(info *tunnel.Session, c Client) *HostedSession {
 	return s
 }
 
-// Add adds s to the room, and announces s to the backend as soon as possible. If a node has opened the same session twice,
-// the newer one replaces the older.
+// Add adds a session to the room, with a filter for duplicate messages if the backend needs one, and announces it to the backend as soon as
+// possible. A request makes the room linger. If a node has opened the same session twice, the newer one stays and the older is closed.
 func (h *HostedRoom) Add(s *HostedSession) {
 	s.hosted = h
 	s.filter = h.backend.protocol.NewFilter(h.backend.id, s.info)
@@ -114,8 +114,8 @@ func (h *HostedRoom) Add(s *HostedSession) {
 	}
 }
 
-// closeSuperseded removes s after a newer session of the same connection has replaced it. It queues no leave notification, because
-// the client stays.
+// closeSuperseded removes a session that a newer one of the same connection has replaced, and kicks its Client with wire.CodeGoingAway. It
+// queues no leave notification, because the client stays.
 func (s *HostedSession) closeSuperseded() {
 	if s.state != sessionOpen {
 		s.Discard()
@@ -141,8 +141,9 @@ func (s *HostedSession) Loaded() {
 	}
 }
 
-// Open opens the session on its room's tunnel, unless a request has to wait, or the room's record of crashes forbids it. A reopened
-// session first deals with the messages that the previous tunnel may have lost. If sendFrame is false, the backend is not told.
+// Open opens the session on its room's tunnel and lets its messages flow, unless a request has to wait, or the room's record of crashes
+// forbids it. A reopened session first asks its client to resend or reports a gap, and its messages wait while the room loads. If sendFrame
+// is false, the backend is not told.
 func (s *HostedSession) Open(sendFrame bool) {
 	h := s.hosted
 	if s.info.Kind != tunnel.Player {
@@ -184,7 +185,8 @@ func (s *HostedSession) Open(sendFrame bool) {
 	}
 }
 
-// sendOpen announces the session to the backend with an Open frame.
+// sendOpen announces the session to the backend with an Open frame. The room's handover list goes first if it is still due, and the
+// client's round trip and any waiting empty request body follow. It also records that the Open may have started the room's load.
 func (s *HostedSession) sendOpen() {
 	h := s.hosted
 	if lease, ok := h.tunnel.env.Table.Lease(s.info.Conn.Node); ok {
@@ -292,7 +294,8 @@ func (s *HostedSession) Discard() {
 	}
 }
 
-// remove takes the session out of its room, and marks it as closed. It must run only once.
+// remove takes the session out of its room, frees its channel and its filter, and marks it as closed. Its unacknowledged messages are
+// remembered in case the backend crashes. It must run only once.
 func (s *HostedSession) remove() {
 	h := s.hosted
 	if h.backend.Sessions && s.state == sessionOpen {
@@ -314,7 +317,7 @@ func (s *HostedSession) remove() {
 
 func (s *HostedSession) isOpen() bool { return s.state == sessionOpen }
 
-// inFlight returns the session's unacknowledged messages. The range is empty if First exceeds Last.
+// inFlight returns the range of the client's messages that the backend has not acknowledged. The range is empty if First exceeds Last.
 func (s *HostedSession) inFlight() room.InFlight {
 	first, _ := s.toBackend.InFlight()
 	return room.InFlight{Sender: room.SenderOf(s.info), Epoch: s.hosted.epoch, First: first, Last: s.toBackend.Next() - 1}

@@ -45,7 +45,7 @@ type leaveKey struct {
 	conn wire.ConnID // zero if the notification is for all sessions of the user
 }
 
-// Leave is the notification that a session has ended.
+// Leave is a pending notification to a backend that a session has ended, with the tunnel that last carried it and the time.
 type Leave struct {
 	Session tunnel.Session
 	SentTo  TunnelID  // tunnel that last carried the notification; zero if unsent
@@ -96,7 +96,8 @@ func (q *Leaves) Cancel(p Process, id wire.RoomID, user string) {
 	}
 }
 
-// Later records the end of a session, and notifies the backend as soon as it is reachable. The caller must hold r's lock.
+// Later queues the notification that a session has ended, and sends it once the room is unlocked and the backend is reachable. It does
+// nothing for a request. The caller must hold r's lock.
 func (q *Leaves) Later(r *room.Room, p Process, s *tunnel.Session) {
 	if s.Kind.IsRequest() { // a request ends with its channel
 		return
@@ -152,8 +153,8 @@ func (q *Leaves) MarkUnsent(p Process, onlyRoom *wire.RoomID) {
 	})
 }
 
-// Send sends the pending leave notifications to p, if p is reachable. If onlyRoom is not nil, it skips other rooms.
-// The caller must not hold any lock.
+// Send sends a backend process its pending leave notifications: on its tunnel to this node, or else through its owner node if that is
+// reachable. If onlyRoom is not nil, it skips other rooms. The caller must not hold any lock.
 func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
 	entry, ok := lookupProcess(q.env.Table, p)
 	if !ok {
@@ -172,8 +173,8 @@ func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
 	}
 }
 
-// queueOn queues the pending notifications on a tunnel of this node, and reports whether there were any. It holds q.mu while it does so,
-// so that a notification cannot arrive after the user's next join. The caller must flush the tunnel.
+// queueOn queues the pending notifications on a tunnel of this node, unless the tunnel defers them, and reports whether it has queued any.
+// It holds q.mu while it does so, so that a notification cannot arrive after the user's next join. The caller must flush the tunnel.
 func (q *Leaves) queueOn(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
 	if t.defersLeaves.Load() {
 		return false
@@ -185,8 +186,8 @@ func (q *Leaves) queueOn(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
 	return queued
 }
 
-// SendUnsent calls send, with q.mu held, for each leave notification that the given tunnel must carry. If onlyRoom is not nil,
-// it skips other rooms.
+// SendUnsent calls send, with q.mu held, for each leave notification that the given tunnel must carry, and deletes those that need not be
+// kept. The backend's Protocol decides both. If onlyRoom is not nil, it skips other rooms.
 func (q *Leaves) SendUnsent(p Process, onlyRoom *wire.RoomID, to TunnelID, send func(*tunnel.Session)) {
 	protocol := q.protocolOf(p)
 	q.filter(p, onlyRoom, func(lv *Leave) bool {
@@ -198,7 +199,8 @@ func (q *Leaves) SendUnsent(p Process, onlyRoom *wire.RoomID, to TunnelID, send 
 	})
 }
 
-// sweep retries the pending leave notifications and drops the expired ones.
+// sweep retries the pending leave notifications. It drops those that are older than leaveTTL, and those for a gone backend that can have
+// no use for them.
 func (q *Leaves) sweep() {
 	var pending []Process
 	q.mu.Lock()

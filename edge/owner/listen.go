@@ -45,7 +45,8 @@ const (
 	refusedEmptyCluster = "cluster_has_no_apps"
 )
 
-// Serve accepts tunnels on ln until ctx is canceled. If tlsConfig is nil, it accepts only plain connections.
+// Serve accepts tunnels on ln until ctx is canceled, and then closes ln. It pauses after a temporary error of the listener, and returns
+// any other. If tlsConfig is nil, it accepts only plain connections.
 func (r *registrar) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
 	stop := context.AfterFunc(ctx, func() { ln.Close() })
 	defer stop()
@@ -78,7 +79,7 @@ func (r *registrar) accept(nc net.Conn, tlsConfig *tls.Config) {
 	r.startConn(raw, func(ctx context.Context) (net.Conn, string) { return r.negotiateTLS(ctx, raw, tlsConfig) })
 }
 
-// Accepts reports whether the node takes new tunnels, and records a refusal if not.
+// Accepts reports whether the node takes new tunnels, which it does unless it is stopping or has no lease. It counts and logs a refusal.
 func (r *registrar) Accepts(remote net.Addr) bool {
 	switch {
 	case r.env.Stopping.Load():
@@ -101,7 +102,8 @@ func (r *registrar) pipeOptions() pipe.Options {
 	return pipe.Options{MaxPending: maxPendingBytes, WriteTimeout: r.env.Config.TunnelStall, Budget: r.env.Memory}
 }
 
-// startConn starts serving a connection, unless the node has too many.
+// startConn starts a goroutine that secures a connection, reads the backend's registration, and then serves the tunnel or logs why it is
+// refused. If the node has too many connections, startConn refuses this one at once.
 func (r *registrar) startConn(nc net.Conn, secure securing) {
 	withinLimit := r.addUnregistered(nc)
 	if !withinLimit {
@@ -143,7 +145,8 @@ func (r *registrar) addUnregistered(nc net.Conn) bool {
 	return true
 }
 
-// readRegistration negotiates TLS and reads the backend's registration. On failure it closes nc and returns the reason.
+// readRegistration negotiates TLS, and returns the backend's registration and its tunnel. If the backend proves its app, the connection's
+// memory is charged to that app. On failure it closes nc and returns the reason.
 func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure securing) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
 	stop := context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })
 	defer stop()
@@ -185,7 +188,8 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 	return reg, conn, ""
 }
 
-// negotiateTLS detects TLS from the first byte. It accepts plain connections only from Config.PlainFrom.
+// negotiateTLS detects TLS from the first byte, performs the handshake within handshakeTimeout, and returns the connection to use or the
+// reason for a refusal. It accepts plain connections only from Config.PlainFrom.
 func (r *registrar) negotiateTLS(ctx context.Context, conn *pipe.Conn, tlsConfig *tls.Config) (_ net.Conn, refusal string) {
 	conn.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	defer conn.SetReadDeadline(time.Time{})

@@ -94,8 +94,9 @@ func (l *roomLoads) forget(id wire.RoomID, epoch wire.Epoch) { l.rooms.forget(id
 
 func (l *roomLoads) sweep() { l.rooms.sweep(l.conn.isAssigned) }
 
-// RoomRefused fails the room's pending Create call. If no call is pending, the backend could not load an existing room, so
-// RoomRefused moves the room, or closes its sessions.
+// RoomRefused handles a backend's refusal of a room. It reports a failed load handler, and fails the room's pending Create call. If no call
+// is pending, the backend could not load the room, so RoomRefused records any Fault, and moves the room or closes its sessions. A final
+// refusal also removes a tentative row.
 func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
 	load := t.loads.end(id, epoch)
 	if load.failed && code != wire.CodeRoomNotFound { // a Go backend returns an error to say that a room does not exist
@@ -133,7 +134,8 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	}
 }
 
-// refuse closes the sessions to which a backend's refusal applies. If other sessions remain, the room is placed again for them.
+// refuse closes the sessions to which a backend's refusal applies, and takes the room off its tunnel. If callers by name remain, or no
+// backend has ever loaded the room, it also commits the room's release, so that any such callers get it placed again.
 func (h *HostedRoom) refuse(why *refusal) {
 	t := h.tunnel
 	for _, s := range h.Sessions() {
@@ -166,7 +168,8 @@ func (s *HostedSession) awaitsLoadByID() bool {
 		h.tunnel.loads.phase(h.room.ID, h.epoch) == loadingByID && room.IsByName(s.info)
 }
 
-// noteLoaded records that the backend has loaded a room, and opens the requests that have waited for that load.
+// noteLoaded records that the backend has loaded a room. If a caller by ID had started that load, it opens the requests by name that have
+// waited for it.
 func (t *Tunnel) noteLoaded(id wire.RoomID, epoch wire.Epoch) {
 	wasLoadingByID := t.loads.accepted(id, epoch)
 	if h := t.backend.hostedRoom(id); h != nil && wasLoadingByID {

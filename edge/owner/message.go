@@ -88,7 +88,8 @@ func (s *HostedSession) Repeat(first uint64) {
 	}
 }
 
-// Acked forwards the backend's acknowledgement to a client.
+// Acked records that the backend has acknowledged a channel's messages up to seq, and forwards that to the client. It also ends the turn
+// of a message that was sent alone as a suspect of crashes. For a streamed request, it only forwards the acknowledgement.
 func (t *Tunnel) Acked(channel uint32, seq uint64) {
 	s := t.channels.Get(channel)
 	if s == nil {
@@ -109,7 +110,8 @@ func (t *Tunnel) Acked(channel uint32, seq uint64) {
 	}
 }
 
-// ToSession forwards a message to one session.
+// ToSession queues a backend's message for the session on a channel, or counts it as dropped if there is none. It also confirms the room's
+// tentative row, and follows the progress of a request's response.
 func (t *Tunnel) ToSession(channel uint32, _ uint64, payload []byte, unreliable bool) {
 	s := t.channels.Get(channel)
 	if s == nil {
@@ -128,7 +130,8 @@ func (t *Tunnel) ToSession(channel uint32, _ uint64, payload []byte, unreliable 
 	t.batch.RecordDelivery(payload, 1)
 }
 
-// ToUser forwards a message to all sessions of a user.
+// ToUser queues a backend's message for all sessions of a user in a room, on all nodes, or counts it as dropped if there is none. It also
+// tells the room's driver that the backend has spoken for the room.
 func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) {
 	h := t.lockRoom(id, epoch)
 	if h == nil {
@@ -152,8 +155,8 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 	t.batch.RecordDelivery(payload, 1)
 }
 
-// ToAll forwards a broadcast to the room's sessions on all nodes. Peers get the message first, so that all nodes write to
-// their clients in parallel.
+// ToAll queues and counts a broadcast for the room's sessions on all nodes, except the one on the channel except. Peers get the message
+// first, so that all nodes write to their clients in parallel.
 func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
 	h := t.lockRoom(id, epoch)
 	if h == nil {
@@ -183,7 +186,8 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 // Flush writes the queued messages and acknowledgements to clients and peers.
 func (t *Tunnel) Flush() { t.batch.Flush() }
 
-// lockRoom returns the hosted room that a frame addresses, with its room locked. It returns nil if the caller must drop the frame.
+// lockRoom returns the hosted room that a frame addresses, with its room locked and a tentative row being confirmed. If the room is not
+// hosted here, or has another epoch or tunnel, it counts the frame as dropped and returns nil.
 func (t *Tunnel) lockRoom(id wire.RoomID, epoch wire.Epoch) *HostedRoom {
 	h := t.lastRoom
 	if h == nil || h.room.ID != id || h.ended.Load() {
@@ -209,7 +213,8 @@ func (t *Tunnel) lockRoom(id wire.RoomID, epoch wire.Epoch) *HostedRoom {
 	return h
 }
 
-// dropStrayFrame handles a frame for a room without sessions. Such frames are expected just after the last session has left.
+// dropStrayFrame counts a dropped frame for a room without sessions, as is expected just after the last session has left. If the backend
+// owns the room, it confirms a tentative row. If not, it tells a backend that knows epochs to drop the room.
 func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 	row := t.row(id)
 	hasEpoch := t.backend.Epochs

@@ -47,7 +47,8 @@ var ErrOvertaken = errors.New("the room has moved to another backend meanwhile; 
 // ErrRequestsOpen means that a room stays, because its move would cut a request or a stream.
 var ErrRequestsOpen = errors.New("a slow request or a stream is open")
 
-// MoveRequest names a room, its current epoch and its next backend.
+// MoveRequest asks to move a room of a given epoch to the backend To. It names the cause, and says whether the move may lose state, be
+// forced or cut requests, and whether a refused room returns.
 type MoveRequest struct {
 	room.Key
 	Epoch wire.Epoch
@@ -127,7 +128,7 @@ func (h *HostedRoom) beginMove(first moveState, forced bool) *move {
 	return m
 }
 
-// drain asks the peers to pause their clients' messages. The caller must hold the room's lock.
+// drain asks the peers to pause their clients' messages, and keeps the channels that signal their last ones. The room must be locked.
 func (m *move) drain(audiences []Audience) {
 	m.audiences = slices.Clone(audiences)
 	for _, a := range m.audiences {
@@ -135,12 +136,12 @@ func (m *move) drain(audiences []Audience) {
 	}
 }
 
-// Move lets a room's requests finish, makes its backend save and release it, and then assigns it to q.To. handOver must call
-// AcceptHandover on the target's owner node. The caller must not hold the room's lock.
+// Move checks the target, lets a room's requests finish, pauses its sessions, makes its backend save and release it, and then assigns it to
+// q.To. It counts the outcome. handOver must call AcceptHandover on the target's owner node. The caller must not hold the room's lock.
 func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc) (err error) {
 	defer func() { mv.count(q.Cause, err) }()
 
-	// An empty handover checks the target before any client waits.
+	// Check the target with an empty handover, before any client waits. It must have the source's store, unless the state may be lost.
 	handover := Handover{Key: q.Key, To: q.To, Probe: true}
 	source := mv.backends.Tunnel(mv.rooms.Row(q.Key).Backend)
 	if source != nil && !q.DiscardState {
@@ -151,7 +152,7 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 		return err
 	}
 
-	// Open requests finish, and new ones wait until the move has ended. Another move may take the room during that wait.
+	// Let the open requests finish, and make new ones wait until the move has ended. Then check again: another move may have taken the room.
 	if q.waitsForRequests(source) {
 		wait := requestWait{source: source, began: time.Now(), before: mv.rooms.Row(q.Key)}
 		resume := mv.finishRequests(ctx, source, q.ID)
@@ -162,7 +163,7 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 		}
 	}
 
-	// The sessions wait, the backend gives up the room, and the table assigns it to the target.
+	// Pause the sessions, make the backend save and release the room, and commit the room's transfer to the target.
 	h, m, err := mv.start(q, handover.Store)
 	if err != nil {
 		return err
@@ -242,8 +243,8 @@ func (mv *mover) checkAfterWait(ctx context.Context, q MoveRequest, wait request
 	return false, err
 }
 
-// finishRequests lets a room's requests finish while its sessions go on. New requests then wait for resume.
-// If another move, such as a failover, begins meanwhile, finishRequests waits for its end too.
+// finishRequests pauses a room's new requests, and waits for its open ones for up to the backend's stop time, while its sessions go on. The
+// returned function ends the pause. If another move, such as a failover, begins meanwhile, finishRequests waits for its end too.
 func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, id wire.RoomID) (resume func()) {
 	h := source.backend.hostedRoom(id)
 	if h == nil {
@@ -259,7 +260,8 @@ func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, id wire.Roo
 	return requests.resume
 }
 
-// start checks that the room can move, and begins the move: new sessions wait, and the room's peers are asked to pause their messages.
+// start begins a move: new sessions wait, and the room's peers are asked to pause their messages. It fails if the room's row has changed,
+// the room is already moving or saving, or its backend has no tunnel, does not support moves, or would lose state without DiscardState.
 func (mv *mover) start(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom, m *move, err error) {
 	err = errRowChanged
 	mv.rooms.Update(q.Key, func(r *room.Room) {
@@ -290,7 +292,8 @@ func (mv *mover) start(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom,
 	return h, m, err
 }
 
-// currentRoom returns the hosted room of an assignment, on its backend's current tunnel, or nil. The caller must hold r's lock.
+// currentRoom returns the hosted room of an assignment, or nil if the table has another. It creates the hosted room if necessary, and
+// switches it to its backend's current tunnel. The caller must hold r's lock.
 func (mv *mover) currentRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedRoom {
 	h := mv.hostedRoom(r, id, epoch)
 	if h != nil && h.TunnelChanged() {
@@ -299,8 +302,8 @@ func (mv *mover) currentRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) 
 	return h
 }
 
-// run calls the steps of a move that has begun. If they fail before the backend has released the room, the room continues on that
-// backend. If they fail later, run commits an ordinary release, and any backend may load the room.
+// run calls the steps of a move that has begun, and then unfreezes the room and ends the move. If they fail before the backend has released
+// the room, the room continues on that backend. If they fail later, run commits an ordinary release, and any backend may load the room.
 func (mv *mover) run(h *HostedRoom, m *move, steps func() error) error {
 	unfreeze := func() {
 		h.room.Unfreeze(nil)
@@ -326,8 +329,8 @@ func (mv *mover) run(h *HostedRoom, m *move, steps func() error) error {
 	return fmt.Errorf("the room was saved, but any backend may load it: %w", err)
 }
 
-// awaitPeers waits for the last messages from other nodes, and cancels the move if they are late. A forced move of a room with a store
-// goes on without them, because its clients resend.
+// awaitPeers waits for the last messages from other nodes, and cancels the move if they take longer than drainTimeout. A forced move of a
+// room with a store waits only for forcedDrainTimeout, and then goes on without them, because its clients resend.
 func (mv *mover) awaitPeers(ctx context.Context, h *HostedRoom, m *move) {
 	if !m.forced || m.tunnel.store == 0 {
 		for _, peerIsDone := range m.drained {
@@ -389,7 +392,8 @@ func (mv *mover) save(ctx context.Context, h *HostedRoom, m *move) error {
 	return m.err
 }
 
-// awaitOrForceRelease waits for the backend to save and release the room, and calls forceRelease if it does not.
+// awaitOrForceRelease waits for the backend to save and release the room. It calls forceRelease if the backend reports a failed save, or
+// after storeTimeout.
 func (mv *mover) awaitOrForceRelease(ctx context.Context, h *HostedRoom, m *move) {
 	select {
 	case <-m.decided:
@@ -402,8 +406,9 @@ func (mv *mover) awaitOrForceRelease(ctx context.Context, h *HostedRoom, m *move
 	mv.forceRelease(ctx, h, m)
 }
 
-// forceRelease makes a backend drop a room that it cannot save, and decides m. The backend has acknowledged only what it has
-// committed, so the clients resend the rest to the next backend, as after a crash.
+// forceRelease tells a backend to drop a room that it cannot save, and waits for its answer to a heartbeat. It then freezes the room for
+// the transfer, and hands back the requests that the room cannot have seen. Without an answer, it closes the tunnel and cancels the move.
+// The backend has acknowledged only what it has committed, so the clients resend the rest to the next backend, as after a crash.
 //
 // A backend reads its frames in order, so once it has answered a heartbeat, it starts no further handler of the room.
 func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
@@ -440,7 +445,8 @@ func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
 	})
 }
 
-// reassign assigns a room that has left its backend to handover.To.
+// reassign assigns a room that has left its backend to handover.To. It sends the target's node the clients' last handled messages, commits
+// the transfer, and then confirms the release to the old backend.
 func (mv *mover) reassign(ctx context.Context, h *HostedRoom, m *move, handover Handover, handOver handOverFunc) error {
 	key := h.room.Key
 	handover.Probe = false
@@ -475,7 +481,8 @@ func (h *HostedRoom) abortMove(m *move, err error) {
 	})
 }
 
-// cancelMove lets the room continue on its backend. It does nothing without a move, or after the backend's release.
+// cancelMove ends the room's move with err, wakes its waiters, and lets the room continue on its backend. It does nothing without a move,
+// or after the backend's release.
 func (h *HostedRoom) cancelMove(err error) {
 	m := h.move
 	if m == nil || m.state.isDecided() {
@@ -487,7 +494,8 @@ func (h *HostedRoom) cancelMove(err error) {
 	h.endMove()
 }
 
-// endMove resumes the clients that the move has paused.
+// endMove clears the room's move. Unless the room has ended or is assigned elsewhere, it resumes the peers and clients that the move has
+// paused, and opens the sessions that have waited.
 func (h *HostedRoom) endMove() {
 	audiences := h.move.audiences
 	h.move = nil
@@ -570,7 +578,7 @@ func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// RoomHandled records a client's last handled message for the room's next backend.
+// RoomHandled adds a client's last handled message to the list for the room's next backend, if a move awaits this backend's save.
 func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Handled) {
 	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {

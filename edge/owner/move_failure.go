@@ -41,7 +41,7 @@ var (
 	errTooManyTried    = errors.New("too many rooms have failed on their backends; see the backends' logs")
 )
 
-// Targets finds the next backend of a room that has failed, or whose backend stops.
+// Targets finds the next backend of a room that has failed, or whose backend stops, and hands the room over to that backend's node.
 type Targets interface {
 	// HealthyTarget returns another backend that may take the room, or 0. It must not block.
 	HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID
@@ -49,7 +49,7 @@ type Targets interface {
 	HandOver(context.Context, Handover) error
 }
 
-// refusal is a backend's answer that it has not loaded a room. It is constant.
+// refusal is a backend's answer that it has not loaded a room: its code and reason, and which callers it applies to. It is constant.
 type refusal struct {
 	code     wire.Code
 	reason   string // never empty for a code that has a text
@@ -66,8 +66,9 @@ func (r *refusal) reasonIfNotFound() string {
 	return r.reason
 }
 
-// loadFailed handles a backend's refusal to load a room. It reports whether the room moves to another backend, in which case its clients
-// need not learn of the refusal. The caller must hold the room's lock.
+// loadFailed handles a backend's refusal to load a room. It returns a room on trial to its former backend, and after wire.CodeInternal
+// tries to move any other to a healthy one. It reports whether the room moves, in which case its clients learn of the refusal only if the
+// move fails. The caller must hold the room's lock.
 func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
 	returns := h.move == nil && mv.isOnTrial(h)
 	if returns {
@@ -97,8 +98,9 @@ func (mv *mover) commitsFailed(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 	mv.updateUnmovedRoom(t, id, epoch, func(h *HostedRoom) { mv.takeFromBackend(h, false, true) })
 }
 
-// takeFromBackend moves a room whose backend cannot load or commit it. A loaded room loses what it has not committed, so it leaves
-// only for a backend whose store has just answered. unproven means that no backend has ever loaded the room.
+// takeFromBackend starts a forced move in the background for a room whose backend cannot load or commit it, if a healthy backend can take
+// it. A loaded room loses what it has not committed, so it leaves only for a backend whose store has just answered. unproven means that no
+// backend has ever loaded the room.
 func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 	f := mv.beginMoveToHealthy(h, "a backend cannot load or save a room", unproven)
 	if f == nil {
@@ -109,8 +111,8 @@ func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 	mv.startAfterUnlock(h, func(ctx context.Context) { mv.moveByForce(ctx, f, mv.findHealthyTarget) })
 }
 
-// handlerFailed counts a handler's failure, and moves the room after maxHandlerFailures in a row. After each failure the backend releases
-// the room, and the cluster usually places it on the same backend again.
+// handlerFailed counts a failure of a handler that runs by itself, such as a tick. After maxHandlerFailures in a row, it moves a room with
+// a session or a reminder. After each failure the backend releases the room, and the cluster usually places it on the same backend again.
 func (mv *mover) handlerFailed(t *Tunnel, failed failure) {
 	if !failed.handler.IsUnprompted() {
 		return
@@ -186,7 +188,8 @@ func (h *HostedRoom) beginFailureMove(fault string) *failureMove {
 	}
 }
 
-// canTransfer reports whether this node can commit the room's transfer to another backend now.
+// canTransfer reports whether this node can commit the room's transfer to another backend now: the feature level allows it, the node has
+// its lease, and the room's row is not pending.
 func (mv *mover) canTransfer(key room.Key) bool {
 	canCommit := mv.env.Table.Level() >= placement.TransferLevel && mv.env.Lease.Held()
 	return canCommit && !mv.rooms.Row(key).Pending
@@ -229,7 +232,8 @@ type targetFinder func(context.Context, *failureMove) (wire.BackendID, error)
 // A releaseFunc makes a backend give up a room, and thereby decides the move: the move is then either released or canceled.
 type releaseFunc func(context.Context, *HostedRoom, *move)
 
-// moveTo takes a room from its backend, and assigns it to the one that find chooses. It returns that backend, or 0 with an error.
+// moveTo chooses a room's next backend with find, confirms a tentative row, takes the room from its backend with release, and commits the
+// transfer. It returns the new backend, or 0 with an error.
 func (mv *mover) moveTo(ctx context.Context, f *failureMove, find targetFinder, release releaseFunc) (wire.BackendID, error) {
 	to, err := find(ctx, f)
 	if err != nil {
@@ -277,7 +281,8 @@ func (mv *mover) beginMoveToHealthy(h *HostedRoom, fault string, unproven bool) 
 	return f
 }
 
-// findHealthyTarget is the targetFinder that returns another backend which responds, and has the room's store.
+// findHealthyTarget is the targetFinder that probes the room's untried healthy backends in turn, and returns the first that responds and
+// has the room's store. Before it takes one with another version, it waits once for versionWait and chooses again.
 func (mv *mover) findHealthyTarget(ctx context.Context, f *failureMove) (wire.BackendID, error) {
 	key := f.handover.Key
 	source := f.hosted.backend.id

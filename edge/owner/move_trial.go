@@ -38,8 +38,8 @@ func (mv *mover) joinFailed(s *HostedSession, code wire.Code) (isLeaving bool) {
 	return true
 }
 
-// returnFromTrial begins to move a room back to its previous backend, after a rollout's new backend has failed to take it over. The room
-// must be locked, and have a tunnel and no move.
+// returnFromTrial begins a forced move of a room back to its previous backend, after a rollout's new backend has failed to take it over.
+// The move runs in the background, once any report of the failure is committed. The room must be locked, and have a tunnel and no move.
 func (mv *mover) returnFromTrial(h *HostedRoom) {
 	key := arrivalKey{h.room.Key, h.backend.id}
 	source := mv.arrivals.expected.Take(key).returnTo // a room returns once

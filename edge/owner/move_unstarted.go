@@ -27,7 +27,8 @@ var (
 	errTakesNoNote  = errors.New("the target backend is too old to take a room that has failed to start")
 )
 
-// StartTargets finds and reaches the other backends of a room that has failed to start.
+// StartTargets finds other backends with a free place for a room that has failed to start, and makes the calls to their owner nodes: it
+// passes the room's note, awaits the room's arrival, and tells a failed backend that the room has started elsewhere.
 type StartTargets interface {
 	// FreeTargets returns the healthy backends that may take the room and have a free place, the best first. It must not block.
 	FreeTargets(key room.Key, except []wire.BackendID) []wire.BackendID
@@ -60,7 +61,8 @@ type Proof struct {
 // fields are constant.
 type unstartedMover struct{ mover *mover }
 
-// unstartedRoom is an agent's request to move a room. It is constant.
+// unstartedRoom is an agent's request to move a room whose process has failed to start. It has the agent's note for the next agent, the
+// backends that the room has tried, and the time since its first failure. It is constant.
 type unstartedRoom struct {
 	tunnel *Tunnel
 	assignment
@@ -69,7 +71,8 @@ type unstartedRoom struct {
 	waited time.Duration    // since the room's first failure
 }
 
-// ask handles an agent's request to move a room, in the background. The agent either loses the room, or is told that the room stays.
+// ask handles an agent's request to move a room whose process has failed to start, in the background. It either moves the room and has the
+// new backend load it, or tells the agent that the room stays.
 func (u unstartedMover) ask(q unstartedRoom) {
 	mv := u.mover
 	t := q.tunnel
@@ -163,7 +166,8 @@ func (u unstartedMover) passNote(ctx context.Context, part Note, note []byte) er
 	return nil
 }
 
-// AcceptNote passes a chunk of a note to a backend of this node, and returns when the backend has read the chunk.
+// AcceptNote passes a chunk of an agent's note about an unstarted room to a backend of this node, and returns when the backend has read it.
+// It fails if the backend is detached, stopping or too old, has another store, or has started no room although q.Proven requires that.
 func (u unstartedMover) AcceptNote(ctx context.Context, q Note) error {
 	t := u.mover.backends.Tunnel(q.To)
 	switch {
@@ -185,7 +189,7 @@ func (u unstartedMover) AcceptNote(ctx context.Context, q Note) error {
 	return t.Conn.Probe(ctx)
 }
 
-// prove tells the backends on which a room has failed that it has started elsewhere.
+// prove tells up to maxStarts backends on which a room has failed to start, in the background, that it has started elsewhere and how fast.
 func (u unstartedMover) prove(key room.Key, failed []wire.BackendID, took time.Duration) {
 	mv := u.mover
 	if mv.deps.StartTargets == nil {
@@ -199,7 +203,7 @@ func (u unstartedMover) prove(key room.Key, failed []wire.BackendID, took time.D
 }
 
 // AcceptProof tells an agent on this node that a room which it failed to start has started elsewhere, and reports that to OnProcess. The
-// agent then decides whether to take further rooms.
+// agent no longer counts as one that has started a room, and itself decides whether to take further rooms.
 func (u unstartedMover) AcceptProof(q Proof) error {
 	t := u.mover.backends.Tunnel(q.Failed)
 	if t == nil || t.backend.App != q.App || !tunnel.SupportsProcesses(t.Conn) {
