@@ -15,8 +15,9 @@ import (
 // This file has the rules for plain WebSocket clients, whose backend is usually an agent. wire/agent.go describes their
 // control messages.
 
-// An agentPeer is what the session of a plain WebSocket client knows about its backend. Other sessions have a nil agentPeer, for
-// which each method returns a neutral result. The methods do not require the room's lock.
+// An agentPeer is what the session of a plain WebSocket client knows about its backend: its ID, its mode if it is an agent, and whether it
+// has answered the upgrade. Other sessions have a nil agentPeer, for which each method returns a neutral result. The methods do not
+// require the room's lock.
 //
 // A client may begin with an upgrade request that the backend answers. Until that answer, the session is never resumed, and a
 // delivery.Request decides what happens to it.
@@ -67,8 +68,8 @@ func (p *agentPeer) meet(backend wire.BackendID) {
 	}
 }
 
-// receive reports whether a message from the backend is forwarded to the client. The agent's hello is not. During an upgrade, unreliable
-// messages are dropped, and the first reliable message other than the hello ends the upgrade.
+// receive reports whether a message from the backend is forwarded to the client. The agent's hello is not, and only sets the agent's mode.
+// During an upgrade, unreliable messages are dropped, and the first reliable message other than the hello ends the upgrade.
 func (p *agentPeer) receive(message []byte, unreliable bool) (passes bool) {
 	return p == nil || p.inspect(message, unreliable)
 }
@@ -143,8 +144,9 @@ type previousBackend struct {
 	wasUnreachable bool // its acknowledgements may have been lost with its owner node
 }
 
-// forbidsResend reports whether the previous agent's server may have received unacknowledged messages, which a resend would duplicate.
-// An agent acknowledges every message that it took before it releases the room or shuts down gracefully.
+// forbidsResend reports whether a plain WebSocket client's unacknowledged messages must not be resent, because the previous agent's server
+// may have received them. That is so if the agent was unreachable, or has neither released the room nor shut down gracefully. In those
+// last two cases, an agent acknowledges every message that it took.
 func (p *agentPeer) forbidsResend(previous previousBackend) bool {
 	leftCleanly := previous.live || previous.stoppedInOrder && p.knownMode() != 0
 	return p != nil && (previous.wasUnreachable || !leftCleanly)

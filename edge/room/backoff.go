@@ -17,7 +17,8 @@ type pathRetry struct {
 	applies bool          // the latest call of Allows has returned false
 }
 
-// Extend starts a backoff that is twice as long as the previous one. It starts over if the previous one ended more than maxBackoff ago.
+// Extend starts a backoff that is twice as long as the previous one, between minBackoff and maxBackoff. It starts over at minBackoff if
+// the previous one ended more than maxBackoff ago.
 func (b *pathRetry) Extend(now time.Time) {
 	if now.Sub(b.pause.End) > maxBackoff {
 		b.pause = backoff.Pause{}
@@ -25,8 +26,8 @@ func (b *pathRetry) Extend(now time.Time) {
 	b.pause.StartNext(now, minBackoff, maxBackoff)
 }
 
-// Allows reports whether the room may try to open a path. It returns false while the backoff runs and the room still has the table row
-// for which the last path was rejected.
+// Allows reports whether the room may try to open a path, and keeps the answer for RetryAt. It returns false while the backoff runs and the
+// room still has the table row for which the last path was rejected.
 func (b *pathRetry) Allows(sameRow bool, now time.Time) bool {
 	b.applies = sameRow && !b.pause.IsOver(now)
 	return !b.applies

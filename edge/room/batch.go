@@ -55,7 +55,7 @@ func NewBatch(e *env.Env, app wire.AppID) Batch { return Batch{Env: e, permit: e
 // Add marks an output for the next Flush.
 func (b *Batch) Add(o *Output) { b.addMessage(o, 0) }
 
-// addMessage is like Add, for an output that has queued a payload of the given size.
+// addMessage marks an output for the next Flush, and adds a payload of the given size to its unflushed bytes, which limit the read-ahead.
 func (b *Batch) addMessage(o *Output, size int) {
 	size += frameOverhead
 	unflushed := int(o.unflushed.Add(int64(size)))
@@ -65,7 +65,8 @@ func (b *Batch) addMessage(o *Output, size int) {
 	b.longestQueue = max(b.longestQueue, unflushed)
 }
 
-// RecordDelivery records that a message was queued for the given number of recipients.
+// RecordDelivery counts a message that was queued for the given number of recipients, in the metrics and against the batch's limit of
+// read-ahead. Above InlineFlushes recipients, it marks the batch as a large broadcast, part of which is flushed in the background.
 func (b *Batch) RecordDelivery(payload []byte, recipients int) {
 	b.readAhead += (len(payload) + frameOverhead) * min(max(recipients, 1), maxCountedCopies)
 	b.hasLargeBroadcast = b.hasLargeBroadcast || recipients > InlineFlushes
@@ -84,7 +85,8 @@ func (b *Batch) Flush() {
 	}
 }
 
-// TryFlush flushes the batch's outputs and empties the batch. Unlike Flush, it returns false instead of waiting for the node's lease.
+// TryFlush flushes the batch's outputs, some of them in the background, sends the acknowledgements that are due for clients without an SDK,
+// and empties the batch. Unlike Flush, it returns false instead of waiting for the node's lease.
 func (b *Batch) TryFlush() bool {
 	if b.background != nil {
 		permitted := b.limitReadAhead()
@@ -165,7 +167,8 @@ func (b *Batch) limitReadAhead() bool {
 	return true
 }
 
-// flushInBackground flushes outputs in a new goroutine, after the previous background flush has finished.
+// flushInBackground flushes outputs in a new goroutine, after the previous background flush has finished. It works in chunks of
+// InlineFlushes, waits for the node's lease before each, and yields the CPU in between.
 func (b *Batch) flushInBackground(outputs []*Output) {
 	previous := b.background
 	done := make(chan struct{})

@@ -37,7 +37,8 @@ const (
 // A Sender identifies one client in one room, across its connections.
 type Sender [16]byte
 
-// SenderOf returns the Sender of a session. Client IDs are not secret, so it depends on the user too.
+// SenderOf returns the Sender of a session, which is a hash of its room, client ID and user. The user is included because client IDs are
+// not secret.
 func SenderOf(s *tunnel.Session) Sender {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 128), uint64(s.Room))
 	sum := sha256.Sum256(append(append(b, s.Client[:]...), s.User...))
@@ -57,7 +58,7 @@ type crash struct {
 	backend wire.BackendID
 }
 
-// withCrash returns a copy of crashes in which c is the only entry of its epoch. The oldest epoch comes first.
+// withCrash returns a copy of crashes in which c is the only entry of its epoch. It keeps the maxCrashes newest epochs, oldest first.
 func withCrash(crashes []crash, c crash) []crash {
 	crashes = append(slices.DeleteFunc(slices.Clone(crashes), func(old crash) bool { return old.Epoch == c.Epoch }), c)
 	slices.SortFunc(crashes, func(a, b crash) int { return cmp.Compare(a.Epoch, b.Epoch) })
@@ -90,7 +91,8 @@ func (l *InFlightLog) sweep() {
 	l.reported.Sweep()
 }
 
-// Add records messages that were in flight when a tunnel of the backend ended.
+// Add records for each client in the report which messages were in flight when a tunnel of the backend ended. It also records that the
+// backend has a report, and whether all of it has fit into the log. The entries expire after crashTTL.
 func (l *InFlightLog) Add(app wire.AppID, backend wire.BackendID, report []InFlight) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -113,7 +115,8 @@ func (l *InFlightLog) hasReport(backend wire.BackendID) bool {
 	return complete
 }
 
-// LastSuspect returns the sequence number up to which a session's messages are suspect, or 0.
+// LastSuspect returns the sequence number up to which a session's messages are suspect, because they were in flight in two backend
+// crashes. It returns 0 if none is.
 func (l *InFlightLog) LastSuspect(app wire.AppID, s *tunnel.Session) uint64 {
 	lastSuspect, _ := l.judge(app, s, nil)
 	return lastSuspect

@@ -50,7 +50,8 @@ func (c *caller) Description() *tunnel.Session { return &c.Info }
 
 func (c *caller) position() *int { return &c.index }
 
-// without removes item from list, in which item.position is its index. It moves the last element into the gap.
+// without removes item from list by moving the last element into its place, updates that element's position, and returns the shorter list.
+// item.position is the item's index in the list.
 func without[T interface{ position() *int }](list []T, item T) []T {
 	at := *item.position()
 	last := len(list) - 1

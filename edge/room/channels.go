@@ -12,7 +12,8 @@ type Channels[T any] struct {
 // Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add only allocates a number.
 func (c *Channels[T]) Add(v *T) uint32 { return c.AddWithSuffix(v, 0, 0) }
 
-// AddWithSuffix is like Add, for a number whose lowest bits are suffix.
+// AddWithSuffix stores v under an unused, nonzero channel number whose lowest bits equal suffix, and returns the number. bits is the width
+// of the suffix. If v is nil, it only allocates a number.
 func (c *Channels[T]) AddWithSuffix(v *T, suffix uint32, bits int) (n uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

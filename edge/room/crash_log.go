@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file connects the log of package crashes to a node.
+// This file connects the log of package crashes to a node: it tells that log which backends are live, and writes a warning when a room is
+// blamed for a crash.
 
 // tableBackends answers a crashes.Log's questions about backends from this node's table. It implements crashes.Backends.
 type tableBackends struct{ env *env.Env }

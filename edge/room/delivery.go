@@ -21,8 +21,8 @@ func (s *Session) PathLost(how delivery.Loss) {
 	s.Pause()
 }
 
-// moveTo reopens the session on the room's new path, or closes it if the backend in row cannot serve it. previous is the table row for
-// which the old path was opened.
+// moveTo reopens the session on the room's new path, or closes it if the backend in row cannot serve it. A session whose upgrade is still
+// unanswered starts over as a new one. previous is the table row for which the old path was opened.
 func (s *Session) moveTo(row, previous Row) {
 	switch refusal := s.checkBackend(row); {
 	case refusal != nil:
@@ -145,7 +145,8 @@ func (s *Session) applyToClient(d delivery.Decision) {
 
 func (s *Session) closeUndelivered() { s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason()) }
 
-// startResend resends the kept messages in the background, starting at first. It closes the session if one of them is missing.
+// startResend queues the node's kept copies of the client's messages from first on, and resends them to the backend in the background. If a
+// resend is running, it only replaces that one's queue. It closes the session if one of the messages is missing.
 func (s *Session) startResend(first uint64) {
 	wasRunning := s.kept.resendDone() != nil
 	count, ok := s.kept.beginResend(first)
@@ -166,7 +167,7 @@ func (s *Session) startResend(first uint64) {
 	s.room.env.Go(s.resend)
 }
 
-// resend sends the queued messages to the backend, with the same backpressure as Down.
+// resend sends the queued messages to the backend one by one, with the same backpressure as Down. It closes the session if one is refused.
 func (s *Session) resend(ctx context.Context) {
 	for a := new(SendState); ctx.Err() == nil; {
 		conn, finished := s.resendNext(a)
@@ -184,7 +185,8 @@ func (s *Session) resend(ctx context.Context) {
 	}
 }
 
-// resendNext tries once to send the first queued message. After a send, it returns the connection to flush.
+// resendNext tries once to send the first queued message. After a send, it returns the connection to flush. It ends the resend and returns
+// finished if nothing is left to send, or the session has closed. Otherwise the SendState says why the message waits or is refused.
 func (s *Session) resendNext(a *SendState) (conn Flusher, finished bool) {
 	s.room.Lock()
 	defer s.room.Unlock()
@@ -228,7 +230,7 @@ func (s *Session) awaitResend() {
 	}
 }
 
-// ResendToBackend resends the client's messages, starting at sequence number first.
+// ResendToBackend rewinds the session to sequence number first, and has the client's messages resent from there, by its SDK or by the node.
 func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.Rewind(first)) }
 
 // OwnerChanged records that the session opens on a peer that did not have its previous channel. The backend then reports any gap itself.
@@ -253,8 +255,9 @@ func (s *Session) Sequence(next, first uint64) {
 // that, Gap sends it a gap notice or closes its session.
 func (s *Session) Gap() { s.applyToClient(s.toClient.Missed()) }
 
-// Lost tells the client that the backend has given up message seq. A client without an SDK can learn that only from a close code.
-// The backend may repeat the notice, but the client gets it only once. Callers use Room.Update.
+// Lost tells the client that the backend has given up message seq, and then treats that message as acknowledged. A client without an SDK
+// can learn that only from a close code, so its session is closed. The backend may repeat the notice, but the client gets it only once.
+// Callers use Room.Update.
 func (s *Session) Lost(b *Batch, seq uint64) {
 	if first, _ := s.toBackend.InFlight(); seq < first || s.closeReason != nil {
 		return
@@ -302,7 +305,8 @@ func (s *Session) Sweep() {
 	}
 }
 
-// Received forwards a client's acknowledgement to the backend.
+// Received forwards a client's acknowledgement of the messages up to seq to the backend, unless the session has closed or its state machine
+// needs none sent.
 func (s *Session) Received(seq uint64) {
 	if !s.toClient.TakesAcks() {
 		return

@@ -17,7 +17,8 @@ const maxPlacements = 64
 // waits of a few seconds.
 const RejectionMemory = 2 * time.Minute
 
-// Demand counts what waits for a backend of one app. Nodes exchange it as JSON.
+// Demand counts the rooms, sessions and creates that wait for a backend of one app, and says whether a wait has recently failed. Nodes
+// exchange it as JSON.
 type Demand struct {
 	Rooms    int  `json:"rooms,omitempty"`    // rooms that have clients and no backend
 	Sessions int  `json:"sessions,omitempty"` // the sessions and joins of those rooms
@@ -31,7 +32,8 @@ type Subscriber interface {
 	BackendsChanged()
 }
 
-// A waitingRoom is a Subscriber that is a room. Any other Subscriber is a create.
+// A waitingRoom is a Subscriber that is a room, and reports whether it waits for a backend and with how many players. Any other Subscriber
+// is a create.
 type waitingRoom interface {
 	playersWithoutBackend() (n int, waits bool)
 }
@@ -94,14 +96,16 @@ func (w *Waiters) placementSlots(app wire.AppID) chan struct{} {
 	return w.byApp[app].placements
 }
 
-// NoteRejection records that a join, session or create of the app has waited for a backend in vain.
+// NoteRejection records the current time as the app's last wait in vain for a backend, by a join, session or create. Demand.Rejected is
+// then set for RejectionMemory. It ignores an app that the table does not have.
 func (w *Waiters) NoteRejection(app wire.AppID) {
 	if w.isApp(app) { // the table bounds the map
 		w.rejections.add(app)
 	}
 }
 
-// Demand returns the demand of each app that has any on this node. The caller must not hold a room's lock.
+// Demand counts the rooms, sessions and creates that wait for a backend on this node, by app, and marks the apps with a recent rejection.
+// It leaves out apps that have neither. The caller must not hold a room's lock.
 func (w *Waiters) Demand() map[wire.AppID]Demand {
 	all := make(map[wire.AppID]Demand)
 	for _, app := range w.rejections.recent() {

@@ -33,7 +33,8 @@ func IsByName(caller *tunnel.Session) bool {
 	return err == nil && len(body.Room) > 0
 }
 
-// Deny caches a denial, which the room's clients then get until Config.DeniedTTL has passed.
+// Deny caches a backend's answer that a room does not exist, which the room's clients then get until Config.DeniedTTL has passed. A denial
+// for all callers replaces one that applies only to callers by ID.
 func (g *Registry) Deny(key Key, d Denial) {
 	if known, ok := g.denied.Get(key); ok && known.OnlyByID && !d.OnlyByID {
 		g.denied.Take(key)
@@ -41,7 +42,8 @@ func (g *Registry) Deny(key Key, d Denial) {
 	g.denied.Add(key, d, g.env.Config.DeniedTTL)
 }
 
-// checkDenial returns a refusal if the caller's room is known not to exist.
+// checkDenial returns a refusal if a cached denial says that the caller's room does not exist, and applies to that caller. A denial only
+// for callers by ID is ignored once the room has a confirmed row.
 func (g *Registry) checkDenial(key Key, caller *tunnel.Session) *entrance.Refusal {
 	d, denied := g.denied.Get(key)
 	if !denied {

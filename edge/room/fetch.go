@@ -28,7 +28,8 @@ type Fetch struct {
 	body []byte
 }
 
-// NewFetch prepares a valid request to a room of app. The result aliases q.
+// NewFetch turns a backend's request to a room of app into a Fetch, which joins that room as the user "server". It returns the error
+// response instead if the request's head or room is invalid. The result aliases q.
 func NewFetch(app wire.AppID, q *wire.FetchRequest) (*Fetch, *gateway.Problem) {
 	head, problem := gateway.HeadOfFetch(q)
 	if problem != nil {
@@ -124,7 +125,8 @@ func (g *Registry) attemptFetch(ctx context.Context, f *Fetch, reserve func(int)
 	return fetchEnd{why: &entrance.Refusal{Code: code, Reason: end.why.Reason}, verdict: verdict}
 }
 
-// fetchResponder is the entrance.Responder of one attempt. It collects the whole response.
+// fetchResponder is the entrance.Responder of one attempt at a fetch. It collects the whole response in memory, up to wire.MaxFetchBody,
+// or records why the attempt has ended.
 type fetchResponder struct {
 	reserve func(size int) bool
 	changed chan struct{} // wakes await

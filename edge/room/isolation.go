@@ -113,7 +113,8 @@ func (w *turnWait) semaphore() chan<- struct{} {
 	return w.at.Turn
 }
 
-// acquired gives the turn to the message's session. It must be called after a send to the semaphore.
+// acquired begins the turn of the message's session, and records that the message has waited at this Isolator, so that it does not wait
+// there again. It must be called after a send to the semaphore.
 func (w *turnWait) acquired(session *Isolation) {
 	session.Begin(w.at)
 	w.waitedAt = w.at

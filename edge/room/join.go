@@ -39,7 +39,8 @@ type newcomer struct {
 	enter func() // adds the caller to its room, and opens its channel
 }
 
-// Join adds a client to its room. It waits up to Config.BackendWait for a backend.
+// Join adds a client to its room, and returns its new session or the reason for a refusal. It waits up to Config.BackendWait for a backend,
+// and counts the result in the metrics.
 func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	if refusal := g.checkJoin(q); refusal != nil {
 		return nil, refusal
@@ -63,7 +64,8 @@ func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.
 	return s, nil
 }
 
-// Request begins an attempt at a request. It waits up to Config.BackendWait for a backend.
+// Request begins an attempt at an HTTP request: it adds the request to its room, and returns it once it has a channel, or else the reason
+// for a refusal. It waits up to Config.BackendWait for a backend. The response goes to the given Responder.
 func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to entrance.Responder) (*Request, *entrance.Refusal) {
 	if refusal := g.checkJoin(join); refusal != nil {
 		return nil, refusal
@@ -121,7 +123,8 @@ func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	}
 }
 
-// joinRoom adds a caller to its room, unless the room is known not to exist, and waits until the caller has a channel.
+// joinRoom queues a caller on its room, and waits until the caller has a channel. It returns a refusal if the room is known not to exist,
+// the room does not take the caller, or the wait fails.
 func (g *Registry) joinRoom(ctx context.Context, c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	key := Key{q.App, q.Room}
 	if refusal := g.checkDenial(key, &c.Info); refusal != nil {
@@ -158,8 +161,8 @@ func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	return nil
 }
 
-// awaitChannel blocks until reconcile gives c a channel, or returns the reason why the join failed. The caller must not
-// hold the room's lock.
+// awaitChannel blocks until reconcile gives c a channel. If the join is rejected, no backend comes in time, ctx ends or the node stops, it
+// removes c from the room's queue and returns the reason. The caller must not hold the room's lock.
 func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (refusal *entrance.Refusal) {
 	r := c.room
 	r.Lock()
@@ -212,7 +215,8 @@ func (r *Room) channelWait(q *entrance.JoinRequest) time.Duration {
 	return r.env.Config.BackendWait
 }
 
-// noBackendRefusal explains why c has waited in vain for a backend. It does not require the room's lock.
+// noBackendRefusal explains why c has waited in vain for a backend: the node has no lease, no backend has the room's store or the needed
+// version, or there simply is none. It does not require the room's lock.
 func (c *caller) noBackendRefusal() *entrance.Refusal {
 	if !c.room.env.Lease.Held() {
 		return refusalNoLease
@@ -254,7 +258,8 @@ func (r *Room) denyJoins(d Denial) {
 	r.joining = others
 }
 
-// serveNextNewcomer gives the oldest newcomer a channel, or rejects it if the backend cannot serve it.
+// serveNextNewcomer takes the oldest waiting join off the room's queue. It adds that caller to the room and opens its channel, or rejects
+// it if the backend cannot serve it.
 func (r *Room) serveNextNewcomer(row Row) {
 	if row.Backend != r.row.Backend { // a path to a peer can outlive its row
 		row = r.row
@@ -276,7 +281,8 @@ func (r *Room) serveNextNewcomer(row Row) {
 	c.enter()
 }
 
-// checkBackend returns a refusal if the backend in row cannot serve the caller. Only the owner node knows a native backend's features.
+// checkBackend returns a refusal if the backend in row cannot serve the caller: a legacy backend takes no requests, a path may not stream
+// bodies, or the backend's version does not fit. Only the owner node knows a native backend's features.
 func (c *caller) checkBackend(row Row) *entrance.Refusal {
 	switch {
 	case c.Info.Kind != tunnel.Player && !row.Native:

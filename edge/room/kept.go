@@ -34,7 +34,8 @@ type keptMessages struct {
 	finished chan struct{} // closed by endResend; nil unless a resend is running
 }
 
-// add keeps a copy of message seq, and drops the oldest messages above MaxKept.
+// add keeps a copy of message seq, and drops the oldest messages above MaxKept. If seq does not follow the last message, it drops all
+// earlier ones.
 func (k *keptMessages) add(seq uint64, payload []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -82,7 +83,8 @@ func (k *keptMessages) setBuffer(buf []byte) {
 	k.head = 0
 }
 
-// copyFrom returns the messages from sequence number seq on. It returns false if that message was dropped.
+// copyFrom returns copies of the kept messages from sequence number seq on. It returns false if that message was dropped, or if seq lies
+// beyond the next message.
 func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -98,8 +100,8 @@ func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 	return messages[seq-k.first:], true
 }
 
-// beginResend queues the messages from sequence number first on, and replaces whatever a running resend still had queued. If message
-// first was dropped, it empties the queue and returns false.
+// beginResend marks a resend as running, queues the messages from sequence number first on, and returns their number. They replace whatever
+// a running resend still had queued. If message first was dropped, it only empties the queue and returns false.
 func (k *keptMessages) beginResend(first uint64) (count int, ok bool) {
 	k.queue, ok = k.copyFrom(first)
 	if ok && k.finished == nil {

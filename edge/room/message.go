@@ -58,7 +58,8 @@ type Channel interface {
 // A Flusher writes queued frames to a connection without blocking.
 type Flusher = entrance.Flusher
 
-// Downlink is a room's queue of messages to the backend, on a tunnel or flow. Its fields never change.
+// Downlink is a room's queue of messages to the backend, on a tunnel or flow, with the connection to flush and what is known of the
+// backend, such as its size limit. Its fields never change.
 type Downlink struct {
 	tunnel.Downlink
 	Conn       Flusher
@@ -70,7 +71,8 @@ type Downlink struct {
 	Tunnel tunnel.Tunnel
 }
 
-// checkSize refuses a message above the backend's limit. A batch of posts has a limit of its own, unless its backend is too old.
+// checkSize refuses a message above the backend's size limit with wire.CodeTooBig. A batch of posts has a limit of its own, and passes if
+// the backend has offered to take it. While that offer may still be on its way, the batch gets wire.CodeTryLater.
 func (l *Downlink) checkSize(kind tunnel.SessionKind, payload []byte) *entrance.Refusal {
 	if !l.tooBig(payload) {
 		return nil
@@ -104,8 +106,8 @@ type SendState struct {
 	turn    turnWait        // zero unless the message is suspect
 }
 
-// Down forwards a client's message to the backend. It blocks while the backend is unreachable or slow, which applies
-// backpressure to the client.
+// Down queues a client's message for the backend. It blocks while the backend is unreachable or slow, which applies backpressure to the
+// client. It returns an error if the connection is lost meanwhile, or if the message is refused, in which case it closes the session.
 func (s *Session) Down(payload []byte) error {
 	var a SendState
 	for {
@@ -127,8 +129,9 @@ func (s *Session) Down(payload []byte) error {
 	}
 }
 
-// trySend locks the room and tries once to send the message. If it returns false, a.Refusal tells whether the message can never
-// be sent. Otherwise a later try may succeed.
+// trySend locks the room and tries once to queue the message for the backend. It drops a message that the client's SDK is about to resend,
+// and returns true for that too. If it returns false, a.Refusal is set if the message can never be sent. Otherwise the message must wait,
+// for example for a resend, the node's lease or the backend, and a later try may succeed.
 func (s *Session) trySend(payload []byte, a *SendState) bool {
 	r := s.room
 	r.Lock()
@@ -201,8 +204,9 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 	return true
 }
 
-// CheckSend reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
-// a.Refusal is set, and otherwise wait and retry.
+// CheckSend reports whether a reliable message can be sent on downlink now, and counts the result in the metrics. It sets a.Refusal if the
+// message is too big or has waited for space for Config.Hold, and the caller must then close the session. After any other false, there is
+// no backend or no space yet, and the caller must wait and retry.
 func (r *Room) CheckSend(downlink *Downlink, kind tunnel.SessionKind, payload []byte, a *SendState) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
@@ -328,7 +332,8 @@ func (s *Session) TakeUnflushed() (conn Flusher) {
 }
 
 // QueueDatagram queues an unreliable message for the backend without blocking, and returns the connection to flush. It drops the message
-// and returns nil if the channel is not ready or the message is too big.
+// and returns nil if the channel is not ready, the node has no lease or the message is too big, and also if a plain WebSocket client's
+// backend is not known to be an agent.
 func (s *Session) QueueDatagram(payload []byte) Flusher {
 	s.room.Lock()
 	defer s.room.Unlock()
@@ -338,7 +343,8 @@ func (s *Session) QueueDatagram(payload []byte) Flusher {
 	return s.room.SendUnreliable(s.channel, payload)
 }
 
-// SendUnreliable queues an unreliable message and returns the connection to flush. It returns nil if it dropped the message.
+// SendUnreliable queues an unreliable message on a channel, and returns the connection to flush. It drops and counts the message, and
+// returns nil, if the channel is not ready, the node has no lease or the message is too big.
 func (r *Room) SendUnreliable(ch Channel, payload []byte) Flusher {
 	switch downlink := ch.Downlink(); {
 	case downlink == nil || !r.permit.Held():
@@ -393,7 +399,8 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *memory.Shared, unrel
 	b.addMessage(&s.output, len(payload))
 }
 
-// Acked forwards a backend's acknowledgement to the client. It does not require the room's lock.
+// Acked forwards a backend's acknowledgement to the client. It also frees the node's copies of the messages up to seq, and ends the
+// session's turn for a suspect message if the acknowledgement is new. It does not require the room's lock.
 func (s *Session) Acked(b *Batch, seq uint64) {
 	action, isNew := s.toBackend.Acked(seq)
 	if action == delivery.Skip {
@@ -413,7 +420,8 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 	}
 }
 
-// ToUser queues a message for each session of a user, and reports whether the user has any sessions.
+// ToUser queues a reliable message for each session of a user, except those that await the answer to their upgrade. It reports whether the
+// user has any sessions.
 func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	if len(r.sessions) > InlineFlushes {
 		b.messages++
@@ -429,8 +437,8 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	return head != nil
 }
 
-// ToAll queues a message for every accepted session, skipping the session with channel number except. It returns the number
-// of recipients.
+// ToAll queues a message for every accepted session, except the one with channel number except and those that await the answer to their
+// upgrade. The recipients of a large message share one buffer. It returns the number of recipients.
 func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
 	var shared *memory.Shared
 	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
@@ -447,7 +455,8 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 	return n
 }
 
-// memoryConsumer returns the consumer of the room's broadcasts. It looks the app up in the table only once.
+// memoryConsumer returns the app and room against which the memory of the room's broadcasts counts. It looks the app up in the table only
+// once.
 func (r *Room) memoryConsumer() ratelimit.Consumer {
 	if !r.consumer.Has(ratelimit.Room) {
 		r.consumer = r.env.Consumer(r.App).InRoom(uint64(r.ID))

@@ -13,8 +13,9 @@ import (
 // burstSeconds is the burst of each rate in Config.UnknownRate, in seconds of that rate.
 const burstSeconds = 4
 
-// newRoomLimits limits the joins to rooms that are not in the table, because each costs a commit and a place in the app's limit of
-// rooms. It is safe for concurrent use, and its fields never change after init.
+// newRoomLimits limits the joins to rooms that are not in the table, because each costs a commit and a place in the app's limit of rooms.
+// It has a rate for each address, user and app, and shares out the app's last rooms. It is safe for concurrent use, and its fields never
+// change after init.
 type newRoomLimits struct {
 	exemptLoopback bool
 	perAddr        ratelimit.AddrBuckets
@@ -38,7 +39,8 @@ func (l *newRoomLimits) init(cfg *env.Config, table roomCounter) {
 }
 
 // take reports whether a join may add a room. It counts the join against the rates of its address, its user and its app, and then against
-// the app's spare rooms, and stops at the first limit that refuses. Loopback addresses may be exempt. app is the consumer of q's app.
+// the app's spare rooms, and stops at the first limit that refuses. Loopback addresses may be exempt, and a server's request counts only
+// against its app's rate. app is the consumer of q's app.
 func (l *newRoomLimits) take(q *entrance.JoinRequest, app ratelimit.Consumer, now time.Time) (allowed bool) {
 	if l.exemptLoopback && q.Addr.Unmap().IsLoopback() {
 		return true

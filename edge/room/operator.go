@@ -42,7 +42,7 @@ func (g *Registry) DisconnectSession(key Key, sessionID uint64) bool {
 	return false
 }
 
-// CloseRoom closes a room's sessions and waiting joins with wire.CodeRoomClosed, and returns the number of sessions.
+// CloseRoom closes a room's sessions, requests and waiting joins on this node with wire.CodeRoomClosed, and returns the number of sessions.
 func (g *Registry) CloseRoom(key Key) (closed int) {
 	if r := g.Find(key); r != nil {
 		r.Update(func() {
@@ -53,7 +53,7 @@ func (g *Registry) CloseRoom(key Key) (closed int) {
 	return closed
 }
 
-// CheckBan returns the refusal for a banned user, or nil if the user may use the app.
+// CheckBan returns the refusal for a banned user, whose text has the ban's reason and its end, or nil if the user may use the app.
 func (g *Registry) CheckBan(app wire.AppID, user string) *entrance.Refusal {
 	ban, banned := g.env.Table.ActiveBan(app, user, time.Now().Unix())
 	if !banned {
@@ -67,7 +67,7 @@ func (g *Registry) CheckBan(app wire.AppID, user string) *entrance.Refusal {
 	return &entrance.Refusal{Code: wire.CodeBanned, Reason: reason + "; try again after " + expires}
 }
 
-// CloseBanned closes the sessions of banned users and rejects their waiting joins. The caller must hold the room's lock.
+// CloseBanned closes the sessions and requests of banned users, and rejects their waiting joins. The caller must hold the room's lock.
 func (r *Room) CloseBanned() {
 	for user := range r.users {
 		why := r.registry.CheckBan(r.App, user)

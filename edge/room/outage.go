@@ -53,7 +53,8 @@ type outage struct {
 	timerAt time.Time   // the deadline for which the timer is set; zero if there is none, or after Fired
 }
 
-// holdState is what CheckHold needs to know of a room.
+// holdState is what CheckHold needs to know of a room: whether its clients wait for a ready path, whether its backend has ended, and the
+// limit of the hold and the grace period.
 type holdState struct {
 	held         bool // the room has sessions or requests, and no ready path
 	backendEnded bool // the room has no path, and the backend of its last one is gone for good
@@ -109,7 +110,8 @@ func (o *outage) IsPaused() bool { return !o.pausedSince.IsZero() }
 // Told returns the reason for the room's wait that its clients were last told, or wire.NotWaiting.
 func (o *outage) Told() wire.WaitReason { return o.told }
 
-// outageState is what Observe needs to know of a room. The room's first session represents all of its sessions.
+// outageState is what Observe needs to know of a room: whether a backend serves and has accepted its sessions, its epoch and row, and any
+// known reason to wait. The room's first session represents all of its sessions.
 type outageState struct {
 	hasSessions  bool
 	served       bool // the session's messages reach a backend that has accepted it
@@ -142,8 +144,9 @@ type outageAction struct {
 	notify bool // tell the clients the new value of Told
 }
 
-// Observe starts the room's pause when no backend serves its sessions, and ends it when one does. It also schedules or cancels the notice
-// that tells the clients why they wait. The clients learn of the end of a wait at once, and of a reason after WaitNoticeDelay.
+// Observe starts the room's pause when no backend serves its sessions, and ends it when one does or they have left. It also schedules or
+// cancels the notice that tells the clients why they wait. It returns what the caller must report, and whether to notify the clients now.
+// They learn of the end of a wait at once, and of a reason after WaitNoticeDelay.
 func (o *outage) Observe(state outageState, now time.Time) (action outageAction) {
 	if state.isPaused() {
 		action = o.continuePause(state, now)
@@ -198,7 +201,8 @@ func (o *outage) Describe(until time.Time, next wire.Epoch) Hold {
 	return Hold{Since: o.pausedSince, Epoch: o.servedBy, Until: until, Next: next}
 }
 
-// waitReason returns why the room's sessions wait.
+// waitReason returns why the room's sessions wait, or wire.NotWaiting. A cause that the lease or the path gives comes first. Otherwise a
+// paused room has no backend, is moving, has no link to its owner node, or is still loading.
 func (o *outage) waitReason(state outageState) wire.WaitReason {
 	switch {
 	case !state.hasSessions:
@@ -233,7 +237,8 @@ func (o *outage) tell(reason wire.WaitReason) (isNew bool) {
 // A timerTarget is the room that an outage's timer calls when it fires, in the timer's own goroutine.
 type timerTarget interface{ timerFired() }
 
-// SetTimer sets the timer for the first of the hold's end, the notice and retryAt, which may be zero.
+// SetTimer sets the outage's timer to call target at the earliest of three deadlines: the end of the hold, the notice to the clients, and
+// retryAt, which may be zero. Without any deadline, it stops the timer.
 func (o *outage) SetTimer(holdLimit time.Duration, retryAt time.Time, target timerTarget) {
 	next := earlier(o.noticeAt, retryAt)
 	if o.IsHolding() {
@@ -363,7 +368,8 @@ func (r *Room) causeOfWait() wire.WaitReason {
 	return wire.NotWaiting
 }
 
-// setTimer schedules the room's next deadline. The end of a backoff counts only while the room is looking for a backend.
+// setTimer sets the room's timer for its next deadline: the end of the hold, a notice to the clients, or the end of a backoff. The last
+// counts only while the room is looking for a backend.
 func (r *Room) setTimer() {
 	var retryAt time.Time
 	if r.subscribed {
@@ -372,8 +378,9 @@ func (r *Room) setTimer() {
 	r.outage.SetTimer(r.env.Config.Hold, retryAt, r)
 }
 
-// timerFired implements timerTarget. The notices of many rooms are due at once, so each notice waits for an overload slot. The room's
-// other deadlines are not delayed by that wait.
+// timerFired reconciles the room in a new goroutine when one of its deadlines has passed, and tells the clients why they wait if that
+// notice is due. The notices of many rooms are due at once, so each waits for an overload slot. The room's other deadlines are not delayed
+// by that wait. It implements timerTarget.
 func (r *Room) timerFired() {
 	r.env.Go(func(context.Context) {
 		r.Lock()
@@ -416,7 +423,8 @@ func (r *Room) reportLeave(s *Session) {
 	r.reportHold(r.outage.Describe(time.Now(), next), s.out)
 }
 
-// reportHold fills in the room and its sessions, and calls OnHold. That happens after the unlock, because Info makes a system call.
+// reportHold calls Registry.OnHold, if set, with the report of a wait, to which it adds the room and the given clients. The call happens
+// after the room is unlocked, because a client's Info makes a system call.
 func (r *Room) reportHold(hold Hold, clients ...entrance.Out) {
 	if r.registry.OnHold == nil {
 		return

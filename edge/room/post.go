@@ -28,7 +28,8 @@ type Post struct {
 	batch []byte               // never empty
 }
 
-// NewPost builds a Post from a backend's request, whose batch it copies.
+// NewPost builds a Post from a backend's request, whose batch it copies. The Post joins its target room as a client whose ID is derived
+// from the sending room. NewPost fails if the target is not a valid room.
 func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
 	target, err := entrance.ParseRoom(sender.App, q.Target)
 	if err != nil {
@@ -47,8 +48,8 @@ func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
 // Join returns the post's join request, by which it counts against its app's limits. The caller must not change the result.
 func (p *Post) Join() *entrance.JoinRequest { return &p.join }
 
-// Post passes a batch to its target, and returns the response or the reason why there is none. It repeats an attempt that no handler has
-// seen. A deleted room can thus post to its own successor.
+// Post passes a batch of posts to its target room, and returns the response or the reason why there is none. It repeats an attempt that no
+// handler has seen, with backoff, until ctx ends. A deleted room can thus post to its own successor.
 func (g *Registry) Post(ctx context.Context, p *Post) wire.PostResult {
 	for pause := time.Duration(0); ; pause = backoff.Next(pause, minPostPause, maxPostPause) {
 		result := g.attemptPost(ctx, p)

@@ -17,7 +17,7 @@ const maxAnswer = 2 * wire.MaxFragment
 
 var refusalBadAnswer = &entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is invalid"}
 
-// Answer is a room's response to a question.
+// Answer is the HTTP status and the body with which a room responds to an operator's question.
 type Answer struct {
 	Status int
 	Body   []byte
@@ -68,7 +68,8 @@ func (g *Registry) attemptQuestion(ctx context.Context, join *entrance.JoinReque
 	}
 }
 
-// answerReader is the entrance.Responder of a question. A backend with a small MaxMessage sends the answer in parts.
+// answerReader is the entrance.Responder of an operator's question. It collects the answer's status and body, up to maxAnswer, and signals
+// when the answer is whole or has failed. A backend with a small MaxMessage sends the answer in parts.
 type answerReader struct {
 	ended chan *entrance.Refusal // gets nil for a whole answer; only the first value counts
 

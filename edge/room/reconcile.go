@@ -24,7 +24,8 @@ func (r *Room) reconcileFully() {
 	}
 }
 
-// reconcile takes one step toward making the room match the table and the backend's tunnel, and reports whether it took a step.
+// reconcile takes one step toward making the room match the table and the backend's tunnel, and reports whether it took a step. A step
+// drops what is stale, closes the clients whose hold has expired, looks for a backend, serves a waiting join, or removes the unused room.
 //
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() (stepped bool) {
@@ -62,8 +63,9 @@ func (r *Room) reconcile() (stepped bool) {
 	return true
 }
 
-// dropEnded is the step of reconcile that lets go of what is stale or unused: the hosted room, the path, the backend's previous
-// tunnel, and the sessions that end with their backend.
+// dropEnded is the step of reconcile that lets go of one thing that is stale or unused: the hosted room, the path, the backend's previous
+// tunnel, or the sessions that end with their backend. Before it drops anything stale, it subscribes the room to changes of the app's
+// backends. It reports whether it took a step.
 func (r *Room) dropEnded(row Row) (stepped bool) {
 	staleHosted := r.Hosted != nil && r.Hosted.Stale(row)
 	stalePath := r.path != nil && r.path.Stale(row)
@@ -108,8 +110,8 @@ func (r *Room) backendEnded() bool {
 	return !live || r.gracefulShutdown
 }
 
-// closeReconnectingClients closes the clients that the next agent would close anyway, and reports whether there were any.
-// A hold would only let them send messages that no server receives.
+// closeReconnectingClients closes the clients that the next agent would close anyway with wire.CodeRestart, so that they reconnect, and
+// reports whether there were any. A hold would only let them send messages that no server receives.
 func (r *Room) closeReconnectingClients() (closedAny bool) {
 	for _, s := range slices.Backward(r.sessions) { // backward, because Close moves the last session into the gap
 		if s.agent.mustReconnect(s.isUntouched()) {
@@ -152,7 +154,8 @@ func (r *Room) setSubscribed(on bool) {
 	}
 }
 
-// BackendsChanged implements Subscriber. It locks the room.
+// BackendsChanged reconciles the room after its app's backends have changed, and allows it another try at a placement. It locks the room,
+// and implements Subscriber.
 func (r *Room) BackendsChanged() {
 	r.Update(func() { r.placeTried = false })
 }
@@ -170,7 +173,8 @@ func (r *Room) hasOnlyNeedlessWakes() bool {
 	return !hasReminder
 }
 
-// placeRequest returns the request to place the room, based on the clients that wait for it on this node.
+// placeRequest returns the request to place the room. It has this node's region and, from the clients that wait on this node, the required
+// version, the home that one has named, and whether they are returning players, new ones or only requests.
 func (r *Room) placeRequest() placement.PlaceRequest {
 	q := placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, Version: r.versionToPlace(), KeepRemoved: true}
 	if len(r.sessions) > 0 {
@@ -210,7 +214,8 @@ func (r *Room) versionToPlace() string {
 	return chooseVersion(sessions, newcomers, r.registry.Versions.Kept(r.Key), hasBackend)
 }
 
-// startPlacement asks the cluster for a backend in the background.
+// startPlacement asks the cluster for a backend in the background, and then reconciles the room. If the placement is refused and the room
+// still has no path, it closes all of the room's clients.
 func (r *Room) startPlacement(q placement.PlaceRequest) {
 	r.placing = true
 	r.placeTried = true
@@ -232,8 +237,9 @@ func (r *Room) startPlacement(q placement.PlaceRequest) {
 	})
 }
 
-// place asks the cluster to assign the room to a backend. The caller must not hold the room's lock. If again is true, the
-// room may ask again at once. A result of (false, nil) means that the clients keep waiting for a backend.
+// place waits for one of the app's placement slots, and asks the cluster to assign the room to a backend. If again is true, the room may
+// ask again at once. A result of (false, nil) means that the clients keep waiting for a backend. It returns a refusal at the app's limit of
+// rooms, and after any other failure unless the room has sessions, which retry after a pause. The caller must not hold the room's lock.
 func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.PlaceRequest) (again bool, refusal *entrance.Refusal) {
 	select {
 	case slots <- struct{}{}:
@@ -265,7 +271,8 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 	return false, Refusal(wire.CodeInternal)
 }
 
-// tryOpenPath opens a path to the backend in row and moves the sessions to it. It returns false if no path is available yet.
+// tryOpenPath opens a path to the backend in row, and moves the sessions and requests to it. It returns false during a backoff, while the
+// row is unplaced or pending, or if no path is available yet.
 func (r *Room) tryOpenPath(row Row) bool {
 	allowed := r.backoff.Allows(row == r.row, time.Now())
 	if !allowed || !row.Placed() || row.Pending {

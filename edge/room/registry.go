@@ -80,13 +80,14 @@ func (g *Registry) shard(key Key) *shard {
 	return &g.shards[hash>>(64-shardBits)]
 }
 
-// Row looks up a room in the table.
+// Row returns a room's row in the table, or the zero value if it has none.
 func (g *Registry) Row(key Key) Row {
 	row, _ := g.env.Table.Lookup(key.App, key.ID)
 	return Row(row)
 }
 
-// Update is like Room.Update, but creates the room if necessary.
+// Update finds or creates the room with the given key, and calls change with it as Room.Update does: under the room's lock, and followed by
+// reconcile.
 func (g *Registry) Update(key Key, change func(r *Room)) {
 	for {
 		r := g.findOrCreate(key)
@@ -151,7 +152,7 @@ func (g *Registry) Sweep() {
 	g.env.VersionUse.Sweep()
 }
 
-// sweepLease starts the rooms' holds after the lease has expired, and ends them after a renewal.
+// sweepLease reconciles all rooms while the node's lease is missing, and once more after its renewal, which starts and ends their holds.
 //
 // Without its lease, a node cannot know whether its table is current. Its rooms then behave as if their backends were unreachable,
 // unless their app serves without a quorum.

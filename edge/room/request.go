@@ -52,7 +52,7 @@ func (q *Request) reopen(row Row) {
 }
 
 // Send queues the next message of the request's body, and blocks while the backend cannot take it. It returns false if ctx or the request
-// has ended first. It implements entrance.Attempt.
+// has ended first, or if the message is refused, which ends the request. It implements entrance.Attempt.
 func (q *Request) Send(ctx context.Context, message []byte) bool {
 	var a SendState
 	for {
@@ -179,7 +179,8 @@ func (q *Request) Kick(code wire.Code, reason string) {
 	q.end(&entrance.Refusal{Code: code, Reason: reason, ByBackend: true})
 }
 
-// end removes the request, and tells its responder. Only the first call has an effect.
+// end tells the request's responder why the request has ended, removes the request from its room, and closes its channel. Only the first
+// call has an effect.
 func (q *Request) end(why *entrance.Refusal) {
 	if q.closeReason == nil {
 		q.responder.End(why)

@@ -168,8 +168,8 @@ type Room struct {
 	deferred []func()  // called after those flushes
 }
 
-// Update locks the room, calls the optional change function, and reconciles the room. After unlocking the room, Update runs
-// the work queued by FlushLater and AfterUnlock.
+// Update locks the room, calls the optional change function, and reconciles the room. It then reports any change of the room's wait for a
+// backend, and sets the room's timer. After unlocking the room, Update runs the work queued by FlushLater and AfterUnlock.
 func (r *Room) Update(change func()) {
 	r.Lock()
 	r.updateAndUnlock(change)
@@ -201,7 +201,8 @@ func (r *Room) unlockAndFlush() {
 	}
 }
 
-// closeAfterPanic closes all sessions after a panic, because the node and the backend may now disagree about which sessions exist.
+// closeAfterPanic closes all of the room's clients with wire.CodeInternal, on the owner node also those of other nodes, and reconciles the
+// room. After a panic, the node and the backend may disagree about which sessions exist.
 func (r *Room) closeAfterPanic() {
 	r.CloseAll(Refusal(wire.CodeInternal))
 	if r.Hosted != nil {
@@ -256,7 +257,7 @@ func (r *Room) WakeReaders() {
 	}
 }
 
-// CloseAll closes the sessions of this node's clients and rejects the waiting joins.
+// CloseAll closes the sessions and requests of this node's clients in the room, and rejects the waiting joins, all with the refusal why.
 func (r *Room) CloseAll(why *entrance.Refusal) {
 	r.rejectJoins(why)
 	r.closeSessions(why)
@@ -271,7 +272,7 @@ func (r *Room) closeSessions(why *entrance.Refusal) {
 	}
 }
 
-// Freeze makes sessions and joins wait while the caller removes the room's row.
+// Freeze marks the room as frozen, so that its sessions and joins wait until Unfreeze, while the caller removes the room's row.
 func (r *Room) Freeze() { r.frozen = true }
 
 // Frozen reports whether the room's row is being removed.
@@ -285,7 +286,8 @@ func (r *Room) Unfreeze(denial *Denial) {
 	}
 }
 
-// Linger keeps the room, its path and its hosted room for lingerTime, or until the next Sweep after that.
+// Linger keeps the room, its path and its hosted room even without clients, until the first Sweep after lingerTime. A call while the room
+// already lingers does not extend that time.
 func (r *Room) Linger() {
 	if !r.lingers {
 		r.lingers = true
@@ -293,7 +295,7 @@ func (r *Room) Linger() {
 	}
 }
 
-// Lingers reports whether a request has used the room recently.
+// Lingers reports whether the room is kept even without clients, because a request has used it recently.
 func (r *Room) Lingers() bool { return r.lingers }
 
 // endLinger lets the room be removed once it has no clients. It locks the room.
@@ -307,7 +309,8 @@ func (r *Room) SetNameFromJoin(join []byte) {
 	}
 }
 
-// setName names the room, unless it already has a name. A name that equals the room's ID is ignored.
+// setName names the room, and enters the name in the node's directory of room names. It does nothing if the room already has a name, or if
+// name is empty or equals the room's ID.
 func (r *Room) setName(name string) {
 	if r.name != "" || name == "" || name == r.ID.String() {
 		return

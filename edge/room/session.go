@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session represents one client in a room. The methods that implement entrance.Session must be called without the room's lock.
+// Session is one client's place in a room, on the client's node. It has the client's connection, its channel to the backend, and the state
+// of delivery in both directions. The methods that implement entrance.Session must be called without the room's lock.
 type Session struct {
 	caller
 
@@ -66,7 +67,8 @@ func (s *Session) clientKind() delivery.Client {
 	return delivery.Plain
 }
 
-// enter completes the join: it adds the session to its room, confirms the join to the client, and opens the session's channel.
+// enter completes the join: it adds the session to its room, confirms the join to the client, and opens the session's channel. Before it
+// opens that, it tells the client if the room is waiting, and checks a resumed session for suspect and missed messages.
 func (s *Session) enter() {
 	r := s.room
 	r.addSession(s)
@@ -89,7 +91,8 @@ func (s *Session) open(previous Channel) {
 	s.tellRoundTrip()
 }
 
-// Accepted subscribes the session to the room's broadcasts. It is called once the backend has accepted the session.
+// Accepted is called once the backend has accepted the session. It subscribes the session to the room's broadcasts, marks its join as
+// complete, carries out what the state machine then decides about missed messages, and wakes a waiting AwaitAgent.
 func (s *Session) Accepted(*Batch) {
 	s.accepted = true
 	s.everAccepted = true
@@ -118,13 +121,13 @@ func (s *Session) Interrupted() {
 	}
 }
 
-// Mute excludes the session from broadcasts until the backend accepts the session again.
+// Mute excludes the session from broadcasts until the backend accepts the session again, and wakes the client's reader if that is waiting.
 func (s *Session) Mute() {
 	s.accepted = false
 	chans.Wake(s.wake)
 }
 
-// Resume unblocks a pending Down call after the session's channel has become ready.
+// Resume unblocks a pending Down call after the session's channel has become ready. It also marks a pending upgrade as opened and sent.
 func (s *Session) Resume() {
 	s.agent.noteOpened()
 	chans.Wake(s.wake)
@@ -155,7 +158,8 @@ func (s *Session) IsMovable() (movable bool) {
 	return movable
 }
 
-// Leave ends the session after the client has disconnected. If an SDK client may resume, the backend keeps its session.
+// Leave ends the session after the client has disconnected. It first flushes the client's messages and waits for a running resend, and then
+// removes the session from its room and closes its channel. If an SDK client may resume, the backend keeps its session.
 func (s *Session) Leave(mayResume bool) {
 	s.Flush()
 	s.awaitResend()
@@ -174,12 +178,14 @@ func (s *Session) Leave(mayResume bool) {
 
 func (s *Session) canResume() bool { return s.usesSDK && s.room.row.acks() }
 
-// Close ends the session and disconnects the client.
+// Close removes the session from its room, closes its channel, and disconnects the client with code and reason once the room is unlocked.
+// For a plain WebSocket client that is meant to reconnect, it replaces some codes with ones that allow that.
 func (s *Session) Close(code wire.Code, reason string) {
 	s.close(&entrance.Refusal{Code: s.agent.codeForClient(code), Reason: reason})
 }
 
-// Kick is like Close, but records the backend as the cause.
+// Kick removes the session from its room and disconnects the client, with the backend recorded as the cause. An empty reason becomes the
+// code's default text, except for a plain WebSocket client.
 func (s *Session) Kick(code wire.Code, reason string) {
 	s.close(&entrance.Refusal{Code: code, Reason: s.agent.kickReason(code, reason), ByBackend: true})
 }
@@ -196,7 +202,8 @@ func (s *Session) close(why *entrance.Refusal) {
 	s.remove(told)
 }
 
-// closeConnection disconnects the client. The caller must not hold the room's lock.
+// closeConnection disconnects the client with the code and reason of why, as a kick if the backend is the cause. The caller must not hold
+// the room's lock.
 func (s *Session) closeConnection(why *entrance.Refusal) {
 	if why.ByBackend {
 		s.out.Kick(why.Code, why.Reason)

@@ -23,7 +23,8 @@ type Stalls struct {
 	rooms map[wire.RoomID]Stall // has no entry whose reason is wire.NotWaiting
 }
 
-// Set records a stall, or its end if the reason is wire.NotWaiting. It reports whether the room needs an Update.
+// Set records a room's stall, or its end if the reason is wire.NotWaiting, and ignores a report of an older epoch. It reports whether the
+// reason or the epoch has changed, so that the room needs an Update.
 func (s *Stalls) Set(id wire.RoomID, stall Stall) (changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,7 +6,8 @@ import "github.com/trunkline-edge/trunkline/tunnel"
 // entry for a user without sessions. The zero value is empty, and the room's lock guards it.
 type userIndex map[string]*Session
 
-// hasUser reports whether a session belongs in the index. A route with the server's own login has clients without a user.
+// hasUser reports whether a session belongs in the index of users, because it has a user or is of kind tunnel.Player. A route with the
+// server's own login has clients without a user.
 func hasUser(s *Session) bool { return s.Info.User != "" || s.Info.Kind == tunnel.Player }
 
 func (u *userIndex) add(s *Session) {
@@ -20,7 +21,7 @@ func (u *userIndex) add(s *Session) {
 	(*u)[s.Info.User] = s
 }
 
-// remove unlinks a session, which must have been added.
+// remove takes a session out of its user's list, and deletes the user's entry with the last one. The session must have been added.
 func (u *userIndex) remove(s *Session) {
 	if !hasUser(s) {
 		return

@@ -67,7 +67,8 @@ func (c *caller) settleVersion() {
 	}
 }
 
-// recordRequiredVersion sets Row.VersionRequired in the background, so that other nodes keep the room's version in a failover.
+// recordRequiredVersion proposes to set Row.VersionRequired, so that other nodes keep the room's version in a failover. It works in the
+// background, and retries until that succeeds, the epoch is stale, or this node no longer has the room.
 func (g *Registry) recordRequiredVersion(r *Room, epoch wire.Epoch) {
 	g.env.Go(func(ctx context.Context) {
 		for {
@@ -83,8 +84,11 @@ func (g *Registry) recordRequiredVersion(r *Room, epoch wire.Epoch) {
 	})
 }
 
-// chooseVersion returns the version that a room's next backend must have, or "" for any. sessions and newcomers list the version that
-// each such client requires, where "" is any version. Requests count as newcomers. hasBackend reports whether a backend has a version.
+// chooseVersion returns the version that a room's next backend must have, or "" for any. A version that a session requires comes first, and
+// then one that is kept for players. Next is the first version of a newcomer that a backend has, as hasBackend reports. The last resort is
+// the kept version, or the first newcomer's if only clients that require a version wait.
+//
+// sessions and newcomers list the version that each such client requires, where "" is any version. Requests count as newcomers.
 func chooseVersion(sessions, newcomers []string, kept KeptVersion, hasBackend func(version string) bool) string {
 	if required := cmp.Or(sessions...); required != "" {
 		return required
@@ -120,7 +124,7 @@ type KeptVersion struct {
 	Lapses time.Time
 }
 
-// Reason explains the wait to a client or an operator.
+// Reason returns the text that tells a client or an operator that the room is waiting for a backend with the kept version.
 func (k KeptVersion) Reason() string {
 	return fmt.Sprintf("The room is waiting for a backend with version %q; try again later", k.Version)
 }
@@ -188,7 +192,8 @@ func (v *Versions) NoteBackendGone(id wire.BackendID) time.Time {
 	return v.goneSince[id]
 }
 
-// missingSince returns since when a version has had no backend. This node knows nothing of the time before its start.
+// missingSince returns since when a version has had no backend. If this node has not seen the version recently, it returns the time of the
+// node's start.
 func (v *Versions) missingSince(version appVersion) time.Time {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -198,7 +203,8 @@ func (v *Versions) missingSince(version appVersion) time.Time {
 	return v.started
 }
 
-// NoteBackend records that a backend's version is available until the next sweep.
+// NoteBackend records that a backend's version is available until the next sweep. It ignores a backend that is gone, is draining or has no
+// version.
 func (v *Versions) NoteBackend(b placement.Backend) {
 	if b.Version == "" || b.Gone || b.Draining {
 		return

@@ -20,7 +20,8 @@ var (
 	refusalWakeTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The backend has not loaded the room in time"}
 )
 
-// Wake has a backend load the room, with one request that carries wire.RequestWake. It returns the epoch in which the room was loaded.
+// Wake has a backend load the room, with one request that carries wire.RequestWake, and waits for the answer. It returns the epoch in which
+// the room was loaded, or a refusal if the request fails or ctx ends first. It does not retry.
 func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *entrance.Refusal) {
 	result := make(wakeResult, 1)
 	fate := &delivery.Request{Idempotence: delivery.Safe}
