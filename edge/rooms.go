@@ -25,8 +25,8 @@ func (r *Router) CheckBan(app wire.AppID, user string) error {
 	return nil
 }
 
-// Create creates a room and returns its ID once a backend has accepted the room. If the app has no backend, Create waits up
-// to Config.BackendWait for one to attach.
+// Create creates a room and returns its ID once a backend has accepted the room. It refuses a banned user. If the app has no backend,
+// Create waits up to Config.BackendWait for one to attach.
 //
 // Callers can test for the errors that [api.Rooms] lists.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
@@ -78,7 +78,7 @@ func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire
 	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
 }
 
-// Ask sends a room an operator's question, and loads the room for it if it has a reminder.
+// Ask sends a room an operator's question, and returns the room's answer or a refusal. It loads the room for that if it has a reminder.
 func (r *Router) Ask(ctx context.Context, app wire.AppID, id wire.RoomID, head wire.RequestHead) (room.Answer, *entrance.Refusal) {
 	return r.rooms.Ask(ctx, room.Key{App: app, ID: id}, head)
 }
@@ -98,12 +98,14 @@ func (r *Router) DisconnectSession(app wire.AppID, id wire.RoomID, sessionID uin
 	return r.rooms.DisconnectSession(room.Key{App: app, ID: id}, sessionID)
 }
 
-// CloseRoom closes a room's sessions on this node for an operator, and returns their number. The backend keeps the room.
+// CloseRoom closes a room's sessions, requests and waiting joins on this node for an operator, and returns the number of sessions. The
+// backend keeps the room.
 func (r *Router) CloseRoom(app wire.AppID, id wire.RoomID) int {
 	return r.rooms.CloseRoom(room.Key{App: app, ID: id})
 }
 
-// Wait returns why a room is stalled, as far as this node knows. detail is the backend's own explanation, or empty.
+// Wait returns why a room is stalled. That is the reason which this node knows as the owner node, or else the one that it has told its
+// clients. detail is the backend's own explanation, or empty.
 func (r *Router) Wait(app wire.AppID, id wire.RoomID) (reason wire.WaitReason, detail string) {
 	key := room.Key{App: app, ID: id}
 	if stall := r.owner.Stall(key); stall.Reason != wire.NotWaiting {

@@ -104,7 +104,7 @@ type Router struct {
 	startBackends []placement.Backend // the table's backends when New was called; nil once Run has started their grace periods
 }
 
-// New validates cfg and returns a Router.
+// New validates cfg, and returns a Router whose parts are built and connected. It starts nothing.
 func New(cfg Config, deps Deps) (*Router, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("invalid router configuration: %w", err)
@@ -169,7 +169,8 @@ func (r *Router) Owner() *owner.Owner { return r.owner }
 // CountPostsIn makes each open post and fetch count against the limits that the app's sessions and requests share. It must precede Run.
 func (r *Router) CountPostsIn(apps *entrance.AppLimits) { r.owner.Apps = apps }
 
-// Run watches the table and serves the links until ctx is canceled. It then closes all tunnels and waits for all goroutines.
+// Run starts the grace periods of the backends from before a restart. Until ctx is canceled, it then watches the table, serves the links
+// and sweeps all parts once per second. Finally it closes all tunnels and waits for all goroutines.
 func (r *Router) Run(ctx context.Context) error {
 	r.owner.StartGracesAfterRestart(r.startBackends)
 	r.startBackends = nil
@@ -192,7 +193,8 @@ func (r *Router) Run(ctx context.Context) error {
 	return nil
 }
 
-// Join adds a client to its room. It waits up to Config.BackendWait for a backend.
+// Join adds a client to its room, and waits up to Config.BackendWait for a backend. It refuses the client if this node is draining, or
+// takes no clients for the room.
 func (r *Router) Join(ctx context.Context, q entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	if r.env.Draining.Load() {
 		return nil, refusalDraining

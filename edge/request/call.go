@@ -241,8 +241,8 @@ type Failure struct {
 // Message returns the text of the error response that the node sends for the failure. The caller must have checked that Answer is not nil.
 func (f *Failure) Message() string { return f.problem.Message }
 
-// Answer returns the node's error response for the failure, which says so if a handler may have seen the request. It returns nil if the
-// client has left or the backend has responded.
+// Answer returns the node's error response for the failure, in which status 503 or 429 becomes 502 if the request may have taken effect.
+// It returns nil if the client has left or the backend has responded.
 func (f *Failure) Answer() *gateway.Problem {
 	if f.problem != nil && f.verdict == delivery.Fail {
 		return f.problem.AfterHandler()
