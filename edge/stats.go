@@ -87,7 +87,7 @@ func (r *Router) Sessions() int { return int(r.env.Stats.Sessions.Load()) }
 // Peers returns the link statistics for each peer.
 func (r *Router) Peers() []link.Peer { return r.bridge.Links.Peers() }
 
-// Collect emits the router's metrics.
+// Collect refreshes the gauge of inbound flows, and emits the metrics of the router and of its links.
 func (r *Router) Collect(emit metrics.Emit) {
 	r.env.Stats.InboundFlows.Store(int64(len(r.bridge.Inbound())))
 	metrics.Collect(emit, &r.env.Stats)
@@ -97,5 +97,5 @@ func (r *Router) Collect(emit metrics.Emit) {
 // Demand counts what waits for a backend of one app.
 type Demand = room.Demand
 
-// Demand returns the demand of each app that has any on this node.
+// Demand returns, for each app, the counts of what waits for one of its backends on this node. It omits the apps for which nothing waits.
 func (r *Router) Demand() map[wire.AppID]Demand { return r.rooms.Waiters.Demand() }

@@ -12,7 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// watch waits for changes to the table, tunnels and flows, and applies them one at a time until ctx is canceled.
+// watch applies each change of the table to the router, enforces new bans, and reconciles the backends whose tunnel or flow has changed,
+// until ctx is canceled. If the table no longer has all the changes that watch has missed, it reconciles everything.
 func (r *Router) watch(ctx context.Context) {
 	table := r.env.Table
 	index := r.startIndex
@@ -68,7 +69,8 @@ func (r *Router) applyChange(c *placement.Change) {
 	}
 }
 
-// enforceBans disconnects newly banned users. It scans the rooms only once, regardless of the number of bans in changes.
+// enforceBans disconnects the banned users from the rooms of each app that has a new ban in changes. It scans the rooms only once,
+// regardless of the number of bans.
 func (r *Router) enforceBans(changes []placement.Change) {
 	apps := map[wire.AppID]bool{}
 	for i := range changes {
@@ -87,8 +89,8 @@ func (r *Router) enforceBans(changes []placement.Change) {
 	}
 }
 
-// reconcileAll reconciles all peers, backends and rooms with the table. The router calls it after falling too far behind to
-// replay the table's individual changes.
+// reconcileAll reconciles all peers, backends and rooms with the table, and disconnects banned users. The router calls it after falling too
+// far behind to replay the table's individual changes.
 func (r *Router) reconcileAll() {
 	r.bridge.NodesChanged()
 	for _, id := range r.owner.Backends() {
@@ -105,8 +107,8 @@ func (r *Router) reconcileAll() {
 	}
 }
 
-// reconcileBackend closes stale connections to a backend and updates its rooms. It then notifies the backend of users who
-// left while it was unreachable.
+// reconcileBackend closes stale connections to a backend, updates its rooms, and tells the app's subscribers that its backends have changed.
+// It then notifies a live backend of users who left while it was unreachable. It stops early if owner.Reconcile has not settled the backend.
 func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 	// Read the backend's table entry before reconciling anything. If the backend moves during this call, SendSynced must not notify the new
 	// owner node before the sessions have reopened there.
@@ -157,8 +159,8 @@ func (c *changedBackends) take() map[wire.BackendID]wire.AppID {
 // waitCheckInterval is the period of watchWaits. It is below room.WaitNoticeDelay, so a wait seen by only one check reaches no client.
 const waitCheckInterval = 250 * time.Millisecond
 
-// watchWaits tells rooms and peers why rooms wait. It polls, because some waits begin without an event: a backend falls silent, or this
-// node's lease expires.
+// watchWaits periodically tells rooms and peers why rooms wait or stall, and sweeps all rooms when this node loses or regains its lease. It
+// polls, because some waits begin without an event: a backend falls silent, or this node's lease expires.
 func (r *Router) watchWaits(ctx context.Context) {
 	for hadLease := true; chans.Sleep(ctx, waitCheckInterval); {
 		r.env.CallWithRecover(func() { r.owner.ReportWaits(r.bridge.AnnounceWait) })

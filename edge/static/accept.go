@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// isNavigation reports whether a path without a file is a route of a single-page app, and not a missing asset. A program that asks for no
-// particular type, such as a link previewer, gets the page if the path has no extension.
+// isNavigation reports whether a path without a file is a route of a single-page app, and not a missing asset. It is a route if the request
+// accepts HTML, unless the path has a known file extension or lies in /.well-known/. A program that asks for no particular type, such as a
+// link previewer, also gets the page if the path has no extension.
 func isNavigation(r *http.Request, target string) bool {
 	accept := r.Header.Get("Accept")
 	switch {
@@ -37,7 +38,7 @@ func isBrowser(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "
 // encoding is a content encoding, together with the suffix of the files that are compressed with it.
 type encoding struct{ name, suffix string }
 
-// encodings lists the supported encodings, best first.
+// encodings lists the supported encodings with their file suffixes, best first: Brotli, and then gzip.
 var encodings = []encoding{{"br", ".br"}, {"gzip", ".gz"}}
 
 // withoutSuffix removes the suffix of the named encoding from a file's name.

@@ -11,7 +11,7 @@ import (
 	"github.com/andybalholm/brotli"
 )
 
-// maxDecoders limits the memory for decompression, because each Brotli stream may need 16 MiB.
+// maxDecoders is the number of files that may be decompressed at once. It limits memory, because each Brotli stream may need 16 MiB.
 const maxDecoders = 8
 
 // errDamaged marks a file that cannot be decompressed.
@@ -27,8 +27,9 @@ func newDecoders() decoders { return decoders{make(chan struct{}, maxDecoders)} 
 
 func canDecode(encoding string) bool { return encoding == "br" || encoding == "gzip" }
 
-// serve sends the whole decompressed content of a file, without a Content-Length. It waits while maxDecoders other files are being sent.
-// The caller has already set the other headers. After an error, the response is incomplete.
+// serve sends the whole decompressed content of a file, without a Content-Length. It adds "-decoded" to the ETag, and answers 304 if the
+// client has that version. The caller has already set the other headers. It waits while maxDecoders other files are being sent, and after
+// an error, the response is incomplete.
 func (d decoders) serve(w http.ResponseWriter, r *http.Request, f *file, encoding string) error {
 	if etag := w.Header().Get("ETag"); etag != "" {
 		etag = strings.TrimSuffix(etag, `"`) + `-decoded"`

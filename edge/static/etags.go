@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// maxHashed is the size of the largest file whose first request waits for a hash of its content.
+	// maxHashed is the size of the largest file whose ETag is a hash of its content. A larger file's ETag comes from its metadata.
 	maxHashed = 1 << 30
 	// maxRehashed is the size of the largest file that is hashed again for every request while its stamp is not settled, which means that
 	// its last change is within clockStep, or of unknown time.
@@ -21,7 +21,8 @@ const (
 	clockStep = 2 * time.Second
 )
 
-// stamp identifies one version of a file. It changes with the content, even if a build has kept the size and the modification time.
+// stamp identifies one version of a file by its device, inode, size, modification time and ctime. It changes with the content, even if a
+// build has kept the size and the modification time.
 type stamp struct {
 	device, inode  uint64
 	size, modified int64
@@ -32,8 +33,8 @@ func (s stamp) isSettled() bool {
 	return s.changed != 0 && time.Since(time.Unix(0, s.changed)) > clockStep
 }
 
-// etags caches the ETags of the files that were served. For files up to maxHashed, an ETag depends only on the content, so all nodes agree,
-// and a new build invalidates only the files that it has changed. The zero value is ready, and safe for concurrent use.
+// etags computes and caches the ETags of the served files. For files up to maxHashed, an ETag depends only on the content, so all nodes
+// agree, and a new build invalidates only the files that it has changed. The zero value is ready, and safe for concurrent use.
 type etags struct {
 	hashing singleflight.Group
 

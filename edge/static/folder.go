@@ -34,7 +34,8 @@ var shortName = regexp.MustCompile(`~\d`)
 // volumeFolder matches the folder in which Kubernetes keeps the files of a ConfigMap. Their public names are links into it.
 var volumeFolder = regexp.MustCompile(`(^|/)\.\.\d{4}_[\d_.]+/`)
 
-// nameOf returns the file for a URL's unescaped path, or false if no public file can have that path.
+// nameOf returns the file name within the folder for a URL's unescaped path, with index.html added after a trailing slash. It reports false
+// if no public file can have that path, because the name is invalid, hidden or a Windows alias.
 func nameOf(target string) (name string, ok bool) {
 	if strings.HasSuffix(target, "/") {
 		target += indexFile
@@ -45,7 +46,8 @@ func nameOf(target string) (name string, ok bool) {
 	return name, isAbsolute && err == nil && !isHidden(name) && !isAlias
 }
 
-// isHidden reports whether a name within the folder is kept from the public.
+// isHidden reports whether a name within the folder is kept from the public. That holds for the _headers file, and for any name with a
+// segment that begins with a dot, other than a leading .well-known.
 func isHidden(name string) bool {
 	hasDot := strings.Contains("/"+strings.TrimPrefix("/"+name, wellKnown), "/.")
 	return hasDot || strings.EqualFold(strings.TrimRight(name, ". "), rulesName) // Windows and macOS accept these spellings
@@ -61,7 +63,7 @@ func Check(dir string) error {
 	return nil
 }
 
-// HasIndex reports whether a Site would have a page at "/".
+// HasIndex reports whether dir has a file index.html, which a Site would serve at "/".
 func HasIndex(dir string) bool {
 	opened, err := openFolder(dir)
 	if err != nil {
@@ -81,7 +83,7 @@ func Exposes(dir, path string) bool {
 	return isPublic || relative == "."
 }
 
-// resolve returns an absolute path, and follows the links in the part that exists.
+// resolve makes a path absolute, and follows the symbolic links in the part of it that exists.
 func resolve(path string) string {
 	path, _ = filepath.Abs(path) // fails only without a working directory, where a relative path names no file
 	resolved, err := filepath.EvalSymlinks(path)
@@ -95,7 +97,8 @@ func resolve(path string) string {
 	}
 }
 
-// folder is the site as one request sees it. It keeps referring to the same build, even if a link to the folder is switched meanwhile.
+// folder is the site's directory, opened as an os.Root for one request. It keeps referring to the same build, even if a link to the
+// directory is switched meanwhile.
 type folder struct{ root *os.Root }
 
 func openFolder(dir string) (folder, error) {
@@ -111,8 +114,8 @@ func (d folder) has(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// spell returns name in the Unicode normalization form that the folder uses. macOS stores "é" as two code points where a page has one,
-// and Linux treats the two forms as different names.
+// spell returns name with each segment in the Unicode normalization form that exists on disk, or unchanged if there is no such file. macOS
+// stores "é" as two code points where a page has one, and Linux treats the two forms as different names.
 func (d folder) spell(name string) string {
 	if norm.NFC.IsNormalString(name) && norm.NFD.IsNormalString(name) {
 		return name
@@ -133,7 +136,8 @@ func (d folder) spell(name string) string {
 	return spelled
 }
 
-// leadsToHidden follows the links in a name that os.Root has opened, and reports whether they end at a hidden file.
+// leadsToHidden follows the symbolic links in a name that os.Root has opened, and reports whether they end at a hidden file or are more
+// than maxLinks. The folder in which Kubernetes keeps a ConfigMap's files does not count as hidden.
 func (d folder) leadsToHidden(name string) bool {
 	resolved := ""
 	pending := strings.Split(name, "/")
@@ -155,7 +159,7 @@ func (d folder) leadsToHidden(name string) bool {
 	return isHidden(volumeFolder.ReplaceAllString(resolved, "$1"))
 }
 
-// file is an open, regular file.
+// file is an open, regular file, together with its name within the folder and its metadata.
 type file struct {
 	*os.File
 	name string      // within the folder
@@ -165,7 +169,7 @@ type file struct {
 // content returns a new reader for the whole file, whose position is independent of other readers.
 func (f *file) content() *io.SectionReader { return io.NewSectionReader(f, 0, f.info.Size()) }
 
-// open is like openAny, but returns errForbidden if the name leads to a hidden file.
+// open opens a regular file of the folder. It returns errForbidden if the name leads to a hidden file, and otherwise fails like openAny.
 func (d folder) open(name string) (*file, error) {
 	opened, err := d.openAny(name)
 	if err != nil {
@@ -207,8 +211,9 @@ func classify(err error) error {
 	return err
 }
 
-// openEncoded returns the first current compressed copy of a file and its encoding, or else the original. A copy that is older than the
-// original belongs to an earlier build. Times are compared in whole seconds, because some compressors copy only the original's seconds.
+// openEncoded opens the first compressed copy of a file, such as NAME.br, that has an accepted encoding, and returns it with that encoding.
+// Without such a copy, it returns the original and "". It skips a copy that is older than the original, which belongs to an earlier build.
+// Times are compared in whole seconds, because some compressors copy only the original's seconds.
 func (d folder) openEncoded(original *file, accepted []encoding) (*file, string) {
 	for _, e := range accepted {
 		encoded, err := d.open(original.name + e.suffix)

@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// response wraps the ResponseWriter of one request, to count its status and set its Content-Encoding. Every answer of a Site calls
-// WriteHeader exactly once.
+// response wraps the ResponseWriter of one request, to count its status, set its Content-Encoding and forbid the caching of errors. Every
+// answer of a Site calls WriteHeader exactly once.
 type response struct {
 	http.ResponseWriter
 	count    func(status int)
 	encoding string // of the file that is sent, or empty
 }
 
-// serveContent sends the bytes of a file, or the range or the status that the request's conditions ask for.
+// serveContent sends the bytes of a file under the given Content-Encoding, or the range or the status that the request's conditions ask
+// for. It ignores a request for several ranges of an encoded file, and sends the whole file instead.
 func (w *response) serveContent(r *http.Request, f *file, encoding string) {
 	w.encoding = encoding
 	if encoding != "" && strings.Contains(r.Header.Get("Range"), ",") { // a multipart body cannot have the encoding of its parts

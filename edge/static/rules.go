@@ -17,7 +17,7 @@ var placeholder = regexp.MustCompile(`:[A-Za-z]\w*`)
 // rules are the blocks of a _headers file, in the file's order. They never change once parsed.
 type rules []*rule
 
-// rule has the headers for the requests that match its pattern.
+// rule is one block of a _headers file: a pattern for paths, and the headers to remove and to add for the requests that match it.
 type rule struct {
 	pattern *regexp.Regexp // matches an unescaped path in NFC, and has a named group for each placeholder
 	hasHost bool           // the pattern expects the host before the path
@@ -25,11 +25,12 @@ type rule struct {
 	added   []field
 }
 
-// field is a header with a canonical name. Its value may have placeholders.
+// field is a header's canonical name and its value, which may have placeholders such as ":id".
 type field struct{ name, value string }
 
-// match combines the rules for a request as Cloudflare Pages does: the values of a header accumulate, unless a later rule removes it.
-// The headers in forFile describe the requested file, and would be wrong for an error, a redirect or the fallback page.
+// match returns the header overrides of all rules that match a request's host and path. As in Cloudflare Pages, the values of a header
+// accumulate, unless a later rule removes it. forFile has the headers that describe the requested file, such as its type and lifetime,
+// which would be wrong for an error, a redirect or the fallback page. forPath has all others.
 func (all rules) match(host, target string) (forPath, forFile overrides) {
 	if len(all) == 0 {
 		return nil, nil
@@ -52,7 +53,8 @@ func (all rules) match(host, target string) (forPath, forFile overrides) {
 	return forPath, forFile
 }
 
-// addTo applies the rule's removals and additions to headers, if the rule matches address, which is a path with or without a host.
+// addTo applies the rule's removals and additions to headers, if the rule matches address, which is a path with or without a host. It
+// replaces each placeholder in a value with the escaped part of address that the placeholder has matched.
 func (r *rule) addTo(headers overrides, address string) {
 	groups := r.pattern.FindStringSubmatch(address)
 	if groups == nil {
@@ -104,8 +106,8 @@ func (o overrides) applyTo(header http.Header) {
 	}
 }
 
-// forFallback returns the overrides for the fallback page that is sent in place of a missing file. Only no-store is kept: no rule may make
-// a cache keep that page longer, because the next build may add the file.
+// forFallback returns the overrides for the fallback page that is sent in place of a missing file: "Cache-Control: no-store" if o has that,
+// and otherwise none. No rule may make a cache keep that page longer, because the next build may add the file.
 func (o overrides) forFallback() overrides {
 	if accepts(strings.Join(o["Cache-Control"], ","), "no-store") {
 		return overrides{"Cache-Control": {"no-store"}}

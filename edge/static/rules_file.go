@@ -43,8 +43,8 @@ func CheckHeaders(dir string) []error {
 	return problems
 }
 
-// rulesFile has the rules of the build that was last served. A bad line is skipped, and never stops the site: the rules depend only on
-// the build, so all nodes agree, also after a restart. It is safe for concurrent use.
+// rulesFile caches the parsed _headers file of the build that was last served. A bad line is skipped, and never stops the site: the rules
+// depend only on the build, so all nodes agree, also after a restart. It is safe for concurrent use.
 type rulesFile struct {
 	log *slog.Logger
 
@@ -81,14 +81,17 @@ func (f *rulesFile) of(dir folder) (rules, error) {
 	return f.rules, nil
 }
 
-// rulesSource is the unparsed _headers file of a build. The zero value means that there is no such file.
+// rulesSource is the unparsed content of a build's _headers file with its stamp, or the reason why that file is unusable. The zero value
+// means that there is no such file.
 type rulesSource struct {
 	content  []byte
 	unusable error // why there is no content, or nil
 	settled  stamp // zero unless the file's stamp had settled
 }
 
-// readRules reads a build's _headers file. It omits the content if the file still has the known stamp. Its errors may be temporary.
+// readRules reads a build's _headers file, but omits the content if the file still has the known stamp. A missing file gives the zero
+// source, and a misnamed, forbidden or oversized one gives a source that is marked unusable. Other failures are returned as errors, which
+// may be temporary.
 func readRules(dir folder, known stamp) (source rulesSource, err error) {
 	f, err := dir.openAny(rulesName)
 	switch {
@@ -119,7 +122,8 @@ func readRules(dir folder, known stamp) (source rulesSource, err error) {
 	return source, err
 }
 
-// parse returns the valid rules and the problems. Each problem begins with the path of the _headers file in dir.
+// parse parses the _headers file, and returns its valid rules and an error for each problem, such as a bad line or an unusable file. Each
+// error begins with the path of the _headers file in dir.
 func (s rulesSource) parse(dir string) (valid rules, problems []error) {
 	text, err := usertext.Clean(s.content)
 	switch {

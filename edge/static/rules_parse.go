@@ -23,17 +23,17 @@ const (
 	maxProblems = 20
 )
 
-// framingHeaders tell a client where a response ends, or what happens to the connection afterwards.
+// framingHeaders are the headers that _headers may not set or remove, because they frame a response or control its connection.
 var framingHeaders = []string{
 	"Connection", "Content-Length", "Content-Range", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
 
 var (
-	// pathLine matches the start of a rule. Indentation means nothing in this format.
+	// pathLine matches the first line of a rule, which begins with "/" or with a URL's scheme. Indentation means nothing in this format.
 	pathLine = regexp.MustCompile(`^(/|[^\s:]+://)`)
 	// mistypedPath matches a line that is no header, and was probably meant as the start of a rule.
 	mistypedPath = regexp.MustCompile(`^([^\s:]*[/\\*.]|[^\s:!]+$)`)
-	// trailingComment matches a value with a comment, outside of quotes.
+	// trailingComment matches a header's value in which a space and then "#" or "// " come before any quote, and so seem to begin a comment.
 	trailingComment = regexp.MustCompile(`^[^"]*\s(#|//\s)`)
 
 	headerName  = regexp.MustCompile(`^[\w-]+$`)
@@ -41,14 +41,15 @@ var (
 	hostPattern = regexp.MustCompile(`^([\w.*-]|` + placeholder.String() + `)+$`)
 )
 
-// rulesParser reads the lines of a file _headers.
+// rulesParser builds the rules of a _headers file line by line, and tracks the rule to which the next header belongs.
 type rulesParser struct {
 	rules     rules
 	current   *rule // receives the next header; nil before the first path, and a throwaway rule after an invalid path
 	afterPath bool  // the previous line was a path
 }
 
-// parseRules parses the result of usertext.Clean. It skips bad lines, and returns an error with the line number for up to maxProblems.
+// parseRules returns the rules in the text of a _headers file, which has passed through usertext.Clean. It skips bad lines, and returns an
+// error with the line number for each of the first maxProblems.
 func parseRules(text string) (rules, []error) {
 	var p rulesParser
 	var problems []error
@@ -119,7 +120,8 @@ func checkText(line string) error {
 	return nil
 }
 
-// splitAddress returns the host and the path in a rule's first line. The host is empty unless the line is a URL.
+// splitAddress returns the host and the path in a rule's first line. The host is empty unless the line is a URL. It fails for a URL that
+// does not begin with https:// and a valid host without a port.
 func splitAddress(line string) (host, target string, err error) {
 	if strings.HasPrefix(line, "/") {
 		return "", line, nil
@@ -133,7 +135,8 @@ func splitAddress(line string) (host, target string, err error) {
 	return host, "/" + target, nil
 }
 
-// translate returns the regular expression for a host or a path. forSplat is the expression for "*", and forPlaceholder for ":name".
+// translate turns the host or path pattern of a rule into a regular expression. Each "*" becomes a group named splat that matches forSplat,
+// each ":name" becomes a group of that name that matches forPlaceholder, and the rest is matched literally.
 func translate(text, forSplat, forPlaceholder string) string {
 	var pattern strings.Builder
 	done := 0
@@ -149,7 +152,7 @@ func translate(text, forSplat, forPlaceholder string) string {
 	return pattern.String() + quote(text[done:])
 }
 
-// quote returns the regular expression for a literal part of a path, which may have escapes such as %20.
+// quote returns the regular expression for a literal part of a path, after decoding escapes such as %20 and normalizing it to NFC.
 func quote(literal string) string {
 	if unescaped, err := url.PathUnescape(literal); err == nil {
 		literal = unescaped
@@ -157,7 +160,8 @@ func quote(literal string) string {
 	return regexp.QuoteMeta(norm.NFC.String(literal))
 }
 
-// parseHeader adds a line "Name: value" or "! Name" to the rule.
+// parseHeader adds a line "Name: value" or "! Name" to the rule, as a header to set or to remove. It returns an error for a malformed line,
+// an empty or invalid value, a header that frames the response, and Basic-Auth.
 func (r *rule) parseHeader(line string) error {
 	if err := checkText(line); err != nil {
 		return err

@@ -56,7 +56,8 @@ func New(cfg Config) *Site {
 	return &Site{cfg: cfg, rules: rulesFile{log: cfg.Log}, decoders: newDecoders(), warnings: loglimit.New(cfg.Log, loglimit.Interval)}
 }
 
-// Serves reports whether r is a request for the site. Except at a shared path, its file need not exist.
+// Serves reports whether r is a GET or HEAD request for a path of the site. The file need not exist, except at a path that the node uses
+// too, where the site must have an answer.
 func (s *Site) Serves(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return false
@@ -65,8 +66,8 @@ func (s *Site) Serves(r *http.Request) bool {
 	return ok && (!isShared || s.hasAnswer(r, target))
 }
 
-// match is Config.Match, but merges repeated slashes as other web servers do. Pages often join a base that ends with a slash to a name
-// that begins with one.
+// match returns a request's path within the site like Config.Match, but merges repeated slashes as other web servers do, and marks such a
+// path as shared with the node. Pages often join a base that ends with a slash to a name that begins with one.
 func (s *Site) match(r *http.Request) (target string, isShared, ok bool) {
 	target, isShared, ok = s.cfg.Match(r)
 	for strings.Contains(target, "//") {
@@ -76,8 +77,9 @@ func (s *Site) match(r *http.Request) (target string, isShared, ok bool) {
 	return target, isShared, ok
 }
 
-// hasAnswer reports whether the site should answer at a shared path: with a page for a browser's navigation, or else with a file that has
-// an extension. Programs that call the node's API at such a path therefore keep getting the node's responses.
+// hasAnswer reports whether the site should answer at a path that the node uses too. For a browser's navigation, it needs a file, an index
+// page or the fallback page, and for any other request an existing file that has an extension. Programs that call the node's API at such a
+// path therefore keep getting the node's responses.
 func (s *Site) hasAnswer(r *http.Request, target string) bool {
 	name, ok := nameOf(target)
 	if !ok || !asksForPage(r) && path.Ext(target) == "" {
@@ -100,7 +102,8 @@ func (s *Site) hasAnswer(r *http.Request, target string) bool {
 	return dir.has(path.Join(name, indexFile)) || isNavigation(r, target) && dir.has(indexFile)
 }
 
-// ServeHTTP answers a request that Serves has accepted.
+// ServeHTTP answers a request that Serves has accepted, with a file, a redirect or the fallback page. It answers 404 for a missing or
+// forbidden file, and 503 if the folder or the file cannot be read. It logs a warning for each failure but a missing file.
 func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	w := &response{ResponseWriter: plain, count: s.cfg.Count}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -129,7 +132,8 @@ func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve answers with the file for target, a redirect or the fallback page. If it fails, it has written nothing.
+// serve applies the rules of _headers, and answers with the file for target. Without such a file, it redirects to a folder's trailing
+// slash, or sends the root's index.html as the fallback page of a single-page app. If it fails, it has written nothing.
 func (s *Site) serve(w *response, r *http.Request, dir folder, target string) error {
 	if target == "" {
 		redirectToFolder(w, r)
@@ -163,7 +167,8 @@ func (s *Site) serve(w *response, r *http.Request, dir folder, target string) er
 	return err
 }
 
-// serveFile sends a file, or its compressed copy. If it fails, it has set no header.
+// serveFile sends a file or its compressed copy, with its type, its ETag, "no-cache" and the custom headers. It decompresses a file that is
+// stored compressed for a browser that does not accept its encoding. If it fails, it has set no header.
 func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, custom overrides) error {
 	original, err := dir.open(name)
 	if err != nil {
@@ -204,7 +209,8 @@ func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, 
 	return nil
 }
 
-// describe returns a file's media type, and the encoding that a client must undo to get that type.
+// describe returns a file's media type, and the encoding that a client must undo to get that type. The encoding is empty unless the file is
+// a compressed part of a Unity build, or custom sets a Content-Encoding, which takes precedence.
 func describe(r *http.Request, dir folder, f *file, custom overrides) (mediaType, encoding string) {
 	mediaType, encoding = describeUnity(r, dir, f)
 	if _, isOverridden := custom["Content-Encoding"]; isOverridden {
@@ -216,7 +222,8 @@ func describe(r *http.Request, dir folder, f *file, custom overrides) (mediaType
 	return mediaType, encoding
 }
 
-// serveDecoded sends a file decompressed. If that fails, it aborts the response, so that the browser keeps no part of the file.
+// serveDecoded sends a file decompressed, and logs a warning if the file is damaged. After any failure, it aborts the response with a
+// panic, so that the browser keeps no part of the file.
 func (s *Site) serveDecoded(w *response, r *http.Request, f *file, encoding string) {
 	err := s.decoders.serve(w, r, f, encoding)
 	if errors.Is(err, errDamaged) {

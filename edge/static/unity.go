@@ -13,21 +13,22 @@ import (
 const (
 	// unityFolder is where Unity puts the files of a build.
 	unityFolder = "Build"
-	// fallbackSuffix ends the names of a build with "Decompression Fallback", whose loader can decompress them too, though slowly.
+	// fallbackSuffix ends the file names of a Unity build with "Decompression Fallback", whose loader can slowly decompress them itself.
 	fallbackSuffix = ".unityweb"
 	// maxMarkerEnd is how many leading bytes of a file hasUnityMarker searches. In gzip, Unity's marker follows the file's name.
 	maxMarkerEnd = 512
 )
 
 var (
-	// unityName matches the compressed files of a build. With "Name Files As Hashes", some versions leave only the last extension.
+	// unityName matches the names of the .br and .gz files of a Unity build. With "Name Files As Hashes", some versions of Unity leave only a
+	// hash and the last extension before that suffix.
 	unityName = regexp.MustCompile(`(\.(data|wasm|mem|symbols\.json|(framework|worker|asm)\.js)|^[0-9a-f]{32}\.(js|json))\.(br|gz)$`)
 	// unityScript matches the names of the scripts that identify a folder as a Unity build.
 	unityScript = regexp.MustCompile(`\.(loader\.js|framework\.js(\.br|\.gz)?)$`)
 )
 
-// describeUnity returns the encoding of a compressed file of a Unity build, and the media type of its content. Both are empty for any
-// other file, which its page may decompress itself.
+// describeUnity returns the media type of the content of a Unity build's compressed file, and its encoding. Both are empty for any other
+// file, which its page may decompress itself, and for a .unityweb file whose encoding the request does not accept.
 func describeUnity(r *http.Request, dir folder, f *file) (mediaType, encoding string) {
 	if inner, hasFallback := strings.CutSuffix(f.name, fallbackSuffix); hasFallback {
 		for _, e := range acceptedEncodings(r) {
@@ -51,8 +52,8 @@ func describeUnity(r *http.Request, dir folder, f *file) (mediaType, encoding st
 	}
 }
 
-// hasUnityBuild reports whether subfolder contains a Unity build. That distinguishes Unity's game.wasm.gz from the same file of another
-// engine, whose page often fetches and decompresses the file itself.
+// hasUnityBuild reports whether subfolder contains a Unity build, which it does if it is named Build or has Unity's loader or framework
+// script. That distinguishes Unity's game.wasm.gz from the same file of another engine, whose page often decompresses the file itself.
 func hasUnityBuild(dir folder, subfolder string) bool {
 	if path.Base(subfolder) == unityFolder {
 		return true

@@ -26,7 +26,8 @@ const (
 	maxHandshakeRecords = 64
 	// handshakeQueueSize is the number of packets that may wait for a handshake's goroutine.
 	handshakeQueueSize = 32
-	// handshakeBacklog is how many goroutines may exist beyond Config.MaxHalfOpen, for handshakes that have yet to begin or were just evicted.
+	// handshakeBacklog is how many handshake goroutines may exist beyond Config.MaxHalfOpen, for handshakes that have yet to begin or were just
+	// evicted.
 	handshakeBacklog = 128
 )
 
@@ -41,7 +42,9 @@ func isLate(record []byte) bool {
 	return binary.BigEndian.Uint64(record[epochOffset:])<<16>>16 >= maxHandshakeRecords
 }
 
-// handleHandshake passes a packet to the handshake with its sender, and starts that handshake if the packet can begin one.
+// handleHandshake queues a copy of a packet for the DTLS handshake with its sender. If there is none and the packet can begin one, it starts
+// a goroutine that runs the handshake and then serves the client. It drops packets that are malformed or have a late record, and those for
+// which the queue or the number of handshakes is at its limit.
 func (l *listener) handleHandshake(ctx context.Context, from *returnAddr, b []byte) {
 	records := splitRecords(b)
 	if len(records) == 0 || slices.ContainsFunc(records, isLate) {
@@ -67,7 +70,8 @@ func (l *listener) handleHandshake(ctx context.Context, from *returnAddr, b []by
 	chans.TrySend(packets, bytes.Clone(b))
 }
 
-// handshake runs a DTLS handshake, subject to Config.Handshake and Config.MaxHalfOpen. It returns nil if the handshake fails.
+// handshake runs a DTLS handshake within the timeout Config.Handshake, and returns the client's stream, or nil after a failure, which it
+// counts. If Config.MaxHalfOpen handshakes are unfinished, it first cancels a random one. At its end, it unregisters the packets' queue.
 func (l *listener) handshake(ctx context.Context, from *returnAddr, packets <-chan []byte) *Stream {
 	defer panics.RecoverAndClose(io.NopCloser(nil), l.deps.OnPanic)
 	defer func() {
@@ -91,8 +95,8 @@ func (l *listener) handshake(ctx context.Context, from *returnAddr, packets <-ch
 	return s
 }
 
-// establish negotiates a connection and registers it. It sends the node's last flight only after the registration, so that the client's
-// first data finds the connection.
+// establish negotiates a DTLS connection, creates its stream with a first estimate of the round trip, and registers and returns that
+// stream. It sends the node's last flight only after the registration, so that the client's first data finds the connection.
 func (l *listener) establish(ctx context.Context, from *returnAddr, packets <-chan []byte) (s *Stream, err error) {
 	began := time.Now()
 	id := dtls.RandomCIDGenerator(idSize)()
@@ -126,7 +130,8 @@ func (l *listener) establish(ctx context.Context, from *returnAddr, packets <-ch
 	return c.stream, nil
 }
 
-// negotiate drives server until its handshake is done, and returns the last flight without sending it.
+// negotiate feeds the client's packets to the DTLS server and sends the server's replies, until the handshake is done, fails or ctx ends.
+// It returns the server's last flight of packets without sending it.
 func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, from *returnAddr, packets <-chan []byte) ([][]byte, error) {
 	// Start the handshake with a context that is never canceled. If its context ends just as the handshake does, the DTLS library stops
 	// reading without an error, and HandleDatagram blocks for ever.

@@ -20,7 +20,8 @@ const (
 	closeTimeout = time.Second
 )
 
-// listener serves the clients of one socket. Its reader handles the packets of established connections itself.
+// listener serves the clients of one UDP socket, and finds the connection or handshake for each packet by its ID or address. The goroutine
+// that reads the socket handles the packets of established connections itself.
 type listener struct {
 	*Port
 	socket   net.PacketConn
@@ -49,7 +50,8 @@ func newListener(p *Port, socket net.PacketConn) *listener {
 	return l
 }
 
-// run reads packets until ctx is done or the socket fails. It then closes the connections, and waits for the handlers.
+// run reads packets in batches, dispatches each one, and flushes all resulting output after each batch. When ctx is done or the socket
+// fails, it closes the connections, waits for the handlers, and returns the read error.
 func (l *listener) run(ctx context.Context) error {
 	defer l.handlers.Wait()
 	defer l.closeStreams()
@@ -87,7 +89,8 @@ func (l *listener) run(ctx context.Context) error {
 	}
 }
 
-// handlePacket passes a packet to its connection. It does not retain b.
+// handlePacket passes a packet to the handler for the port's mode, plain or DTLS, which finds or starts its connection. It recovers from a
+// panic, and does not retain b.
 func (l *listener) handlePacket(ctx context.Context, from *returnAddr, b []byte) {
 	defer panics.RecoverAndClose(io.NopCloser(nil), l.deps.OnPanic) // a panic drops the packet, and the listener stays open
 	if l.cfg.Plain {
@@ -97,7 +100,7 @@ func (l *listener) handlePacket(ctx context.Context, from *returnAddr, b []byte)
 	}
 }
 
-// deliver passes a datagram to s, and remembers what its handler wants flushed after this batch of packets.
+// deliver passes a datagram to s. If the stream's handler returns a Flusher, deliver lists it once for the flush after this batch.
 func (l *listener) deliver(s *Stream, datagram []byte) {
 	if f := s.handleDatagram(datagram); f != nil && !slices.Contains(l.unflushed, f) {
 		l.unflushed = append(l.unflushed, f)
@@ -109,8 +112,8 @@ func (l *listener) flush(f Flusher) {
 	f.Flush()
 }
 
-// register routes the packets with the given ID or from the given address to s. Either may be zero. It returns false if the ID is
-// taken, or if the listener has stopped.
+// register adds s to the listener's streams, and routes the packets with the given ID or from the given address to it. Either may be zero.
+// It returns false if the ID is taken, or if the listener has stopped.
 func (l *listener) register(s *Stream, id uint64, addr netip.AddrPort) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,8 +130,8 @@ func (l *listener) register(s *Stream, id uint64, addr netip.AddrPort) bool {
 	return true
 }
 
-// move updates the listener's index of connections by address when the client of s has a new address. If another connection already has
-// that address, it keeps the entry, and packets reach s only by their connection ID.
+// move changes the entry of s in the listener's index by address, from the client's old address to its new one. If another connection
+// already has the new address, that one keeps the entry, and packets reach s only by their connection ID.
 func (l *listener) move(s *Stream, from, to netip.AddrPort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

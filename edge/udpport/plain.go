@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
-// handlePlain passes an unencrypted packet to its connection, or replies with a new connection ID if its ID is 0.
+// handlePlain passes an unencrypted packet to the connection with its ID, and creates that connection for the first data under a valid ID.
+// If the ID is 0, it replies with a new connection ID instead.
 func (l *listener) handlePlain(ctx context.Context, from *returnAddr, b []byte) {
 	if len(b) < idSize {
 		return
@@ -27,8 +28,8 @@ func (l *listener) handlePlain(ctx context.Context, from *returnAddr, b []byte) 
 	}
 }
 
-// connectionID returns an ID that is valid only for addr. The ID holds the nonce and a MAC, so verification needs no
-// per-client state.
+// connectionID returns the ID for a client without DTLS, which is valid only for addr. The ID holds the nonce and a MAC of the nonce and
+// addr, so verification needs no per-client state.
 func (l *listener) connectionID(addr net.Addr, nonce uint32) uint64 {
 	mac := hmac.New(sha256.New, l.key[:])
 	_ = binary.Write(mac, binary.BigEndian, nonce)
@@ -36,8 +37,8 @@ func (l *listener) connectionID(addr net.Addr, nonce uint32) uint64 {
 	return uint64(nonce)<<32 | uint64(binary.BigEndian.Uint32(mac.Sum(nil))) | 1
 }
 
-// findOrCreateStream returns the connection that a datagram belongs to, or nil. It creates the connection if the datagram
-// starts a stream.
+// findOrCreateStream returns the connection with the given ID, or nil if the ID does not belong to the sender's address. If there is no
+// connection yet, it creates one and serves it in a new goroutine, provided that the datagram starts a stream, and otherwise returns nil.
 func (l *listener) findOrCreateStream(ctx context.Context, id uint64, from *returnAddr, datagram []byte) *Stream {
 	l.mu.Lock()
 	s := l.byID[id]
@@ -63,7 +64,7 @@ func startsStream(b []byte) bool {
 	return len(b) > segmentHeaderSize && b[0] == kindStream && binary.BigEndian.Uint64(b[9:]) == 0
 }
 
-// plainConn is the datagramConn of a client without DTLS.
+// plainConn is the datagramConn of a client without DTLS. It sends each datagram unencrypted, after the connection ID.
 type plainConn struct {
 	l      *listener
 	stream *Stream

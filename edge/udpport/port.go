@@ -33,7 +33,7 @@ type Config struct {
 	WriteTimeout time.Duration
 }
 
-// Default returns the default configuration.
+// Default returns the default configuration: DTLS, at most 1,000 unfinished handshakes, and 10 seconds for both timeouts.
 func Default() Config {
 	return Config{Handshake: 10 * time.Second, MaxHalfOpen: 1_000, WriteTimeout: 10 * time.Second}
 }
@@ -48,7 +48,7 @@ type Deps struct {
 	OnPanic func(p any)
 }
 
-// Port accepts clients from UDP sockets.
+// Port accepts native clients from UDP sockets, with or without DTLS, and passes each one's Stream to Deps.ServeNative.
 type Port struct {
 	cfg      Config
 	deps     Deps
@@ -73,7 +73,8 @@ func New(cfg Config, d Deps) (*Port, error) {
 	return &Port{cfg: cfg, deps: d}, nil
 }
 
-// Serve accepts clients until ctx is done. It then closes the connections and the socket, and waits for the handlers.
+// Serve accepts clients until ctx is done or the socket fails. It then closes the connections, waits for the handlers, and closes the
+// socket. It returns the socket's error, or nil if ctx is done.
 func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	defer func() { _ = socket.Close() }()
 	if err := newListener(p, socket).run(ctx); ctx.Err() == nil {
@@ -93,7 +94,7 @@ func (p *Port) serveStream(ctx context.Context, s *Stream) {
 	p.deps.ServeNative(ctx, s)
 }
 
-// Collect emits the port's counters.
+// Collect refreshes the gauge of unfinished handshakes, and emits it with the port's counters.
 func (p *Port) Collect(emit metrics.Emit) {
 	p.count.HalfOpen.Store(int64(p.halfOpen.Len()))
 	metrics.Collect(emit, &p.count)

@@ -18,7 +18,7 @@ const (
 // span is the range of stream offsets [from, to).
 type span struct{ from, to uint64 }
 
-// receiver reassembles the peer's stream.
+// receiver reassembles the peer's stream from segments that may arrive out of order, and buffers the bytes until they are read.
 type receiver struct {
 	read       uint64 // offset of the first unread byte
 	next       uint64 // offset of the first missing byte
@@ -26,8 +26,9 @@ type receiver struct {
 	outOfOrder []span // received ranges after next, sorted and disjoint
 }
 
-// store buffers b at the given stream offset. It returns false if b is a duplicate, is out of order, fills a gap, or does
-// not fit. The caller must then send an acknowledgement immediately.
+// store buffers b at the given stream offset, and makes the bytes readable that are now contiguous. It drops b if that is a duplicate or
+// does not fit. It returns false in those cases, and also if b arrives out of order or while the stream has a gap. The caller must then
+// send an acknowledgement immediately.
 func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	end := offset + uint64(len(b))
 	if end < offset || end <= r.next || end-r.next > maxAhead || end-r.read > maxUnread {
@@ -67,7 +68,7 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 
 func (r *receiver) unread() []byte { return r.buf[:r.next-r.read] }
 
-// discard drops the first n unread bytes.
+// discard drops the first n unread bytes, and returns the buffer to the pool once it is empty.
 func (r *receiver) discard(n int) {
 	r.read += uint64(n)
 	r.buf = r.buf[:copy(r.buf, r.buf[n:])]

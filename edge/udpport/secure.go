@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/panics"
 )
 
-// A record begins with type u8, version u16, epoch u16 and number u48. The connection ID follows, if there is one.
+// These are the offsets of the epoch and of the connection ID in a DTLS record. A record begins with type u8, version u16, epoch u16 and
+// number u48, and the connection ID follows, if there is one.
 const (
 	epochOffset = 3
 	idOffset    = 11
@@ -39,7 +40,7 @@ func (l *listener) handleDTLS(ctx context.Context, from *returnAddr, b []byte) {
 	}
 }
 
-// splitRecords returns the records of a packet, up to the first malformed one.
+// splitRecords returns the DTLS records of a packet, up to the first malformed one.
 func splitRecords(packet []byte) [][]byte {
 	records, _ := recordlayer.UnpackDatagram(packet, recordlayer.UnpackDatagramConfig{TargetVersion: protocol.Version1_2, CIDLength: idSize})
 	return records
@@ -47,7 +48,7 @@ func splitRecords(packet []byte) [][]byte {
 
 func isEncrypted(record []byte) bool { return binary.BigEndian.Uint16(record[epochOffset:]) > 0 }
 
-// secureConn is the datagramConn of a client that has finished its DTLS handshake.
+// secureConn is the datagramConn of a client that has finished its DTLS handshake. It encrypts and decrypts that client's datagrams.
 type secureConn struct {
 	l      *listener
 	stream *Stream
@@ -61,8 +62,9 @@ type secureConn struct {
 	ended   bool
 }
 
-// handlePacket delivers the datagrams in a packet's records. It drops unencrypted records, because anyone can forge them, and the library
-// would buffer and answer forged handshake records. A client that has missed the last flight also repeats its encrypted Finished.
+// handlePacket decrypts a packet's records and delivers their datagrams to the stream, which it closes if a record ends the connection. It
+// drops unencrypted records, because anyone can forge them, and the library would buffer and answer forged handshake records. A client that
+// has missed the last flight also repeats its encrypted Finished.
 func (c *secureConn) handlePacket(from *returnAddr, packet []byte) {
 	defer panics.RecoverAndClose(c.stream, c.stream.onPanic)
 	for _, record := range splitRecords(packet) {
@@ -93,7 +95,8 @@ func (c *secureConn) handleRecord(from *returnAddr, record []byte) (datagram []b
 	return datagram, err != nil || c.repeats >= maxHandshakeRecords
 }
 
-// drainLocked queues the packets that the library wants sent, and returns the datagram that it has decrypted, if any.
+// drainLocked handles all pending events of the DTLS library, and returns the last datagram that it has decrypted, if any. It queues the
+// packets to be sent, counts the repeats of the handshake's last flight, and marks the connection as ended if the library has closed it.
 func (c *secureConn) drainLocked() (datagram []byte) {
 	for !c.ended {
 		switch e := c.dtls.NextEvent(); e.Kind {

@@ -21,7 +21,8 @@ const (
 	maxRTO     = time.Second
 )
 
-// sender buffers outgoing bytes until they are acknowledged, and schedules retransmissions.
+// sender is the sending half of the reliable stream. It buffers outgoing bytes until they are acknowledged, keeps the congestion window and
+// the estimate of the round trip, and decides when to retransmit.
 type sender struct {
 	acked uint64 // offset of the first unacknowledged byte
 	next  uint64 // offset of the next datagram
@@ -45,7 +46,8 @@ func newSender() sender {
 	return sender{window: initialWindow, threshold: maxWindow, windowLimit: maxWindow}
 }
 
-// enqueue buffers as much of p as the window allows, and returns the number of bytes buffered.
+// enqueue buffers as much of p as the window allows, and returns the number of bytes buffered. If the buffer was empty, it also starts the
+// wait for an acknowledgement and sets the time of the retransmission.
 func (s *sender) enqueue(p []byte, now time.Time) int {
 	n := min(len(p), s.window-len(s.buf))
 	if n <= 0 {
@@ -59,8 +61,8 @@ func (s *sender) enqueue(p []byte, now time.Time) int {
 	return n
 }
 
-// nextSegment returns the next segment and marks it as sent. The segment is empty if the window is full or there is nothing
-// to send.
+// nextSegment returns the stream offset and the bytes of the next segment, marks it as sent, and starts an RTT sample for new bytes if none
+// is running. The segment is empty if the window is full or there is nothing to send.
 func (s *sender) nextSegment(now time.Time) (offset uint64, b []byte) {
 	ahead := int(s.next - s.acked)
 	if ahead >= s.window {
@@ -77,8 +79,9 @@ func (s *sender) nextSegment(now time.Time) (offset uint64, b []byte) {
 	return offset, b
 }
 
-// handleAck processes an acknowledgement up to offset n, and reports whether any bytes were newly acknowledged. ackOnly is
-// true if the datagram carried no data.
+// handleAck processes an acknowledgement up to offset n, and reports whether any bytes were newly acknowledged. If so, it frees them,
+// updates the RTT, postpones the retransmission and lets the window grow. The third duplicate acknowledgement starts loss recovery, but
+// duplicates count only with ackOnly, which is true if the datagram carried no data.
 func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 	if n > s.sent || n < s.acked {
 		return false
@@ -124,7 +127,8 @@ func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 	return true
 }
 
-// onPacketLoss rewinds to the first unacknowledged byte and shrinks the window to one datagram.
+// onPacketLoss starts loss recovery: it rewinds to the first unacknowledged byte, shrinks the window to one datagram, and resets the time
+// of the retransmission. Unless recovery was already under way, it also sets the slow start threshold to half of the old window.
 func (s *sender) onPacketLoss(now time.Time) {
 	if s.recoveryEnd == 0 {
 		s.threshold = max(s.window/2, 2*maxSegmentSize)

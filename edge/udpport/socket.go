@@ -16,7 +16,7 @@ const (
 	batchSize = 64
 	// readBufferSize is the size of the buffer for one received packet, and exceeds that of any valid packet.
 	readBufferSize = 2048
-	// maxSharedPacket is the size up to which datagrams share a packet. It fits the smallest MTU of IPv6.
+	// maxSharedPacket is the size up to which several DTLS records for one client share a packet. It fits the smallest MTU of IPv6.
 	maxSharedPacket = 1200
 	// kernelBufferSize is the size that the port requests for the socket's buffers, which all its clients share.
 	kernelBufferSize = 4 << 20
@@ -24,13 +24,14 @@ const (
 	errOversized = syscall.Errno(10040)
 )
 
-// batchConn transfers several packets in one call. Each message has one buffer.
+// batchConn reads or writes several UDP packets in one call. Each message has one buffer.
 type batchConn interface {
 	ReadBatch(packets []ipv4.Message, flags int) (int, error)
 	WriteBatch(packets []ipv4.Message, flags int) (int, error)
 }
 
-// newBatchConn uses recvmmsg and sendmmsg where they exist. Despite its name, package ipv4 handles IPv6 addresses too.
+// newBatchConn enlarges a UDP socket's kernel buffers, and wraps the socket as a batchConn. On Linux, that uses recvmmsg and sendmmsg and
+// reports each packet's destination, and elsewhere it transfers one packet at a time. Despite its name, package ipv4 handles IPv6 too.
 func newBatchConn(socket net.PacketConn) batchConn {
 	udp, ok := socket.(*net.UDPConn)
 	if ok {
@@ -86,7 +87,7 @@ func newOutbox(conn batchConn) *outbox {
 	return &outbox{conn: conn, spare: newBatch(0)[:0], waiting: newBatch(0)[:0]}
 }
 
-// add queues a copy of b as a packet of its own.
+// add queues a copy of b as a packet of its own. If a full batch is waiting, it first sends that batch.
 func (o *outbox) add(to *returnAddr, b []byte) {
 	o.mu.Lock()
 	for len(o.waiting) == batchSize {
@@ -101,8 +102,8 @@ func (o *outbox) add(to *returnAddr, b []byte) {
 	o.mu.Unlock()
 }
 
-// addRecord is like add, but appends a DTLS record to the last packet for the same client if it fits. A client is identified by the
-// pointer to its address.
+// addRecord appends a DTLS record to the last waiting packet for the same client if it fits, and otherwise queues it as a packet of its
+// own. A client is identified by the pointer to its address.
 func (o *outbox) addRecord(to *returnAddr, record []byte) {
 	if !o.extend(to, record) {
 		o.add(to, record)

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
-// Kinds of datagrams.
+// The first byte of a datagram says whether it carries an unreliable message or a segment of the reliable stream.
 const (
 	kindUnreliable = 0
 	kindStream     = 1
@@ -37,7 +37,7 @@ type datagramConn interface {
 	// queue keeps a copy of datagram for the next flush. The listener flushes after it has delivered datagrams.
 	queue(datagram []byte)
 	flush()
-	// close flushes too. It may be called more than once.
+	// close unregisters the connection from the listener, and sends the queued datagrams. It may be called more than once.
 	close()
 	LocalAddr() net.Addr
 	RemoteAddr() net.Addr
@@ -77,8 +77,9 @@ func newStream(conn datagramConn, ackTimeout time.Duration, retransmits *atomic.
 	return s
 }
 
-// handleDatagram dispatches a datagram by its kind. Malformed datagrams are dropped. The caller must flush the
-// connection, and the result unless it is nil.
+// handleDatagram passes an unreliable message to the OnDatagram handler and returns that handler's Flusher, or applies a segment to the
+// reliable stream and returns nil. It closes a closing stream whose last byte is now acknowledged, and drops malformed datagrams. The
+// caller must flush the connection, and the result unless it is nil.
 func (s *Stream) handleDatagram(b []byte) Flusher {
 	defer panics.RecoverAndClose(s, s.onPanic)
 	s.bytesIn.Add(uint64(len(b)))
@@ -136,7 +137,8 @@ func (s *Stream) sendDelayedAck() {
 	}
 }
 
-// sendLocked queues as many bytes as the window allows, and arms the retransmission timer.
+// sendLocked queues as many buffered bytes as the window allows, and counts the segments that it sends and resends. While any bytes are
+// unacknowledged, it arms the retransmission timer.
 func (s *Stream) sendLocked(now time.Time) {
 	for {
 		before := s.out.sent
@@ -158,7 +160,8 @@ func (s *Stream) sendLocked(now time.Time) {
 	}
 }
 
-// sendSegmentLocked queues b together with an acknowledgement.
+// sendSegmentLocked queues a datagram that has b at the given stream offset, and acknowledges all contiguous bytes received so far. With an
+// empty b, the datagram is a pure acknowledgement.
 func (s *Stream) sendSegmentLocked(offset uint64, b []byte) {
 	d := append(memory.TakeBuffer(segmentHeaderSize+len(b)), kindStream)
 	d = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(d, s.in.next), offset)
@@ -177,7 +180,8 @@ func (s *Stream) onResendTimer() {
 	s.Flush()
 }
 
-// retransmit resends the overdue bytes. It returns errAckTimeout if the client has stopped acknowledging.
+// retransmit resends from the first unacknowledged byte with a shrunken window if the retransmission is due, and rearms the timer while
+// bytes are unacknowledged. It returns errAckTimeout if the client has acknowledged nothing for ackTimeout.
 func (s *Stream) retransmit(now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +198,8 @@ func (s *Stream) retransmit(now time.Time) error {
 	return nil
 }
 
-// closeWithError closes the connection. Later writes return err, and so do reads once the buffered bytes are consumed.
+// closeWithError stops the stream's timers, drops its unacknowledged bytes, wakes its reader and writer, and closes the connection. Later
+// writes return the first such err, and so do reads once the buffered bytes are consumed.
 func (s *Stream) closeWithError(err error) {
 	s.mu.Lock()
 	if s.err == nil {
@@ -224,7 +229,8 @@ func (s *Stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Await blocks until the stream is readable, so an idle client needs no read buffer.
+// Await blocks until the stream is readable, so an idle client needs no read buffer. It returns an error if the read deadline passes, or if
+// the stream has closed and has no unread bytes.
 func (s *Stream) Await() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -245,7 +251,7 @@ func (s *Stream) awaitReadableLocked() error {
 	}
 }
 
-// Write writes to the stream. It blocks while the send window is full.
+// Write sends p on the reliable stream. It blocks while the send window is full, until the write deadline passes or the stream closes.
 func (s *Stream) Write(p []byte) (n int, err error) {
 	defer s.Flush()
 	s.mu.Lock()
@@ -310,7 +316,8 @@ func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 // RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
-// Stats returns the stream's totals, without the overhead of DTLS. Its packets are the segments of the reliable stream.
+// Stats returns the stream's round-trip time, its bytes in both directions without the overhead of DTLS, and its sent and lost packets.
+// Those packets are the segments of the reliable stream, and each resent one counts as lost.
 //
 // The round-trip time includes the client's delay in acknowledging. Until the first acknowledgement, it is the time measured
 // during the DTLS handshake, or 0.

@@ -29,7 +29,7 @@ const (
 	maxHeaderBytes = 8 << 10
 )
 
-// Server accepts WebTransport sessions.
+// Server accepts WebTransport sessions at /connect/APP, and passes each session's stream and app to the function that New was given.
 type Server struct {
 	web   webtransport.Server
 	serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)
@@ -51,7 +51,8 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 		},
 		ApplicationProtocols: []string{protocol},
 		CheckOrigin:          func(*http.Request) bool { return true },
-		// Announce limits for bidirectional streams, unidirectional streams and data. Safari requires all three. Chromium ignores them.
+		// Announce limits of one bidirectional stream, one unidirectional stream and one window of data. Safari requires all three, and Chromium
+		// ignores them.
 		Config: &webtransport.Config{MaxIncomingStreams: 1, MaxIncomingUniStreams: 1, MaxIncomingData: int64(window)},
 	}
 	return s
