@@ -5,9 +5,12 @@ import { isNearer } from "./nearer.js";
 /** The region of a backend: the configured one, or else that of the nearest node that the backend has used. */
 export class BackendRegion {
   #configured;
-  /** The region's name. It is empty if the node has not reported one. */
+  /** The name of the backend's region: the configured one, or else the one adopted from a node. It is empty if that node reported none. */
   #name;
-  /** The tunnel to the node whose region the backend has adopted. @type {{ remote: string, roundTrip: { least: number } } | undefined} */
+  /**
+   * The address and the measured round trip of the node whose region the backend has adopted.
+   * @type {{ remote: string, roundTrip: { least: number } } | undefined}
+   */
   #source;
 
   /** @param {Buffer} configured */
@@ -16,12 +19,17 @@ export class BackendRegion {
     this.#name = configured;
   }
 
-  /** The round trip to the node whose region the backend has adopted, or 0. */
+  /** The shortest measured round trip to the node whose region the backend has adopted, or 0 if there is no such node. */
   get distance() {
     return this.#source?.roundTrip.least ?? 0;
   }
 
-  /** Returns the region for a registration, or undefined to take the node's. @param {string} [remote] @param {number} [roundTrip] if it is known */
+  /**
+   * Returns the configured or adopted region to send when registering at a node, or undefined if the backend takes that node's region.
+   * Without a configured region, it does so at its first node, at a node that is not clearly farther than the one whose region it has
+   * adopted, and, if the round trip is unknown, at that same node while the region is empty.
+   * @param {string} [remote] @param {number} [roundTrip] if it is known
+   */
   nameAt(remote, roundTrip) {
     if (this.#configured) return this.#name;
     if (!this.#source) return undefined;

@@ -26,10 +26,10 @@ const POSTPONED_LOG_INTERVAL_MS = 600_000;
 const ANSWER_START = HELLO.length + 5;
 
 /** A configured address, or a learned one with the configured address whose name TLS verifies. @typedef {{ origin: Target, at?: string }} NodeAddress */
-/** A connection to a node that is ready. @typedef {Dialed & { roundTrip: number }} Probed */
+/** A connection to a node that has answered a probe as ready, with the round trip. @typedef {Dialed & { roundTrip: number }} Probed */
 
 /**
- * What the seekers of one backend share.
+ * What the seekers of one backend share: its configured addresses, dialer, region, backoff, option `stayAtNode`, stop signal and log.
  * @typedef {object} SeekerContext
  * @property {Target[]} targets
  * @property {NodeDialer} nodes
@@ -40,7 +40,11 @@ const ANSWER_START = HELLO.length + 5;
  * @property {Log} log
  */
 
-/** Resolves with whether a node can register a backend at once. It sends no secret. @param {Duplex} socket @returns {Promise<boolean>} */
+/**
+ * Sends a probe, which contains no secret, and resolves with whether the node answers that it can register a backend at once. It
+ * resolves with false if the socket closes first.
+ * @param {Duplex} socket @returns {Promise<boolean>}
+ */
 function askIfReady(socket) {
   return new Promise((resolve) => {
     let answer = Buffer.alloc(0);
@@ -56,7 +60,7 @@ function askIfReady(socket) {
   });
 }
 
-/** Looks for a nearer node during one tunnel's life. */
+/** Probes other nodes in rounds during one tunnel's life, and gives the backend a connection to a nearer node that has stayed ready. */
 export class Seeker {
   #context;
   #tunnel;
@@ -65,7 +69,7 @@ export class Seeker {
   #survey = new Survey();
   /** How long a nearer node must have been ready before the backend moves to it. */
   #wait;
-  /** The last list of learned addresses. @type {string[]} */
+  /** The node addresses that the backend had learned by the last round, kept to detect a new list. @type {string[]} */
   #learned = [];
   /** Whether a request was open between the last two rounds. */
   #hadRequests = false;
@@ -81,8 +85,8 @@ export class Seeker {
   }
 
   /**
-   * Resolves with a connection to a nearer node, at a moment when the tunnel can end without cutting a request. It resolves with
-   * undefined as soon as the signal aborts, and if the backend has nothing to gain.
+   * Probes nodes at intervals, and resolves with a connection to a nearer one, at a moment when the tunnel can end without cutting a
+   * request. It resolves with undefined if the signal aborts, the backend stops, or it has no reason to move, as when its node is near.
    * @param {AbortSignal} signal
    */
   async find(signal) {
@@ -99,7 +103,11 @@ export class Seeker {
     }
   }
 
-  /** Records that the node from `find` has not accepted the backend, and backs off. @param {string} address @param {Error} error */
+  /**
+   * Backs off after the node from `find` has not accepted the backend: it drops all measurements, takes the backoff's next wait before a
+   * move, and logs a warning.
+   * @param {string} address @param {Error} error
+   */
   failed(address, error) {
     const { backoff, log } = this.#context;
     backoff.failed();
@@ -108,7 +116,11 @@ export class Seeker {
     log.warn(`trunkline: cannot move to the nearer node ${address}, retrying in ${Math.round(this.#wait / 1000)} s: ${error.message}`);
   }
 
-  /** Returns the nodes to consider and the round trip that they must beat, or undefined if the backend has nothing to gain. */
+  /**
+   * Returns the nodes to probe and the round trip that they must beat. If the current node is nearer than the one whose region the backend
+   * has, it is the only candidate. Otherwise they are the learned and configured addresses, or the result is undefined if `stayAtNode` is
+   * set or the current node is near enough.
+   */
   #candidates() {
     const { targets, region, stayAtNode, nodes: { origin, learned } } = this.#context;
     const own = this.#tunnel.heartbeatTime.least, dialed = /** @type {Dialed} */ (this.#dialed);
@@ -180,8 +192,8 @@ export class Seeker {
   }
 
   /**
-   * Reports whether the tunnel can end without interrupting a request. An older node cannot pause requests, so there the backend must
-   * have seen no request since before the previous round.
+   * Asks the current node to pause requests, and reports whether the tunnel can end without interrupting one. An older node cannot pause
+   * requests, so there the backend must have seen none since before the previous round. If requests prevent the move, it logs a warning.
    * @param {string} nearer @param {AbortSignal} signal
    */
   async #pauseRequests(nearer, signal) {

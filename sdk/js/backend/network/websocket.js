@@ -22,7 +22,11 @@ const HINTS = {
   503: "the node is not ready, or is draining",
 };
 
-/** Upgrades a connection, and returns the tunnel's stream. @param {Duplex} socket @param {URL} url */
+/**
+ * Makes the WebSocket handshake on a connection, and returns the tunnel's byte stream. If the server refuses or answers wrongly, it
+ * destroys the socket and throws a DialError with advice.
+ * @param {Duplex} socket @param {URL} url
+ */
 export async function upgrade(socket, url) {
   const key = randomBytes(16).toString("base64");
   const { statusCode = 0, headers } = await exchange(socket, {
@@ -60,7 +64,7 @@ export class FrameStream extends Duplex {
   #socket;
   /** The received bytes of a frame header or control frame that is still incomplete. @type {Buffer} */
   #unfinished = Buffer.alloc(0);
-  /** The missing payload bytes of the current data frame. */
+  /** The number of payload bytes of the current data frame that have yet to arrive. */
   #remaining = 0;
   #ended = false;
 
@@ -88,7 +92,11 @@ export class FrameStream extends Duplex {
     this.#unfinished = this.#ended ? Buffer.alloc(0) : input;
   }
 
-  /** Handles the header of a data frame, or a whole control frame. Returns its size, or 0 if it is incomplete. @param {Buffer} input */
+  /**
+   * Consumes the header of a data frame, whose payload length it stores, or a whole control frame: it answers a ping, and ends the input
+   * at a close. It returns the bytes consumed, or 0 if they are incomplete or invalid. An invalid frame destroys the stream.
+   * @param {Buffer} input
+   */
   #beginFrame(input) {
     if (input.length < 2) return 0;
     const opcode = input[0] & ~FINAL, short = input[1], isData = opcode === BINARY || opcode === CONTINUATION;

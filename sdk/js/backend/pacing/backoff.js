@@ -1,4 +1,4 @@
-// The one backoff: a pause that doubles from its first length up to a limit. A caller that needs jitter adds its own.
+// Computes the pauses of exponential backoff, which double from a first length up to a limit. A caller that needs jitter adds its own.
 
 /**
  * Returns the length of the nth pause of a backoff: `first`, doubled for each earlier pause, but at most `limit`.

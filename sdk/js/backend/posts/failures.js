@@ -27,11 +27,14 @@ import { RETRY_TIME_MS } from "../room/retries.js";
 /** How many bytes of a lost post the log shows, so that an operator can repair the loss. */
 const MAX_LOGGED = 256;
 
-/** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
+/**
+ * Calls a room's handler `postFailed` for each post that the room has given up, or logs the loss if there is no handler, and removes the
+ * post from the outbox. The handler's changes and the post's removal are one checkpoint.
+ */
 export class PostFailures {
   #room;
   #router;
-  /** The failures that occurred while the room was being released. @type {FailedPost[]} */
+  /** The failed posts that came up while the room was being released, and wait here for `reportLate`. @type {FailedPost[]} */
   #late = [];
 
   /** @param {RoomState} room @param {Router} router */
@@ -46,7 +49,9 @@ export class PostFailures {
   }
 
   /**
-   * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
+   * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is committed,
+   * and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs them and calls `done` at
+   * once, or keeps them and calls `done(false)` if they may be retried.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
    */
   report(failures, stored, done) {
@@ -64,7 +69,8 @@ export class PostFailures {
   }
 
   /**
-   * Reports the first failure, and enqueues the rest. Each failure is a task of its own, so that ticks can run between them.
+   * Passes the first failed post to the handler `postFailed`, after a checkpoint, or else logs it, and then enqueues the rest. Each
+   * failure is a task of its own, so that ticks can run between them.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {Promise<void>}
    */
   async #reportFirst(failures, stored, done) {
@@ -85,7 +91,8 @@ export class PostFailures {
   }
 
   /**
-   * Reports failures to a released room, before its last commit. The next backend rediscovers any failures that remain unreported.
+   * Passes the posts that failed during the room's release to `postFailed` or the log, before the last commit and as long as `mayStay`
+   * allows. The next backend rediscovers any failures that remain unreported.
    * @param {() => boolean} mayStay
    */
   async reportLate(mayStay) {

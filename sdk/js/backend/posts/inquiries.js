@@ -7,14 +7,20 @@ import { Reply } from "../requests/reply.js";
 /** @import { Exchange } from "../requests/exchange.js" */
 /** @import { RoomState } from "../room/room.js" */
 
-/** @typedef {{ target: string, upTo: number, asked: number }} Inquiry an operator's wake. `target` is "" for a mere question */
+/**
+ * @typedef {{ target: string, upTo: number, asked: number }} Inquiry an operator's request, made at the time `asked`, to give up the
+ *   posts to `target` up to the counter `upTo`. `target` is "" for a mere question
+ */
 
 const CHECK_MS = 50, MAX_TARGETS = 20;
 
 /** Reports whether a node's request to load the room carries an operator's question about its posts. @param {Exchange} exchange */
 export const isInquiry = ({ head }) => String(head.target).startsWith("/waiting");
 
-/** The operators' requests about one room's unsent posts. Each waits here until its result is known. */
+/**
+ * The operators' requests to describe or give up one room's unsent posts. Each waits here until its result is known, and is then answered
+ * with a JSON report of the stuck posts and of a failing alarm.
+ */
 export class Inquiries {
   #room;
   /** @type {Map<Exchange, Inquiry>} */

@@ -1,6 +1,6 @@
 /** @import { Post, StoredOutbox } from "./posts.js" */
 
-/** The limits for the unsent posts of one room. */
+/** How many unsent posts one room may have, and how many bytes of data they may have together. */
 const MAX_POSTS = 4096, MAX_BYTES = 1 << 20;
 
 /** A room's unsent posts, as its next checkpoint will have them. sdk/internal/posts/outbox.go is its twin. */
@@ -30,14 +30,20 @@ export class Outbox {
     return this.#lastCounter;
   }
 
-  /** Throws unless this many further posts fit. @param {number} count @param {number} bytes the size of all their data */
+  /**
+   * Throws a QuotaExceededError if this many further posts would exceed the outbox's limit on posts or bytes.
+   * @param {number} count @param {number} bytes the size of all their data
+   */
   checkSpace(count, bytes) {
     if (this.#posts.size + count <= MAX_POSTS && this.#bytes + bytes <= MAX_BYTES) return;
     const problem = `the room has ${this.#posts.size} unsent posts with ${this.#bytes} bytes, and the limits are ${MAX_POSTS} and 1 MiB`;
     throw new DOMException(`post: ${problem}; post less, or see the log for a target that is unreachable`, "QuotaExceededError");
   }
 
-  /** Adds a post for which there is space. @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch */
+  /**
+   * Adds a post to the outbox, with the next counter and the current time. The caller must have checked that there is space.
+   * @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch
+   */
   add(target, data, epoch) {
     this.#lastCounter++;
     this.#posts.add({ epoch, counter: this.#lastCounter, time: Date.now(), target, data });
@@ -54,7 +60,8 @@ export class Outbox {
   }
 
   /**
-   * Returns the unsent posts and the last counter for a checkpoint. The result stays the same object until the posts change.
+   * Returns the unsent posts, the room's name and the last counter for a checkpoint, or undefined if the room has never posted. The result
+   * stays the same object until the posts change.
    * @param {string} name the room's, or ""
    */
   snapshot(name) {

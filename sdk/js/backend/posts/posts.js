@@ -21,10 +21,10 @@ import { encodeReason } from "../checks.js";
 export const MAX_POST = 32 << 10, MAX_TARGET = 64;
 /** The outcomes of a post at its target. TOO_OLD means that the post may have been handled, but the target has forgotten its sender. */
 export const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
-/** The last millisecond of the year 9999. */
+/** The latest time that a stored post or sender may have, in Unix milliseconds: the end of the year 9999. */
 const MAX_TIME = 253_402_300_799_999;
 const MAX_DETAIL = 123;
-/** The status with which a target says that its handler has thrown for the first post of a batch. */
+/** The HTTP status with which a target says that its handler has thrown for the first post of a batch. */
 export const HANDLER_FAILED = 500;
 
 /** Reports whether a close code can only come from a decision of the target, which a later try would not change. @param {number} code */
@@ -142,7 +142,10 @@ function unpack(bytes, read) {
 /** @param {PostNumber[]} posts */
 const haveRisingNumbers = (posts) => posts.every((post, i) => post.counter > 0 && (i === 0 || isAfter(post, posts[i - 1])));
 
-/** Returns the payload of a Post frame. @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES */
+/**
+ * Encodes the payload of a Post frame: the optional sender info, the target's name, the sender's ID and name, and the batch's posts.
+ * @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES
+ */
 export function encodePostRequest(target, { sender, name, posts }, info) {
   const headSize = (info ? 3 + info.kind.length : 0) + 1 + Buffer.byteLength(target) + batchHeadSize(name);
   const out = new Packer(posts.reduce((size, post) => size + batchedSize(post), headSize));
@@ -185,7 +188,10 @@ export function decodeAnswer(bytes) {
   return outcome > TOO_OLD || !finished && outcome !== HANDLED ? undefined : { finished, outcome, detail: bytes.toString("utf8", 5) };
 }
 
-/** Decodes the payload of a node's Post frame. @param {Uint8Array} payload @returns {Result} */
+/**
+ * Decodes the payload of a node's Post frame, which is the result of a try: an HTTP status, a close code and a body.
+ * @param {Uint8Array} payload @returns {Result}
+ */
 export function decodeResult(payload) {
   const bytes = Buffer.from(payload);
   return { status: bytes.readUInt16BE(0), code: bytes.readUInt16BE(2), body: bytes.subarray(4) };

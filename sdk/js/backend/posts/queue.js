@@ -24,7 +24,7 @@ export class PostQueue {
   problem = "";
   /** The milliseconds between the last try and the next. It is 0 unless the last has failed. */
   pause = 0;
-  /** The counter of the last post that was in a try without a response. */
+  /** The highest counter among the posts that were sent in a try that got no response. The target may have handled those posts. */
   #lastUnanswered = 0;
   /** Until this time, no post is given up because of its age. */
   #turnEnds = 0;
@@ -50,7 +50,10 @@ export class PostQueue {
     this.#lastUnanswered = Math.max(this.#lastUnanswered, batch[batch.length - 1].counter);
   }
 
-  /** Reports whether an earlier try may have reached the target's handler. @param {Post} post @param {bigint} epoch the room's present one */
+  /**
+   * Reports whether an earlier try may have reached the target's handler: the post is from another epoch, or a try of it got no response.
+   * @param {Post} post @param {bigint} epoch the room's present one
+   */
   mayBeHandled(post, epoch) {
     return post.epoch !== epoch || post.counter <= this.#lastUnanswered;
   }
@@ -76,7 +79,8 @@ export class PostQueue {
 
   /**
    * Returns the posts at the front of the queue that are given up after a failed try: the tried ones that are too old, and those that an
-   * operator has given up. They stay in the queue until the room has been told.
+   * operator has given up. They stay in the queue until the room has been told. If there are any, no further post is given up for its age
+   * during TURN_MS.
    * @param {number} tried the number of posts in that try @param {number} givenUpTo the counter up to which an operator has given them up
    */
   giveUp(tried, givenUpTo) {
@@ -93,8 +97,8 @@ export class PostQueue {
   }
 
   /**
-   * When a resting room must be loaded to retry this target. The pause is lost while the room rests, so the delay is derived from the
-   * age of the oldest post.
+   * When a resting room must be loaded to retry this target: now if no try has failed, and otherwise after half the age of the oldest
+   * post, at most MAX_RETRY_MS, but not before `retryAt`. The age stands in for the backoff's pause, which is lost while the room rests.
    */
   get wakeTime() {
     const now = Date.now();

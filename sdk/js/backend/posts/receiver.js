@@ -12,7 +12,7 @@ import { FIRST_RETRY_MS } from "../room/retries.js";
 /** @import { StoredRoom } from "../commit/stored.js" */
 
 /**
- * A batch that is being handled.
+ * A received batch of posts that a room is handling, with its sender, its progress and the request to answer.
  * @typedef {object} Delivery
  * @property {Batch} batch
  * @property {SenderInfo} sender
@@ -21,7 +21,10 @@ import { FIRST_RETRY_MS } from "../room/retries.js";
  * @property {Uint8Array} client the ID under which the node knows the sender
  * @property {(reply: Reply) => void} answer sends the response after the commit
  */
-/** @typedef {{ outcome?: number, detail?: string, hasThrown?: boolean }} Verdict it has no outcome if the post must come again */
+/**
+ * The result of passing one post to a room. It has no outcome if the sender must send the post again.
+ * @typedef {{ outcome?: number, detail?: string, hasThrown?: boolean }} Verdict
+ */
 
 /**
  * After a post has failed repeatedly, the room retries none of its failed posts for this long. Each failure reloads the room, so many
@@ -43,7 +46,10 @@ const THROWN = { hasThrown: true, detail: DETAILS[FAILED] };
  */
 const originOf = ({ sender }, { epoch }) => ({ key: [sender, epoch].map((id) => id.toString(16).padStart(16, "0")).join("") });
 
-/** Passes the posts that reach a room to its handler, each once. sdk/post_receiver.go is its twin. */
+/**
+ * Passes the posts that reach a room to its handler, skips duplicates, and answers the sender with the outcome. sdk/post_receiver.go is
+ * its twin.
+ */
 export class PostReceiver {
   #room;
   #router;
@@ -54,7 +60,11 @@ export class PostReceiver {
     this.#router = router;
   }
 
-  /** Begins to handle a batch. Only a task of the room may call it. @param {Exchange} exchange @param {Uint8Array} client @param {Delivery["answer"]} answer */
+  /**
+   * Decodes the batch of posts in a request and handles its first post. It answers 400 for a damaged batch, and 501 if there is no store
+   * or no handler `post`. Only a task of the room may call it.
+   * @param {Exchange} exchange @param {Uint8Array} client @param {Delivery["answer"]} answer
+   */
   async receive(exchange, client, answer) {
     const { stored, kind, expiry } = this.#room, batch = decodeBatch(exchange.takeBody());
     if (!batch) return exchange.prepare(Reply.text(400, "the batch of posts is damaged")).send();
@@ -66,7 +76,8 @@ export class PostReceiver {
   }
 
   /**
-   * Returns what a request says about its sender. If the sender's SDK or node is too old to send the kind, the sender's name selects it.
+   * Returns the sending room's kind, and whether it asks for retries, from a request's headers. If the sender's SDK or node is too old to
+   * send the kind, the sender's name selects it.
    * @param {Exchange} exchange @param {Batch} batch
    */
   #senderOf({ head }, { name }) {
@@ -75,8 +86,9 @@ export class PostReceiver {
   }
 
   /**
-   * Answers the waiting batches of a room that does not load. Only the target knows which posts it has handled, so a bare refusal would
-   * leave their sender in doubt.
+   * Answers the waiting batches of a room that does not load from its stored list of senders: it confirms duplicates, and with a final
+   * `refusal` refuses the first new post. It does nothing for a refusal that may pass. Only the target knows which posts it has handled,
+   * so a bare refusal would leave their sender in doubt.
    * @param {CloseError} [refusal] absent for a room that may still load, whose new posts go on waiting
    */
   async answerUnloaded(refusal) {
@@ -94,7 +106,7 @@ export class PostReceiver {
   }
 
   /**
-   * Rejects a batch with status 501. The sender retries, because a rollout may add the missing store or handler.
+   * Rejects a batch with status 501, and logs a warning. The sender retries, because a rollout may add the missing store or handler.
    * @param {Exchange} exchange @param {Batch} batch @param {string} problem
    */
   #reject(exchange, { name }, problem) {
@@ -103,7 +115,11 @@ export class PostReceiver {
     exchange.prepare(Reply.text(501, problem)).send();
   }
 
-  /** Handles one post. The next one is another task, so that a long batch stops no tick. @param {Delivery} delivery @param {StoredRoom} stored @returns {Promise<void>} */
+  /**
+   * Handles the batch's next post, and then answers the sender, unless the post was handled and more follow. Then it enqueues the next one
+   * as another task, so that a long batch stops no tick.
+   * @param {Delivery} delivery @param {StoredRoom} stored @returns {Promise<void>}
+   */
   async #step(delivery, stored) {
     const room = this.#room, { batch, exchange } = delivery;
     if (exchange.ended) return;
@@ -122,7 +138,8 @@ export class PostReceiver {
   }
 
   /**
-   * Handles a post under the watch of the UnsavableSearch, if one runs. A post that makes `save` fail is treated like one that throws.
+   * Handles a post and returns its verdict. If the room is searching for the event that makes `save` fail, that search watches the post,
+   * and a post that makes `save` fail is recorded as failed, like one that throws.
    * @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored
    */
   async #handleWatched(delivery, post, stored) {
@@ -147,7 +164,8 @@ export class PostReceiver {
     const { retries, log } = this.#router, retryKey = this.#retryKey(batch, post);
     const hasFailed = !hasCrashed && (retries.hasFailed(retryKey) || stored.hasFailed(originOf(batch, post), post.counter));
 
-    // Do not record FAILED in the list of senders, because the sending room may still be deleted, and would then retry the post.
+    // Answer FAILED for a post that has failed before, unless its sender asks for retries. Do not record that in the list of senders,
+    // because the sending room may still be deleted, and would then retry the post.
     if (hasFailed && !sender.retries) return { outcome: FAILED };
     if (hasFailed) {
       const mayRun = await this.#prepareRetry(delivery, post, stored);
@@ -174,7 +192,9 @@ export class PostReceiver {
   }
 
   /**
-   * Reports whether a failed post may run again now. The post must be the first of its batch, so that earlier posts get confirmed first.
+   * Keeps a failed post's sender in the list of senders, and reports whether the post may run again now. Its pauses must be over, and it
+   * must be the first of its batch, so that earlier posts get confirmed first. Before it returns true, it tries a checkpoint and waits for
+   * the lease.
    * @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored
    */
   async #prepareRetry({ batch, finished }, post, stored) {

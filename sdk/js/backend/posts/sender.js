@@ -27,13 +27,13 @@ const UNKNOWN_KIND_WAIT_MS = 600_000;
 /** How long a leaving room waits for its open tries, and the polling interval. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
 const OLD_NODE = "the node does not support posts; upgrade it";
-/** The failure reason for each outcome after HANDLED. @type {FailedPost["reason"][]} */
+/** The reason that `postFailed` gets for the outcomes REFUSED, FAILED and TOO_OLD, in this order. @type {FailedPost["reason"][]} */
 const REASONS = ["refused", "failed", "unreachable"];
 
-/** Each room's sender, for the test kit. @type {WeakMap<Room, PostSender>} */
+/** Maps each public Room to its PostSender, so that the test kit can reach it. @type {WeakMap<Room, PostSender>} */
 export const postSenders = new WeakMap();
 
-/** The ID of the last try. Backends can share it, because it only needs to be unique on a tunnel. */
+/** The ID of the latest try to send a batch. All backends of the process share this counter, as IDs need only be unique on a tunnel. */
 let lastTry = 0;
 
 /** @param {Result} result @param {Try} attempt */
@@ -43,10 +43,16 @@ const awaitsKind = ({ status, body }, { batch, retries }) =>
 /** @param {Try} attempt */
 const isSlow = ({ began }) => performance.now() - began >= SLOW_TRY_MS;
 
-/** Returns the ID of a room, as a node computes it. @param {Buffer} app @param {string} name */
+/**
+ * Returns the ID of a room as a node computes it, from a hash of the app and the name. A name that already is an ID is returned as it is.
+ * @param {Buffer} app @param {string} name
+ */
 const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
 
-/** Returns the bytes of a post, or throws if it is invalid. @param {string} target @param {Data} data */
+/**
+ * Returns a post's data as bytes. It throws if the target's name or the data is invalid, or the data exceeds 32 KiB.
+ * @param {string} target @param {Data} data
+ */
 function checkPost(target, data) {
   checkText("the target of a post", target, 1, MAX_TARGET);
   const bytes = checkMessage(data, Infinity, "the data of a post");
@@ -62,20 +68,21 @@ function explain({ status, code, body }) {
 }
 
 /**
- * Sends a room's committed posts until their targets have answered. Each queue is ready, or else it waits for exactly one thing: a try,
- * a pause, or the commit of a failure. sdk/post_sender.go is its twin.
+ * Sends a room's committed posts in batches, from one queue for each target, and retries them until the target answers or they are given
+ * up. Each queue is ready, or else it waits for exactly one thing: a try, a pause, or the commit of a failure. sdk/post_sender.go is its
+ * twin.
  */
 export class PostSender {
   #room;
   #router;
   #failures;
-  /** The queues, by the target's ID. @type {Map<string, PostQueue>} */
+  /** The queues of committed, unsent posts, by the target room's ID. @type {Map<string, PostQueue>} */
   #queues = new Map();
   /** The queues that can send now, in the order in which they get their turn. @type {Set<PostQueue>} */
   #ready = new Set();
-  /** The open tries, by their ID. @type {Map<number, Try>} */
+  /** The batches that have been sent and await their result, by the try's ID. @type {Map<number, Try>} */
   #tries = new Map();
-  /** The timers of the queues that pause. @type {Map<PostQueue, NodeJS.Timeout>} */
+  /** The timer that ends the pause of each queue that is waiting to retry. @type {Map<PostQueue, NodeJS.Timeout>} */
   #pauses = new Map();
   /** The counter up to which an operator has given up the posts, by the target's ID. @type {Map<string, number>} */
   #givenUp = new Map();
@@ -95,7 +102,7 @@ export class PostSender {
     postSenders.set(room.api, this);
   }
 
-  /** Whether the store has unsent posts. */
+  /** Whether the room's last commit contains unsent posts. */
   get hasCommitted() {
     return Boolean(this.#room.stored?.committed.outbox?.posts.length);
   }
@@ -140,7 +147,7 @@ export class PostSender {
     return [...this.#tries.values()].some((attempt) => !attempt.queue.problem && !isSlow(attempt));
   }
 
-  /** Returns what an operator learns of each target whose posts are stuck. */
+  /** Returns, for each target whose last try has failed or is slow, its name, the number and counters of its posts, since when, and why. */
   describeStuck() {
     const slow = new Set([...this.#tries.values()].filter(isSlow).map(({ queue }) => queue));
     const stuck = [...this.#queues.values()].filter((queue) => queue.posts.length && (queue.problem || slow.has(queue)));
@@ -167,13 +174,20 @@ export class PostSender {
     return posts.some((post) => post.counter <= upTo && app && roomOf(app, post.target) === roomOf(app, target));
   }
 
-  /** Throws unless the room can make all of these posts. @param {{ target: string, data: Data }[]} posts */
+  /**
+   * Throws unless the room can make all of these posts: each must be valid, the room able to post, and its outbox must have space for all.
+   * @param {{ target: string, data: Data }[]} posts
+   */
   check(posts) {
     const sizes = posts.map(({ target, data }) => checkPost(target, data).length);
     if (posts.length) this.#requireStore().outbox.checkSpace(posts.length, sizes.reduce((sum, size) => sum + size));
   }
 
-  /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
+  /**
+   * Adds a copy of a post to the outbox for the room's next checkpoint, and arranges for the room's reminder. It throws if the post is
+   * invalid, the room cannot post, or the outbox is full.
+   * @param {string} target @param {Data} data
+   */
   post(target, data) {
     const bytes = checkPost(target, data), stored = this.#requireStore();
     stored.outbox.checkSpace(1, bytes.length);
@@ -182,7 +196,7 @@ export class PostSender {
     this.#pinAfterHandler(stored);
   }
 
-  /** Returns the stored room, or throws if the room cannot post. */
+  /** Returns the stored room. It throws if the backend has no store, the room has left this backend, or the node does not support posts. */
   #requireStore() {
     const { stored, uplink } = this.#room;
     if (!stored) throw new Error("post: the backend has no store; set the option store");
@@ -211,7 +225,10 @@ export class PostSender {
     return hasPosts;
   }
 
-  /** Sends what has been committed since the last call. Call it when the room is accepted, and after each commit. */
+  /**
+   * Adds the posts committed since the last call to their targets' queues, sends the ready queues, and makes sure that the room has a
+   * reminder. Call it when the room is accepted, and after each commit.
+   */
   advance() {
     const { app } = this.#router, outbox = this.#room.stored?.committed.outbox;
     if (!outbox?.posts.length) return;
@@ -247,7 +264,11 @@ export class PostSender {
     this.advance();
   }
 
-  /** Handles the node's report of a try. @param {Required<Frame>} frame */
+  /**
+   * Applies the node's result of a try: it removes confirmed posts, reports refused or failed ones to the room, or schedules a retry. Then
+   * it sends the ready queues. The result of an unknown try is ignored.
+   * @param {Required<Frame>} frame
+   */
   receive({ seq, payload }) {
     const result = decodeResult(payload), attempt = this.#takeTry(seq);
     if (!attempt) return;
@@ -262,8 +283,9 @@ export class PostSender {
   }
 
   /**
-   * Lets a released room try its posts and learn the results before its last commit, unless anybody waits for it. Otherwise a room that
-   * releases itself soon after each load would be woken for the same posts forever. Only a task of the room may call it.
+   * Saves a released room that has unsent posts, sends them, waits up to DRAIN_MS for the results, and reports the failed ones, all before
+   * its last commit. It stops waiting if the room must leave or its alarm is due. Without this, a room that releases itself soon after
+   * each load would be woken for the same posts forever. Only a task of the room may call it.
    */
   async finishTries() {
     const room = this.#room, router = this.#router;
@@ -281,8 +303,8 @@ export class PostSender {
   }
 
   /**
-   * Lets a deleted room finish the tries that are under way or ready, unless anybody waits for the room's successor. The reminder
-   * covers the rest. Only a task of the room may call it.
+   * Sends a deleted room's ready posts, waits up to DRAIN_MS for the open tries, and then stops the sender. It stops early if anybody waits
+   * for the room's successor. The reminder covers the remaining posts. Only a task of the room may call it.
    */
   async drain() {
     const deadline = performance.now() + DRAIN_MS;
@@ -371,7 +393,11 @@ export class PostSender {
     else this.#continue(queue);
   }
 
-  /** Handles a batch that a node, or the target's load handler, has refused permanently. @param {Try} attempt @param {Result} result */
+  /**
+   * Gives up all posts of a batch that a node, or the target's load handler, has refused permanently. It reports each to the room as
+   * "refused", or as "unreachable" if an earlier try may have reached the handler.
+   * @param {Try} attempt @param {Result} result
+   */
   #refused({ queue, batch }, result) {
     queue.succeeded();
     const detail = String(result.body) || explain(result);
@@ -387,7 +413,8 @@ export class PostSender {
   }
 
   /**
-   * Pauses a queue after a failed try. It gives up the tried posts that are too old, and all posts that an operator has given up.
+   * Backs a queue off after a failed try, and logs a warning. If tried posts are too old, or an operator has given posts up, it reports
+   * those to the room as failed instead of warning.
    * @param {Pick<Try, "queue" | "batch">} attempt @param {string} cause @param {boolean} hadResponse @param {FailedPost["reason"]} reason
    */
   #retry({ queue, batch }, cause, hadResponse, reason = "unreachable") {
@@ -402,8 +429,8 @@ export class PostSender {
   }
 
   /**
-   * Tells the room about failed posts. The target remembers only the last outcome of each sender, so the queue's next batch waits until
-   * the failures are committed.
+   * Tells the room about failed posts, and then removes them from their queue and lets it go on. The target remembers only the last outcome
+   * of each sender, so the queue's next batch waits until the failures are committed.
    * @param {PostQueue} queue @param {FailedPost[]} failures the queue's first posts
    */
   #reportFailures(queue, failures) {
@@ -417,7 +444,7 @@ export class PostSender {
     });
   }
 
-  /** Lets a queue go on, after a pause if its last try has failed. @param {PostQueue} queue */
+  /** Deletes an empty queue. Any other sends its next batch, after a pause if its last try has failed. @param {PostQueue} queue */
   #continue(queue) {
     if (!queue.posts.length) this.#queues.delete(queue.id);
     else if (queue.pause) this.#pause(queue, queue.pause);

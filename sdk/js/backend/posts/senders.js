@@ -1,14 +1,14 @@
 import { HANDLED, TOO_OLD, isAfter } from "./posts.js";
 /** @import { BatchedPost, Sender, StoredSenders } from "./posts.js" */
 
-/** A room remembers MAX_SENDERS senders, or none once it is deleted. But it never forgets a sender within RECENT_MS of its last post. */
+/** A room forgets its oldest senders beyond MAX_SENDERS, or all once it is deleted, but none within RECENT_MS of its last post. */
 const MAX_SENDERS = 4096, RECENT_MS = 600_000;
 /** How far a sender's clock may be ahead of its target's. */
 const CLOCK_SKEW_MS = 60_000;
 
 /**
- * The last post of each room that has posted to this one. The list ensures that no post is handled twice. sdk/internal/posts/senders.go
- * is the Go counterpart.
+ * The number, arrival time and outcome of the last post from each room that has posted to this one. The list ensures that no post is
+ * handled twice. sdk/internal/posts/senders.go is the Go counterpart.
  */
 export class SenderList {
   /** The senders by room ID, with the oldest arrival first. Entries are replaced, and never modified. @type {Map<bigint, Sender>} */
@@ -25,7 +25,11 @@ export class SenderList {
     this.#snapshot = stored;
   }
 
-  /** Returns the outcome of a post that must not reach the handler, or undefined for a new one. @param {bigint} room @param {BatchedPost} post */
+  /**
+   * Returns undefined for a new post, and otherwise the outcome to answer without calling the handler: the recorded one for the sender's
+   * last post, HANDLED for an earlier one, and TOO_OLD if the post may be from a forgotten sender.
+   * @param {bigint} room @param {BatchedPost} post
+   */
   earlierOutcome(room, post) {
     const last = this.#byRoom.get(room);
     if (!last) return this.#horizon && post.time <= this.#horizon ? TOO_OLD : undefined;
@@ -47,8 +51,8 @@ export class SenderList {
   }
 
   /**
-   * Moves a sender to the end of the list. If the sender's clock is ahead, the post's own time counts as the arrival, so that a duplicate
-   * of the post is TOO_OLD once the sender is forgotten.
+   * Stores a sender at the end of the list with a new arrival time, and forgets old senders beyond MAX_SENDERS. If the sender's clock is
+   * ahead, the post's own time counts as the arrival, so that a duplicate of the post is TOO_OLD once the sender is forgotten.
    * @param {Omit<Sender, "arrival">} sender @param {BatchedPost} post
    */
   #renew(sender, { time }) {
@@ -59,7 +63,7 @@ export class SenderList {
     this.forgetOld(MAX_SENDERS);
   }
 
-  /** Forgets the oldest senders that are not recent, until the given number is left. */
+  /** Removes the oldest senders until `keep` are left or the rest are recent, and raises `#horizon` to their latest arrival. */
   forgetOld(keep = 0) {
     for (const { room, arrival } of this.#byRoom.values()) {
       if (this.#byRoom.size <= keep || Date.now() - arrival <= RECENT_MS) return;
@@ -69,7 +73,10 @@ export class SenderList {
     }
   }
 
-  /** Returns the list of senders and its horizon for a checkpoint. The result stays the same object until the list changes. */
+  /**
+   * Returns the list of senders and its horizon for a checkpoint, or undefined if no post has ever arrived. The result stays the same
+   * object until the list changes.
+   */
   snapshot() {
     if (!this.#horizon && !this.#byRoom.size) return undefined;
     this.#snapshot ??= { horizon: this.#horizon, list: [...this.#byRoom.values()] };

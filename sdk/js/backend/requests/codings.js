@@ -9,11 +9,18 @@ const { bun, deno, undici = "" } = process.versions;
 /** @param {string} version @param {string} first */
 const isAtLeast = (version, first) => version.localeCompare(first, "en", { numeric: true }) >= 0;
 
-/** The codings that Node's `fetch` decodes. It got zstd with version 7.11 of undici. @type {Map<string, () => Transform>} */
+/**
+ * Maps each content coding that Node's `fetch` decodes to a function that creates its decoder. zstd came with version 7.11 of undici.
+ * @type {Map<string, () => Transform>}
+ */
 const DECODERS = new Map([["gzip", zlib.createGunzip], ["x-gzip", zlib.createGunzip], ["deflate", zlib.createInflate], ["br", zlib.createBrotliDecompress]]);
 if (isAtLeast(undici, "7.11")) DECODERS.set("zstd", Reflect.get(zlib, "createZstdDecompress"));
 
-/** Returns the decoders that Node's `fetch` applies, in order. One unknown coding disables all. @param {Headers} headers */
+/**
+ * Returns the functions that create the decoders for the Content-Encoding header, in the order in which Node's `fetch` applies them.
+ * The list is empty if any coding is unknown.
+ * @param {Headers} headers
+ */
 export function decodersOf(headers) {
   const codings = headers.get("content-encoding")?.toLowerCase().split(",").reverse() ?? [];
   const decoders = codings.flatMap((coding) => DECODERS.get(coding.trim()) ?? []);
