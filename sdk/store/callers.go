@@ -7,8 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// This file encodes Request.Caller and Request.Time. They form a table, which is the response of an extra request at the start of
-// the list. An SDK of version 0.3.0 takes that for the oldest key, and so drops it before any request that it describes.
+// This file encodes and decodes the Caller and Time of a room's stored requests. They form a table, which is stored as the response of an
+// extra request at the start of the list. An SDK of version 0.3.0 takes that for the oldest request, and so drops it before any request
+// that it describes.
 
 // callerRowSize is the encoded size of one request's Caller and Time.
 const callerRowSize = 8 + 4

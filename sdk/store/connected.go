@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// This file encodes State.Connected as an extra entry of the failed messages, where it matches no message. An SDK of version 0.3.0
-// copies that entry into its own commits, so the entry names the epoch for which it holds.
+// This file encodes and decodes State.Connected, the players connected at a commit. It stores them as an extra entry of State.Failed that
+// matches no message. An SDK of version 0.3.0 copies that entry into its own commits, so the entry names the epoch for which it holds.
 
 // Player is a hash that identifies a user, or a client without a user.
 type Player [8]byte

@@ -13,7 +13,7 @@ const tombstoneContent = "deleted"
 
 var errDeleted = errors.New("the room was deleted; open it again")
 
-// Remains are the parts of a [State] that outlive its deletion.
+// Remains are the parts of a [State] that outlive the room's deletion: its keyed requests, unsent posts, senders of posts, and kind.
 type Remains struct {
 	Requests []Request
 	Outbox   Outbox
@@ -28,7 +28,8 @@ func (r Remains) with(content []byte) State {
 	return State{Content: content, Requests: r.Requests, Outbox: r.Outbox, Senders: r.Senders, Kind: r.Kind}
 }
 
-// deletion records how far [Writer.Delete] has got, so that another call can continue after an error.
+// deletion records how far [Writer.Delete] has got, so that another call can continue after an error: whether it has started, whether the
+// record that marks the room as deleted is committed, and which files are left to remove.
 type deletion struct {
 	started   bool
 	committed bool     // the tombstone is in the store
@@ -40,7 +41,8 @@ type deletion struct {
 // error is [ErrFenced], the caller can call Delete again. Commit fails after any call of Delete.
 func (w *Writer) Delete(ctx context.Context) error { return w.DeleteKeeping(ctx, nil) }
 
-// DeleteKeeping is like [Writer.Delete], but Open returns the given requests until the room's next commit.
+// DeleteKeeping removes the room's states and its name like [Writer.Delete], but keeps the given keyed requests, which Open returns until
+// the room's next commit.
 func (w *Writer) DeleteKeeping(ctx context.Context, requests []Request) error {
 	return w.DeleteLeaving(ctx, Remains{Requests: requests})
 }
@@ -72,8 +74,9 @@ func (w *Writer) DeleteLeaving(ctx context.Context, remains Remains) (err error)
 	return nil
 }
 
-// createTombstone commits the record that marks the room as deleted, and returns the files that this makes obsolete. It lists them before
-// the commit, whose success then proves that none belongs to a later writer.
+// createTombstone finishes any pending write, commits the record that marks the room as deleted, and returns the older records, name files
+// and temporary files, which are now obsolete. It lists them before the commit, whose success then proves that none belongs to a later
+// writer.
 func (w *Writer) createTombstone(ctx context.Context, tombstone State) ([]string, error) {
 	if w.pending != nil {
 		if err := w.createPending(ctx); err != nil {

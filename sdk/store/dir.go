@@ -17,7 +17,8 @@ type Dir string
 // tempPrefix starts the name of a temporary file, which a crash can leave behind.
 const tempPrefix = "tmp-"
 
-// Create implements [Bucket]. It links a complete temporary file to the name, which fails if the name exists.
+// Create implements [Bucket]. It creates the folder if needed, writes and syncs a temporary file, and hard-links that to the name, which
+// fails if the name exists.
 func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error {
 	if err := refuseHiddenLocation(ctx, d, string(d), folder, name); err != nil {
 		return err
@@ -52,7 +53,7 @@ func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error
 	return linkErr
 }
 
-// Read implements [Bucket].
+// Read implements [Bucket]. It returns the content of a file in one of the directory's folders.
 func (d Dir) Read(_ context.Context, folder, name string) ([]byte, error) {
 	f, err := os.Open(filepath.Join(string(d), folder, name))
 	if err != nil {
@@ -62,7 +63,7 @@ func (d Dir) Read(_ context.Context, folder, name string) ([]byte, error) {
 	return readLimited(f)
 }
 
-// List implements [Bucket].
+// List implements [Bucket]. It returns the names in a folder, or none if the folder is missing. It fails if the whole directory is missing.
 func (d Dir) List(_ context.Context, folder string) ([]string, error) {
 	f, err := os.Open(filepath.Join(string(d), folder))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +76,7 @@ func (d Dir) List(_ context.Context, folder string) ([]string, error) {
 	return f.Readdirnames(0)
 }
 
-// Folders implements [FolderLister].
+// Folders implements [FolderLister]. It returns the names of all entries of the directory that are not regular files.
 func (d Dir) Folders(context.Context) (names []string, err error) {
 	entries, err := os.ReadDir(string(d))
 	for _, entry := range entries {
@@ -86,7 +87,7 @@ func (d Dir) Folders(context.Context) (names []string, err error) {
 	return names, err
 }
 
-// Delete implements [Bucket].
+// Delete implements [Bucket]. It removes a file, and also succeeds if the file is missing.
 func (d Dir) Delete(_ context.Context, folder, name string) error {
 	if err := os.Remove(filepath.Join(string(d), folder, name)); !errors.Is(err, fs.ErrNotExist) {
 		return err

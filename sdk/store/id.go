@@ -20,7 +20,8 @@ const idFolder, idName = "store", "id"
 // text, whose rest tells the operator what to do.
 const closedPrefix = "not for backends: "
 
-// Check verifies that a bucket can be read, written and listed, and returns its ID. The first check of a bucket creates a random ID.
+// Check verifies that a bucket can be read, written and listed and never overwrites a file, and returns its ID. The first check of a bucket
+// creates a random ID.
 // If the bucket has a method Prepare(context.Context) error, as [Postgres] does, Check calls that first.
 func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	id, err := readOrCreateID(ctx, bucket)
@@ -34,7 +35,7 @@ func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 // That write can take a second on Cloudflare R2.
 type Checked struct{ Bucket }
 
-// A preparer is a Bucket that must be set up before its first use.
+// A preparer is a Bucket with a Prepare method, which Check calls to set the bucket up before its first use.
 type preparer interface{ Prepare(context.Context) error }
 
 var _ preparer = Postgres{}
@@ -83,7 +84,7 @@ func addAccessHint(err error) error {
 	return fmt.Errorf("%w; make sure that the directory or bucket exists, and that this process may read, write and list it", err)
 }
 
-// describe names a bucket without its credentials.
+// describe names a bucket for error messages, without credentials: by its quoted path, its URL or table with the prefix, or else its type.
 func describe(bucket Bucket) string {
 	switch b := bucket.(type) {
 	case Dir:

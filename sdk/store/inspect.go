@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file reads rooms for tools, and never writes. sdk/js/backend/store/inspect.js is its twin.
+// This file lists a store's rooms and reads their last commits for tools, and never writes. sdk/js/backend/store/inspect.js is its twin.
 
 // FolderLister is a [Bucket] that can list its folders, as [Dir], [Postgres] and [S3] do.
 type FolderLister interface {
@@ -25,18 +25,19 @@ var (
 	_ FolderLister = S3{}
 )
 
-// Room is what a store has of a room at one moment.
+// Room is what a store has of a room at one moment: its ID, name, kind and epoch, the content and alarm of its last commit, the number of
+// its unsent posts, and whether it is deleted.
 type Room struct {
 	ID wire.RoomID
-	// Name is empty if the store does not have it.
+	// Name is the room's name, or empty if the store does not have it.
 	Name string
 	// Epoch is that of the last backend that has opened the room.
 	Epoch wire.Epoch
-	// Content is nil if the room is deleted or has no commit yet.
+	// Content is the application's data in the room's last commit. It is nil if the room is deleted or has no commit yet.
 	Content []byte
 	Alarm   Alarm
 	Deleted bool
-	// Kind is empty if the room has none.
+	// Kind is the name of the room's kind, or empty if the room has none.
 	Kind string
 	// UnsentPosts counts the room's posts that no target has confirmed yet. A deleted room may have some.
 	UnsentPosts int
@@ -53,7 +54,7 @@ var (
 
 const maxReadAttempts = 64
 
-// inspectionKey marks the context of a tool's reads. No backend acts on them, so a replica may answer.
+// inspectionKey is the context key that marks a tool's reads. No backend acts on them, so a read-only Postgres replica may answer.
 type inspectionKey struct{}
 
 func forInspection(ctx context.Context) context.Context {
@@ -100,7 +101,7 @@ func listRooms(ctx context.Context, bucket Bucket) (ids []wire.RoomID, err error
 	return nil, err
 }
 
-// parseID parses a room's ID. It accepts only the canonical form, because any other text is a name.
+// parseID parses a room's ID, and reports whether the text is an ID in its canonical form. Any other text is a room's name.
 func parseID(text string) (id wire.RoomID, ok bool) {
 	id, err := wire.ParseRoomID(text)
 	return id, err == nil && id.String() == text
@@ -180,8 +181,9 @@ type storedRoom struct {
 	file   []byte
 }
 
-// readNewest returns the last commit in a folder, even while its writers create and delete records. docs/internals/design/store.md
-// explains the rules.
+// readNewest returns the last commit in a room's folder and the name of the file with the room's name, or ErrNoRoom. Writers may create
+// and delete records meanwhile, so it repeats listing and reading until a record is confirmed, up to maxReadAttempts times.
+// docs/internals/design/store.md explains the rules.
 func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedRoom, nameFile string, err error) {
 	var listed uint64 // the newest record of the previous listing
 	var read uint64   // the record that room comes from, or 0
@@ -219,7 +221,8 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedR
 	return storedRoom{}, "", fmt.Errorf("a record is missing; try again if a backend has the room, or else restore the folder %s from a backup", folder)
 }
 
-// readRoomAt returns the room as of one record, or errRaced if a writer has deleted a part of it.
+// readRoomAt returns the room as of the record with the given number. If that record holds no state, it reads the earlier state to which
+// the record points, if any. It returns errRaced if a writer has deleted one of these records.
 func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64) (storedRoom, error) {
 	r, file, err := readRecordFile(ctx, bucket, folder, number)
 	if err != nil {

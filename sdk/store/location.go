@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// sdk/js/backend/store/location.js has the same rules.
+// This file refuses to start a new store at a path or prefix with an invisible character. sdk/js/backend/store/location.js does the same.
 
 // invisible matches the characters that print as nothing, except the two joiners, which some scripts and emoji need within a word.
 const invisible = `[\p{Cc}\p{Zl}\p{Zp}\x{34f}\x{115f}\x{1160}\x{3164}\x{ffa0}]|[^\P{Cf}\x{200c}\x{200d}]`

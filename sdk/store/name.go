@@ -26,7 +26,7 @@ func isRoomName(name string) bool {
 	return name != "" && len(name) <= wire.MaxRoomName && utf8.ValidString(name)
 }
 
-// readName returns the name in a room's name file, or "" if the room has none.
+// readName returns the name in a room's name file, or "" if the room has no such file. It fails if the file holds no valid name.
 func readName(ctx context.Context, bucket Bucket, folder, file string) (string, error) {
 	if file == "" {
 		return "", nil
@@ -40,8 +40,8 @@ func readName(ctx context.Context, bucket Bucket, folder, file string) (string, 
 	return string(data), err
 }
 
-// createName writes the room's name, unless the room has one already. A stored name that is only the room's ID is replaced by another
-// name, whose file sorts later.
+// createName validates the room's name and writes it to a file in the room's folder, unless it is empty or the room has one already. A
+// stored name that is only the room's ID is replaced by another name, whose file sorts later.
 func (w *Writer) createName(ctx context.Context, name string) error {
 	isNamed := w.name != "" && folderPrefix+w.name != w.folder
 	if isNamed || name == w.name || name == "" {

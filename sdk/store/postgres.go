@@ -38,14 +38,15 @@ const (
 	maxPrefix         = 1024
 	// maxSerializationFailures limits the repeats of a statement under the isolation levels above READ COMMITTED.
 	maxSerializationFailures = 100
-	// silentAfter is how long a connection must have kept a statement waiting in vain to count as dead. It is below the time after
-	// which a backend gives up a check of its store.
+	// silentAfter is how long a statement must have waited before its context ended for the pool's idle connections to be closed as dead.
+	// It is below the time after which a backend gives up a check of its store.
 	silentAfter = 5 * time.Second
 	// discardTimeout limits discardIdle's wait for each idle connection, because a driver may ping a connection before it hands it out.
 	discardTimeout = 10 * time.Millisecond
 )
 
-// In the statements, {table} stands for the quoted name of the table.
+// These SQL statements create the table, check that it is durable, read a file, list files and folders, and wait for standbys. In them,
+// {table} stands for the quoted name of the table.
 const (
 	createTableSQL = `CREATE TABLE IF NOT EXISTS {table} (prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`
 	inspectSQL     = `SELECT CASE
@@ -56,7 +57,8 @@ const (
 	readSQL    = `SELECT data FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
 	listSQL    = `SELECT name FROM {table} WHERE prefix = $1 AND folder = $2`
 	foldersSQL = `SELECT DISTINCT folder FROM {table} WHERE prefix = $1`
-	// flushSQL changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
+	// flushSQL inserts a dummy row and deletes it again. That changes nothing, but it is a write, so its commit waits until synchronous
+	// standbys have all earlier commits.
 	flushSQL = `DO $$ BEGIN
 		INSERT INTO {table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
 		DELETE FROM {table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
@@ -71,7 +73,8 @@ var errReadOnly = errors.New("the server is a standby or read-only, so its data 
 
 var tablePattern = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$`)
 
-// Prepare creates the table if it is missing, and refuses a database that could lose or hide a commit. [Check] calls it.
+// Prepare validates p, creates the table if it is missing, and refuses a database that could lose or hide a commit: one that is read-only,
+// has synchronous_commit off, or has an unlogged table. [Check] calls it.
 func (p Postgres) Prepare(ctx context.Context) error {
 	if err := p.validate(); err != nil {
 		return err
@@ -108,7 +111,8 @@ func (p Postgres) inspect(ctx context.Context) (state string, err error) {
 	return string(rows[0]), nil
 }
 
-// adviceFor names the likely fix for a database that cannot be queried.
+// adviceFor returns the likely fix for the error of a database that cannot be queried: add its CA certificate, use a host name that its
+// certificate has, or else check that it runs and that the address and credentials are right.
 func adviceFor(err error) string {
 	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
 		return "the database's certificate is not trusted, so download your provider's CA certificate, and add sslrootcert=FILE to the URL"
@@ -119,7 +123,7 @@ func adviceFor(err error) string {
 	return "make sure that it runs, and check the address and the credentials"
 }
 
-// Create implements [Bucket].
+// Create implements [Bucket]. It inserts a row for the file, or returns [fs.ErrExist] if there is one already.
 func (p Postgres) Create(ctx context.Context, folder, name string, data []byte) error {
 	_, err := p.createAndPeek(ctx, folder, name, data, "")
 	return err
@@ -145,7 +149,7 @@ func (p Postgres) createAndPeek(ctx context.Context, folder, name string, data [
 	return created[0], nil
 }
 
-// Read implements [Bucket].
+// Read implements [Bucket]. It returns the data in the file's row, or [fs.ErrNotExist] if there is none.
 func (p Postgres) Read(ctx context.Context, folder, name string) (_ []byte, err error) {
 	var rows [][]byte
 	if isInspection(ctx) {
@@ -159,7 +163,7 @@ func (p Postgres) Read(ctx context.Context, folder, name string) (_ []byte, err 
 	return rows[0], nil
 }
 
-// List implements [Bucket].
+// List implements [Bucket]. It returns the names of the files in a folder.
 func (p Postgres) List(ctx context.Context, folder string) (names []string, err error) {
 	if isInspection(ctx) {
 		return asNames(p.query(ctx, listSQL, p.Prefix, folder))
@@ -167,7 +171,7 @@ func (p Postgres) List(ctx context.Context, folder string) (names []string, err 
 	return asNames(p.run(ctx, call{op: opList, folder: folder}))
 }
 
-// Folders implements [FolderLister].
+// Folders implements [FolderLister]. It returns the names of the folders that have a file under p.Prefix.
 func (p Postgres) Folders(ctx context.Context) ([]string, error) {
 	if isInspection(ctx) {
 		return asNames(p.query(ctx, foldersSQL, p.Prefix))
@@ -182,7 +186,7 @@ func asNames(rows [][]byte, err error) (names []string, _ error) {
 	return names, err
 }
 
-// Delete implements [Bucket].
+// Delete implements [Bucket]. It deletes the file's row, if there is one.
 func (p Postgres) Delete(ctx context.Context, folder, name string) error {
 	_, err := p.run(ctx, call{op: opDelete, folder: folder, name: name})
 	return err
@@ -206,7 +210,8 @@ func (p Postgres) validate() error {
 	return nil
 }
 
-// query runs a statement in a transaction of its own, and returns its only column. It returns no rows with an error.
+// query validates p, waits for its turn at the connection pool, runs a statement in a transaction of its own, and returns the values of
+// the result's only column. After an error, it returns no rows.
 func (p Postgres) query(ctx context.Context, statement string, args ...any) (rows [][]byte, err error) {
 	if err := p.validate(); err != nil {
 		return nil, err
@@ -218,7 +223,8 @@ func (p Postgres) query(ctx context.Context, statement string, args ...any) (row
 	return rows, err
 }
 
-// inTurn waits in the ordered queue of the database's connection pool, and then calls use, which runs a statement.
+// inTurn waits for a slot in the ordered queue of the database's connection pool, calls use, which runs a statement, and frees the slot.
+// If ctx has a deadline and the pool has a limit, it calls use at once.
 func (p Postgres) inTurn(ctx context.Context, use func() error) (err error) {
 	// With a deadline and a limited pool, skip the ordered queue. If that grew longer than the deadlines, all statements would get their
 	// turn too late, while the pool's random order still serves some.
@@ -273,8 +279,8 @@ func discardIdle(db *sql.DB) {
 // discard closes a connection instead of returning it to its pool.
 func discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
 
-// queryOnce runs a statement on one connection. It discards the connection if the server is read-only, because the pool would keep it,
-// although a new connection may reach the new primary.
+// queryOnce runs a statement on one connection, and returns the values of its only column. If the server is read-only, it returns
+// errReadOnly and closes the connection, because the pool would keep it, although a new connection may reach the new primary.
 func queryOnce(ctx context.Context, db *sql.DB, statement string, args []any) ([][]byte, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
@@ -308,7 +314,7 @@ func queryColumn(ctx context.Context, conn *sql.Conn, statement string, args []a
 	return column, nil
 }
 
-// sqlState returns the code of an error from the server, or "".
+// sqlState returns the SQLSTATE code of an error from the PostgreSQL server, or "" for any other error.
 func sqlState(err error) string {
 	var coded interface{ SQLState() string }
 	if errors.As(err, &coded) {

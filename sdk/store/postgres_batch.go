@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 )
 
+// These constants limit the calls and bytes that share one SQL statement, and say how a refused batch is split.
 // sdk/js/backend/store/postgres-batches.js has the same rules.
 const (
 	maxBatchCalls = 100
@@ -27,7 +28,7 @@ type batch struct {
 	key    batchKey
 	cancel context.CancelFunc // ends the statement
 
-	// These are guarded by batchesMu.
+	// These fields hold the batch's calls, the total size of their data, and how many callers still wait. They are guarded by batchesMu.
 	members []member
 	bytes   int
 	waiting int // the members whose callers have not returned

@@ -11,8 +11,9 @@ import (
 	"sync"
 )
 
-// Each of these statements runs a list of calls, which is JSON in $2. A row of the result has a call's number as an int32, and then one
-// of its values. sdk/js/backend/store/postgres-calls.js has the same statements, and docs/internals/design/store.md explains them.
+// These SQL statements run a batch of reads and listings, or of creates and deletes, whose list is JSON in $2. A row of the result has a
+// call's number as an int32, and then one of its values. sdk/js/backend/store/postgres-calls.js has the same statements, and
+// docs/internals/design/store.md explains them.
 const (
 	// callsSQL turns the JSON list of calls into rows. It adds the store's prefix as a column, so that the planner looks up whole keys and
 	// never scans a prefix.
@@ -74,7 +75,8 @@ type answer struct {
 	err      error
 }
 
-// execute runs calls in one statement. Either all of them write, each to another file, or none does.
+// execute runs calls in one SQL statement, and sorts the result's rows into one answer for each call, in the calls' order. Either all the
+// calls must write, each to another file, or none.
 func (p Postgres) execute(ctx context.Context, calls []call) ([]answer, error) {
 	run := p.lookUp
 	if calls[0].writes() {

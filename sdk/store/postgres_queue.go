@@ -11,9 +11,9 @@ import (
 
 const maxGatherTime = 3 * time.Millisecond
 
-// statementQueue gives statements their turns at a pool, in order. A *sql.DB with a limit serves its waiters in random order, so on
-// a slow database some rooms would starve. One without a limit would open a connection for each room that commits, until the server
-// refuses them. The pool's own limit is left alone, because the program may use it for other work.
+// statementQueue limits how many statements run on a connection pool at once, and lets the others wait in order. A *sql.DB with a limit
+// serves its waiters in random order, so on a slow database some rooms would starve. One without a limit would open a connection for each
+// room that commits, until the server refuses them. The pool's own limit is left alone, because the program may use it for other work.
 type statementQueue struct {
 	running     chan struct{}
 	succeededAt atomic.Pointer[time.Time]
@@ -79,9 +79,9 @@ func (q *statementQueue) awaitStandstill(ctx context.Context) {
 	}
 }
 
-// gatherTime is how long a batch waits for calls that other goroutines make at the same moment. They would otherwise need another
-// connection, which is slow to open if the database is far away. The wait is a hundredth of the last statement's duration, which
-// rounds down to none for a near database.
+// gatherTime returns how long a batch waits for calls that other goroutines make at the same moment. They would otherwise need another
+// connection, which is slow to open if the database is far away. The wait is a hundredth of the last successful statement's duration, at
+// most maxGatherTime, in whole milliseconds. For a near database, that rounds down to none.
 func (q *statementQueue) gatherTime() time.Duration {
 	return min(time.Duration(q.lastTook.Load())/100, maxGatherTime).Truncate(time.Millisecond)
 }

@@ -8,19 +8,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// This file encodes what a room stores of the posts that it sends and receives. All times are in Unix milliseconds.
+// This file defines, validates, encodes and decodes what a room stores of the posts that it sends and receives. All times are in Unix
+// milliseconds.
 
-// Outbox has a room's unsent posts. The zero value is that of a room that has never posted.
+// Outbox has a room's unsent posts, its name, and the counter of its newest post. The zero value is that of a room that has never posted.
 type Outbox struct {
 	// LastCounter is the counter of the room's newest post, even if that was sent.
 	LastCounter uint64
 	// Name is the room's name, which a deletion removes from everywhere else. It is empty without Posts.
 	Name string
-	// Posts are in the order of their numbers.
+	// Posts are the posts that their targets have yet to confirm, in the order of their numbers.
 	Posts []Post
 }
 
-// Post is a post that its target has yet to confirm.
+// Post is a stored post that its target has yet to confirm: its number, time and data, and the target room.
 type Post struct {
 	wire.BatchedPost
 	// Target is the name or ID of the receiving room.
@@ -35,7 +36,7 @@ type Senders struct {
 	List []Sender
 }
 
-// Sender describes the last post that has arrived from one room.
+// Sender describes the last post that has arrived from one room: that room's ID, and the post's number, time of arrival and outcome.
 type Sender struct {
 	Room    wire.RoomID
 	Last    wire.PostNumber
@@ -50,12 +51,12 @@ const (
 	senderSize = 8 + 16 + 8 + 1
 )
 
-// Equal reports whether two outboxes have the same posts. A post's number determines its data.
+// Equal reports whether two outboxes have the same LastCounter and posts. It compares posts only by number, which determines their data.
 func (o Outbox) Equal(other Outbox) bool {
 	return o.LastCounter == other.LastCounter && slices.EqualFunc(o.Posts, other.Posts, func(a, b Post) bool { return a.Number == b.Number })
 }
 
-// Equal reports whether two lists are the same.
+// Equal reports whether two Senders have the same Horizon, and the same senders in the same order.
 func (s Senders) Equal(other Senders) bool {
 	return s.Horizon == other.Horizon && slices.Equal(s.List, other.List)
 }

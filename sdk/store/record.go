@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// State is the data of one commit.
+// State is the data of one commit of a room: the application's content, and with it the room's name, kind and alarm, its connected
+// players, its unsent posts, and which messages, requests and posts it has handled.
 type State struct {
 	// Content is the application's data.
 	Content []byte

@@ -39,7 +39,8 @@ type S3 struct {
 	HTTPClient *http.Client
 }
 
-// Create implements [Bucket].
+// Create implements [Bucket]. It uploads the file with a conditional PUT, and returns [fs.ErrExist] if the file exists. If a retry finds a
+// file with the same data, which an attempt with a lost response may have written, that counts as success.
 func (s S3) Create(ctx context.Context, folder, name string, data []byte) error {
 	if err := refuseHiddenLocation(ctx, s, s.Prefix, folder, name); err != nil {
 		return err
@@ -60,13 +61,13 @@ func (s S3) Create(ctx context.Context, folder, name string, data []byte) error 
 	return err
 }
 
-// Read implements [Bucket].
+// Read implements [Bucket]. It downloads a file, or returns [fs.ErrNotExist] if the file is missing.
 func (s S3) Read(ctx context.Context, folder, name string) ([]byte, error) {
 	get := s3Request{bucket: s, method: http.MethodGet, key: s.key(folder, name)}
 	return get.run(ctx)
 }
 
-// Delete implements [Bucket].
+// Delete implements [Bucket]. It deletes a file, and also succeeds if the file is missing.
 func (s S3) Delete(ctx context.Context, folder, name string) error {
 	del := s3Request{bucket: s, method: http.MethodDelete, key: s.key(folder, name)}
 	if _, err := del.run(ctx); !errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +76,7 @@ func (s S3) Delete(ctx context.Context, folder, name string) error {
 	return nil
 }
 
-// List implements [Bucket].
+// List implements [Bucket]. It returns the names of a folder's files, from all pages of the listing.
 func (s S3) List(ctx context.Context, folder string) (names []string, err error) {
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
@@ -83,13 +84,14 @@ func (s S3) List(ctx context.Context, folder string) (names []string, err error)
 	return names, err
 }
 
-// Folders implements [FolderLister]. The default deadline applies to each page of the listing.
+// Folders implements [FolderLister]. It returns the names of the folders below s.Prefix. The default deadline applies to each page.
 func (s S3) Folders(ctx context.Context) ([]string, error) {
 	_, folders, err := s.list(ctx, strings.TrimPrefix(s.key("", "")+"/", "/"), true)
 	return folders, err
 }
 
-// list returns the names of the files below a prefix. If grouped is set, it names each folder there instead of its files.
+// list reads all pages of an S3 listing, and returns the base names of the files below a prefix. If grouped is set, it returns the name
+// of each folder there instead of that folder's files.
 func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folders []string, err error) {
 	for query, seen := (url.Values{}), map[string]bool{}; ; {
 		if grouped {
@@ -152,7 +154,7 @@ func (s S3) key(folder, name string) string {
 var errGoogle = errors.New("a bucket of Google Cloud Storage is unsupported, because it ignores If-None-Match in writes; " +
 	"use another S3 server or a shared directory")
 
-// address returns the URL of a key.
+// address returns the URL of a key in the bucket, with the given query. It fails if s.URL is no HTTP(S) URL, or is Google Cloud Storage.
 func (s S3) address(key string, query url.Values) (*url.URL, error) {
 	base := strings.TrimSuffix(strings.TrimSpace(s.URL), "/")
 	u, err := url.Parse(base + "/" + strings.ReplaceAll(escape(key), "%2F", "/"))

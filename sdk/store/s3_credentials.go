@@ -22,7 +22,7 @@ import (
 // refreshMargin is the time before their expiry at which credentials are refreshed.
 const refreshMargin = time.Minute
 
-// Credentials sign the requests to an [S3] bucket.
+// Credentials are the keys, with an optional session token and expiry, that sign the requests to an [S3] bucket.
 type Credentials struct {
 	AccessKey string
 	SecretKey wire.Secret
@@ -32,8 +32,8 @@ type Credentials struct {
 	Expires time.Time
 }
 
-// CredentialsCache keeps credentials until a minute before they expire, or until the server rejects them. It is safe for
-// concurrent use. Create one with [NewCredentialsCache].
+// CredentialsCache gets S3 credentials from a function, and keeps them until a minute before they expire, or until the server rejects
+// them. It is safe for concurrent use. Create one with [NewCredentialsCache].
 type CredentialsCache struct {
 	refresh    func(context.Context) (Credentials, error)
 	refreshing chan struct{} // holds a value while refresh runs
@@ -75,7 +75,7 @@ func (c *CredentialsCache) get(ctx context.Context) (Credentials, error) {
 	return fresh, err
 }
 
-// discard forgets credentials that the server has rejected, unless another request has replaced them.
+// discard empties the cache if it still holds the credentials that the server has rejected, so that the next request gets new ones.
 func (c *CredentialsCache) discard(rejected Credentials) {
 	if current := c.current.Load(); current != nil && *current == rejected {
 		c.current.CompareAndSwap(current, nil)
@@ -86,13 +86,14 @@ func (c *Credentials) lastFor(d time.Duration) bool {
 	return c != nil && (c.Expires.IsZero() || time.Until(c.Expires) > d)
 }
 
-// trimmed removes what a file adds to a key: a byte order mark and a line break.
+// trimmed returns the credentials without a leading byte order mark or surrounding white space in their keys and token, as files add.
 func (c Credentials) trimmed() Credentials {
 	trim := func(s string) string { return strings.TrimSpace(strings.TrimPrefix(s, "\uFEFF")) }
 	return Credentials{trim(c.AccessKey), wire.Secret(trim(string(c.SecretKey))), wire.Secret(trim(string(c.SessionToken))), c.Expires}
 }
 
-// credentials returns the credentials for the next request. They are empty if none are configured.
+// credentials returns the credentials for the next request: those of the cache s.Credentials if it is set, else the fixed ones, else
+// those in the AWS_* environment variables. They are empty if none are configured.
 func (s S3) credentials(ctx context.Context) (Credentials, error) {
 	if s.Credentials != nil {
 		c, err := s.Credentials.get(ctx)

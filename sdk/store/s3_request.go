@@ -29,7 +29,8 @@ const (
 	// each attempt, and by uploadPerByte for each byte of the body, because the kernel may still be sending the body.
 	responseTimeout = 4 * time.Second
 	uploadPerByte   = 10 * time.Microsecond
-	// The pauses between attempts add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key.
+	// A request has up to maxAttempts attempts, with pauses that double from firstPause to maxPause. The pauses add up to at least 3.5
+	// seconds, because Cloudflare R2 accepts only one write per second and key.
 	maxAttempts            = 9
 	firstPause, maxPause   = 50 * time.Millisecond, 2 * time.Second
 	maxIdleConnsPerAddress = 256
@@ -37,7 +38,8 @@ const (
 
 var errNoResponse = errors.New("timeout awaiting the response")
 
-// defaultClient copies the process's settings for proxies and TLS. It keeps more connections, because rooms commit concurrently.
+// defaultClient returns the shared HTTP client for S3 buckets without their own. It copies the process's settings for proxies and TLS, but
+// keeps more idle connections, because rooms commit concurrently.
 var defaultClient = sync.OnceValue(func() *http.Client {
 	transport := outbound.NewTransport()
 	transport.MaxIdleConns = 0
@@ -116,7 +118,8 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// send signs the S3 request, sends it once, and returns the body of the response. timeout limits the wait for the response's header.
+// send signs the S3 request, sends it once, and returns the body of a successful response. It turns a failure status into fs.ErrExist,
+// fs.ErrNotExist or a statusError. timeout limits the wait for the response's header.
 func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Credentials, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -174,7 +177,8 @@ func isTemporary(err error) bool {
 		!errors.Is(err, errGoogle) && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist)
 }
 
-// statusError is a response that reports a failure.
+// statusError is an S3 response that reports a failure. It has the request's method and path, the HTTP status, S3's error code, the
+// Retry-After delay, and whether the request was unsigned.
 type statusError struct {
 	request    string
 	status     int

@@ -8,11 +8,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// Request records an HTTP request with an Idempotency-Key. docs/internals/design/store.md defines the two hashes.
+// Request is the stored record of an HTTP request with an Idempotency-Key: two hashes that identify the key and the request, the status
+// and the response that it got, its caller and its time. docs/internals/design/store.md defines the two hashes.
 type Request struct {
 	Key, Fingerprint [16]byte
 	Status           uint16
-	// Response is empty if only the status is kept. Otherwise it has the header lines after their 2-byte length, and the body.
+	// Response is the stored response: the 2-byte length of the header lines, those lines, and the body. It is empty if only the status
+	// is kept.
 	Response []byte
 	// Caller is a hash of the sender, and Time is in Unix seconds. Both are zero if an SDK of version 0.3.0 has listed the request.
 	Caller [8]byte
@@ -30,7 +32,7 @@ func (r *Request) valid() bool {
 	return r.Status >= 200 && r.Status <= 999 && (len(r.Response) == 0 || wire.Headers(in.Field16()).Valid() && !in.Failed)
 }
 
-// Alarm is a room's alarm. The zero value means that the room has none.
+// Alarm is the time of a room's alarm, and the number of its failed runs. The zero value means that the room has no alarm.
 type Alarm struct {
 	// Time is in Unix milliseconds, from 1 to [MaxAlarmTime].
 	Time int64
@@ -38,7 +40,7 @@ type Alarm struct {
 	Retries uint8
 }
 
-// MaxAlarmTime is the last millisecond of the year 9999.
+// MaxAlarmTime is the latest time that an alarm may have, in Unix milliseconds: the last millisecond of the year 9999.
 const MaxAlarmTime = 253402300799999
 
 func (a Alarm) valid() bool { return a.Time > 0 && a.Time <= MaxAlarmTime }
@@ -66,7 +68,8 @@ const (
 	sectionHeaderSize = 1 + 4
 )
 
-// sectionSizes returns the size of each section's content, by its tag. A section of size 0 is left out.
+// sectionSizes returns the encoded size of each optional section of a record, indexed by its tag: requests, alarm, kind, outbox and
+// senders. A section of size 0 is left out of the record.
 func (s *State) sectionSizes() (sizes [tagEnd]int) {
 	sizes[tagRequests] = s.requestsSize()
 	if s.Alarm.Time != 0 {

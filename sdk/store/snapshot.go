@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has what 'trunkline store copy' needs to know of the format. docs/internals/design/store-copy.md has its rules.
+// This file reads the files of a room's last commit, and freezes a room so that no backend can write it, both for 'trunkline store copy'.
+// docs/internals/design/store-copy.md has its rules.
 
 // Snapshot has the files from which another store can continue a room, byte for byte.
 type Snapshot struct {
@@ -25,13 +26,14 @@ type Snapshot struct {
 	HasContent bool
 }
 
-// File is a file in a room's folder.
+// File is the name and content of a file in a room's folder.
 type File struct {
 	Name string
 	Data []byte
 }
 
-// ReadSnapshot returns the last commit of a room, or [ErrNoRoom]. It only reads, so the room's backend may go on committing.
+// ReadSnapshot returns the files from which another store can continue a room at its last commit, or [ErrNoRoom]. It only reads, so the
+// room's backend may go on committing.
 func ReadSnapshot(ctx context.Context, bucket Bucket, id wire.RoomID) (Snapshot, error) {
 	snapshot, err := readSnapshot(ctx, bucket, folderName(id))
 	if err == nil && snapshot.HasContent && len(snapshot.Files) == 1 { // a deletion may just have removed the name
@@ -126,7 +128,7 @@ func readBelowFreeze(ctx context.Context, bucket Bucket, folder string) (storedR
 	}
 }
 
-// hidingBucket leaves one name out of its listings.
+// hidingBucket wraps a Bucket, and leaves one file's name out of its listings.
 type hidingBucket struct {
 	Bucket
 	hidden string
