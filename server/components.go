@@ -33,7 +33,8 @@ type component struct {
 
 func newComponents() *components { return &components{failed: make(chan error, 1)} }
 
-// start runs a component in a new goroutine. The component ignores the cancellation of ctx, and runs until stop is called.
+// start runs a component in a new goroutine. The component ignores the cancellation of ctx, and runs until stop is called. If it
+// returns earlier, even without an error, or fails while it stops, start keeps that error for stop and offers it on s.failed.
 func (s *components) start(ctx context.Context, name string, run func(ctx context.Context) error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &component{name: name, cancel: cancel, done: make(chan struct{})}

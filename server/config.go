@@ -129,7 +129,8 @@ func (s *Config) logLevel() (level slog.Level) {
 	return level
 }
 
-// LoadFiles reads the files that the configuration refers to, so that errors surface before any port is bound.
+// LoadFiles reads and validates the secrets, keys and certificates that the configuration refers to, and checks the --static folder, so
+// that errors surface before any port is bound. It keeps the declared app and the opened GeoIP databases in the Config.
 func (s *Config) LoadFiles() (err error) {
 	if err := s.checkStatic(); err != nil {
 		return err

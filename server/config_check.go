@@ -143,7 +143,8 @@ func (s *Config) checkLimits() error {
 	return nil
 }
 
-// checkTimes rejects the durations that a component would reject later, so that `config check` agrees with `serve`.
+// checkTimes enforces the minimums of the token lifetime and the retentions of logins, and has the router's configuration validate its
+// timeouts. A component would reject these durations later, and `config check` must agree with `serve`.
 func (s *Config) checkTimes() error {
 	switch {
 	case s.TokenTTL != 0 && s.TokenTTL.Duration() < time.Second:
@@ -164,7 +165,8 @@ func (s *Config) checkTimes() error {
 	return cfg.Validate()
 }
 
-// checkIssuerHosts rejects the items that could never match an issuer, such as a URL or two hosts with a space between them.
+// checkIssuerHosts rejects each item of --issuer-hosts that is not HOST[:PORT] and so could never match an issuer, such as a URL or two
+// hosts with a space between them.
 func (s *Config) checkIssuerHosts() error {
 	for _, host := range s.IssuerHosts {
 		if strings.HasSuffix(host, "]") {

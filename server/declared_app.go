@@ -27,7 +27,8 @@ func (s *Config) checkDeclaredApp() error {
 	return nil
 }
 
-// loadDeclaredApp reads the secret and validates the declaration. It returns nil without --declare-app.
+// loadDeclaredApp returns the validated app of --declare-app, or nil without that flag. It takes the secret from its file or from the
+// environment variable, and replaces the ID "dev" with that of the dev app.
 func (s *Config) loadDeclaredApp() (*declared.App, error) {
 	if s.DeclareApp == "" {
 		return nil, nil

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// descriptorLimit returns the maximum number of open files and sockets.
+// descriptorLimit returns the process's soft limit on open files and sockets, or math.MaxInt32 if it cannot be read.
 func descriptorLimit() uint64 {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {

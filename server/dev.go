@@ -36,7 +36,7 @@ type DevConfig struct {
 	RouteFlags   `group:"The dev app's route"`
 }
 
-// RouteFlags holds the settings that `trunkline dev` shares with `trunkline apps route set`.
+// RouteFlags holds the flags that define a route from requests to rooms. `trunkline dev` shares them with `trunkline apps route set`.
 type RouteFlags struct {
 	Room        []string `help:"Rule that finds the room of a request: path:/parties/*/{room}, query:NAME or header:NAME. Of several rules, the first match counts. The rule 'host' gives each room a host of its own, and is the default for a wildcard." placeholder:"RULE" sep:"none"`
 	DefaultRoom string   `help:"Room for the requests that match no rule, such as those for the app's page. If omitted, they get status 404." placeholder:"NAME"`
@@ -46,13 +46,13 @@ type RouteFlags struct {
 	FrameAncestors []string `help:"Origins whose pages may show a room's own host in a frame, such as https://app.example.com. Default: only the room's own pages." placeholder:"ORIGIN"`
 }
 
-// Rules returns the items of --room.
+// Rules returns the values of --room, split into single rules for finding the room of a request.
 func (f *RouteFlags) Rules() []string { return hostroute.SplitRules(f.Room) }
 
-// Origins returns the items of --frame-ancestors.
+// Origins returns the values of --frame-ancestors, split into single origins.
 func (f *RouteFlags) Origins() []string { return hostroute.SplitOrigins(f.FrameAncestors) }
 
-// devRoute returns the dev app's route, or nil if the flags ask for no route.
+// devRoute builds the dev app's route from the flags. It returns nil if they ask for no route, and an error if they do not fit together.
 func (f *RouteFlags) devRoute() (*dev.Route, error) {
 	spec := hostroute.Spec{
 		Rules: f.Rules(), DefaultRoom: f.DefaultRoom, ServerLogin: f.Login == admin.LoginServer, Exclusive: f.Exclusive,
@@ -93,8 +93,8 @@ func (c *DevConfig) Check() error {
 	return cmp.Or(c.Config.Check(), routeErr, c.checkNetwork(), c.checkNodes(), c.checkLoopback())
 }
 
-// Dev runs one or more development nodes until a stop signal arrives or a node fails. The caller must validate c with
-// [DevConfig.Check].
+// Dev runs one or more development nodes until a stop signal arrives or a node fails. If they need a TLS certificate and none is
+// configured, a local development CA provides it. The caller must validate c with [DevConfig.Check].
 func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 	r, err := newRunner(&c.Config, proc)
 	if err != nil {
@@ -157,7 +157,8 @@ func (c *DevConfig) checkLoopback() error {
 	return nil
 }
 
-// certificateHosts returns the host names and addresses that the dev certificate must cover in addition to localhost.
+// certificateHosts returns the host names and addresses that the dev certificate must cover in addition to localhost: those of --tls-name,
+// --public-url and the listen addresses, and with --allow-remote also the machine's own name and addresses.
 func (c *DevConfig) certificateHosts() []string {
 	out := slices.Clone(c.TLSName)
 	if public, err := url.Parse(c.PublicURL); err == nil && public.Hostname() != "" {
@@ -206,7 +207,7 @@ func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 }
 
 // listenHTTPS binds a second client port for Hathora SDKs, unless TLS is off or --client-addr has a custom port. A bind
-// error is not fatal, so listenHTTPS returns only its text.
+// error is not fatal, so listenHTTPS returns only the text of its innermost cause, or "" if nothing failed.
 func listenHTTPS(s *Config, b sockets, port string) (failure string) {
 	host, given, _ := net.SplitHostPort(s.ClientAddr) // validated by Check
 	if given != "8080" || s.TLS == "off" {

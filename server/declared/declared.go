@@ -21,14 +21,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Cluster has the calls that an App needs of its node.
+// Cluster has the calls that an App needs of its node: reading the table, and reading and writing a named record in it.
 type Cluster interface {
 	Table() *placement.Table
 	Record(name string) (data []byte, ok bool)
 	PutRecord(ctx context.Context, name string, data []byte) error
 }
 
-// CreateFunc does the work of `trunkline apps create`.
+// CreateFunc creates an app in the cluster, as `trunkline apps create` does.
 type CreateFunc func(context.Context, admin.CreateAppRequest) error
 
 // assignment matches a secret such as "APP_SECRET=...", which was copied with its variable's name from a file such as .env.
@@ -42,7 +42,8 @@ type App struct {
 	namesID bool       // whether the settings give id, which is otherwise the hash of secret
 }
 
-// New validates a declaration. If id is empty, the hash of the secret becomes the app's ID.
+// New validates the name, ID and secret of a declared app, and returns them as an App. If id is empty, the hash of the secret becomes
+// the app's ID.
 func New(name, id string, secret wire.Secret) (*App, error) {
 	a := &App{name: name, secret: secret, id: wire.AppIDOf(string(secret)), namesID: id != ""}
 	if a.namesID {
@@ -69,8 +70,9 @@ func New(name, id string, secret wire.Secret) (*App, error) {
 	return a, nil
 }
 
-// Ensure creates the app, unless it exists or was deleted. It fails only if the cluster cannot commit. A conflict with the operator's
-// work is just logged, because the node also serves other apps.
+// Ensure creates the app, unless it exists or was deleted, and then records in the table that the declaration has been carried out. It
+// fails only if the cluster cannot commit. A conflict with the operator's work, such as a deleted app or one with another secret, is just
+// logged, because the node also serves other apps.
 func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slog.Logger) error {
 	log = log.With("name", a.name)
 
@@ -112,8 +114,8 @@ func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slo
 	return a.record(ctx, c, app.ID, log)
 }
 
-// find returns the listed app to which the declaration refers. Without a declared ID, find also searches by secret and by name,
-// because the operator may have changed either or both. recorded is the ID that an earlier start has found, or empty.
+// find returns the listed app that has the declaration's ID. If the settings give no ID, find also searches by secret, by the recorded
+// ID and by name, because the operator may have changed the secret or the name. recorded is the ID that an earlier start has found, or empty.
 func (a *App) find(table *placement.Table, recorded string) (placement.App, bool) {
 	candidates := []wire.AppID{a.id}
 	if !a.namesID {
@@ -134,7 +136,8 @@ func (a *App) find(table *placement.Table, recorded string) (placement.App, bool
 	return placement.App{}, false
 }
 
-// record writes the app's ID to the table, so that later starts know that the declaration has been carried out.
+// record writes the app's ID to the table, so that later starts know that the declaration has been carried out. If the table has no
+// space for the record, it only logs a warning.
 func (a *App) record(ctx context.Context, c Cluster, id wire.AppID, log *slog.Logger) error {
 	err := c.PutRecord(ctx, a.recordName(), []byte(id.String()))
 	if errors.Is(err, placement.ErrFull) {
@@ -144,7 +147,8 @@ func (a *App) record(ctx context.Context, c Cluster, id wire.AppID, log *slog.Lo
 	return err
 }
 
-// recordName returns the name of the declaration's record. It depends on the ID and the secret, so a change of either declares anew.
+// recordName returns the name of the table's record for this declaration: "declared-apps/" and a hash of the app's ID and secret. A
+// change of either therefore counts as a new declaration.
 func (a *App) recordName() string {
 	hash := a.secretHash()
 	return fmt.Sprintf("declared-apps/%x", sha256.Sum256(slices.Concat(a.id[:], hash[:])))

@@ -24,8 +24,8 @@ type Banner struct {
 	DataDir, TLS, Static string // the values of these flags
 }
 
-// text returns what a newcomer needs: the console's URL, the addresses for clients and backends, the dev app and example commands.
-// 'trunkline status' lists the other addresses.
+// text returns the startup banner, with what a newcomer needs: the console's URL, the addresses for clients and backends, the other nodes,
+// any simulated bad network, the dev app and example commands. 'trunkline status' lists the other addresses.
 func (b Banner) text(members []Member, hasBots bool) string {
 	addrs := b.Addrs
 	nodes := "one node"
@@ -84,8 +84,8 @@ var clientProtocols = map[string]string{
 	"both": "HTTP and WebSocket, TLS or plain",
 }
 
-// bannerExamples is the template for the example commands in the banner. It suggests the echo example if the tunnel address
-// is custom, because the chat example has a fixed address.
+// bannerExamples is the template for the end of the banner: the dev app's ID and secret, the CA file, and example commands. For Go, it
+// suggests the echo example if the tunnel address is custom, because the chat example has a fixed address.
 var bannerExamples = template.Must(template.New("").Parse(`
 {{- $url := print "http://" .Client}}{{if eq .TLS "on"}}{{$url = print "https://" .Client}}{{end}}
 {{- $admin := ""}}{{if ne .Admin "127.0.0.1:7180"}}{{$admin = print " --admin http://" .Admin}}{{end}}

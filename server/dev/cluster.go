@@ -27,13 +27,14 @@ var roundTrips = map[[2]string]time.Duration{
 
 func roundTrip(a, b string) time.Duration { return roundTrips[[2]string{min(a, b), max(a, b)}] }
 
-// Member is one node of the process.
+// Member has the name, region and IP address of one of the dev nodes that this process runs.
 type Member struct {
 	Name, Region string
 	IP           string // the address that the node binds; empty if it is the only node
 }
 
-// Cluster holds what the nodes of one process share.
+// Cluster holds what the dev nodes of one process share: the list of members, the cluster keys, the dev app's route, the bots, and the
+// simulated network and link cuts.
 type Cluster struct {
 	Route   *Route // nil without --room
 	Network Network
@@ -46,7 +47,8 @@ type Cluster struct {
 	started []chan bots.Node // receives each member's addresses when it is up
 }
 
-// NewCluster returns a cluster with the given number of bots. If delayed is set, it simulates the round trips between regions.
+// NewCluster returns the shared state of the given dev nodes, with botCount bots and, for several nodes, common cluster keys. If delayed
+// is set, the nodes simulate the round trips between their regions.
 func NewCluster(members []Member, botCount int, delayed bool) *Cluster {
 	c := &Cluster{members: members, delayed: delayed, cuts: linkCuts{pairs: map[[2]string]*linkCut{}}}
 	if len(members) > 1 {
@@ -73,7 +75,7 @@ func (c *Cluster) regionAt(ip string) string {
 	return ""
 }
 
-// RunBots waits until all nodes have started, and then runs the bots until ctx is canceled.
+// RunBots waits until all nodes have started, and then runs the bots until ctx is canceled. If the bots fail, it logs a warning.
 func (c *Cluster) RunBots(ctx context.Context, log *slog.Logger) {
 	var addrs []bots.Node
 	for _, started := range c.started {

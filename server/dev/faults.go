@@ -18,7 +18,7 @@ import (
 // connected.
 const faultDuration = 5 * time.Second
 
-// stopBackend is the admin endpoint that stops a backend of the bots for a while.
+// stopBackend is the admin endpoint that stops the backend with the path's ID for faultDuration. It refuses all but the bots' backends.
 func (n *Node) stopBackend(r *http.Request) (any, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	backend, found := n.cluster.Table().Backend(wire.BackendID(id))
@@ -31,7 +31,7 @@ func (n *Node) stopBackend(r *http.Request) (any, error) {
 	return nil, nil
 }
 
-// cutLink is the admin endpoint that cuts the link between two nodes for a while.
+// cutLink is the admin endpoint that cuts the link between the two dev nodes named in the path, for faultDuration.
 func (c *Cluster) cutLink(r *http.Request) (any, error) {
 	a, b := strings.ToLower(r.PathValue("a")), strings.ToLower(r.PathValue("b"))
 	for _, name := range []string{a, b} {

@@ -17,7 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// warnOfMistypedSecret warns if a backend's app was created by neither the node nor an operator.
+// warnOfMistypedSecret logs a warning if the backend's app is not listed, that is, was created by neither the node nor an operator. The
+// backend then probably has the wrong secret.
 func (n *Node) warnOfMistypedSecret(id wire.BackendID) {
 	backend, found := n.cluster.Table().Backend(id)
 	if app := backend.App; found && !n.cluster.Table().IsListed(app) {
@@ -26,7 +27,8 @@ func (n *Node) warnOfMistypedSecret(id wire.BackendID) {
 	}
 }
 
-// warningTokens warns of clients' mistakes while it verifies their tokens. Joins and creates over all transports pass through it.
+// warningTokens verifies clients' tokens, and logs a warning if a token has an unknown key or a wrong signature, or if its app has no
+// backend. Joins and creates over all transports pass through it.
 type warningTokens struct {
 	entrance.Tokens
 	node *Node
@@ -56,8 +58,8 @@ func (n *Node) warnOfMissingBackend(app wire.AppID) {
 	}
 }
 
-// warnOfWrongPort reports that the listener at local has received another listener's protocol. On a public node, port scanners
-// would trigger this warning.
+// warnOfWrongPort logs a warning that the listener at local has received another listener's protocol, and names the right addresses for
+// backends, clients and the console. Only dev nodes do this, because port scanners would trigger the warning on a public node.
 func (n *Node) warnOfWrongPort(local net.Addr) {
 	_, port, _ := net.SplitHostPort(local.String())
 	n.cfg.Warnings.Warn(fmt.Sprintf("a program connected to the wrong port %s; connect backends to %s and clients to %s, or open %s",

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/fake/netsim"
 )
 
-// MaxLag is the highest lag, and also the highest jitter.
+// MaxLag is the highest lag, and also the highest jitter, that the simulated bad network accepts.
 const MaxLag = 5 * time.Second
 
 // Network is the simulated bad network in front of all nodes' clients. The zero value is a perfect network. It is safe for concurrent use.
@@ -20,14 +20,14 @@ type Network struct {
 	settings admin.DevNetwork
 }
 
-// Get returns the current settings.
+// Get returns the current lag, jitter and loss of the simulated network.
 func (n *Network) Get() admin.DevNetwork {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.settings
 }
 
-// Set changes the network, also for the connected clients. It fails if a value is out of range.
+// Set changes the simulated lag, jitter and loss, also for the clients that are already connected. It fails if a value is out of range.
 func (n *Network) Set(to admin.DevNetwork) error {
 	maxMillis := float64(MaxLag.Milliseconds())
 	switch {

@@ -26,7 +26,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Config describes one start of a node.
+// Config holds what one start of a dev node needs: its name, the lifetime of its tokens, its banner, and where to print and warn.
 type Config struct {
 	Name     string
 	TokenTTL time.Duration
@@ -48,7 +48,8 @@ func (c *Cluster) NewNode(cfg Config) *Node { return &Node{Cluster: c, cfg: cfg}
 // addr returns an address at which a program on this machine reaches the named listener.
 func (n *Node) addr(name string) string { return localAddr(n.cfg.Banner.Addrs[name][0]) }
 
-// ConfigureCluster gives all nodes the same keys, and adds the simulated latency and faults.
+// ConfigureCluster gives the node the keys that all dev nodes share, unless it has its own. With --rtt it delays the traffic to other
+// nodes by their regions' round trip, and with bots it lets the node's links be cut.
 func (n *Node) ConfigureCluster(cfg *cluster.Config) {
 	if cfg.Keys == nil {
 		cfg.Keys = n.keys
@@ -79,8 +80,9 @@ func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	}
 }
 
-// ConfigureRouter relaxes the router's timeouts, so that a backend can pause in a debugger. It also makes the router warn of a backend
-// that uses the wrong port or a mistyped secret.
+// ConfigureRouter relaxes the router's timeouts, so that a backend can pause in a debugger. It exempts loopback addresses from the limits,
+// and has the router only name a room that crashes its backends. It also makes the router warn of a backend that uses the wrong port or a
+// mistyped secret.
 func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	cfg.ExemptLoopback = true
 	cfg.WaitForDebugger = true
@@ -101,8 +103,8 @@ func (n *Node) WrapTokens(tokens entrance.Tokens) entrance.Tokens { return warni
 // ConfigureAPI exempts loopback addresses from the rate limit on logins.
 func (n *Node) ConfigureAPI(cfg *api.Config) { cfg.ExemptLoopback = true }
 
-// ConfigureClients exempts this machine from the limits, helps a user who has chosen the wrong port, and adds the bad network
-// and the dev app's route.
+// ConfigureClients exempts loopback clients from the limits, warns of connections to the wrong port, redirects local browsers from "/" to
+// the console, and adds the simulated bad network. With --room, it also applies the dev app's route to hosts that have none in the table.
 func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
 	cfg.ExemptLoopback = true
 	deps.OnWrongPort = n.warnOfWrongPort
@@ -145,7 +147,7 @@ func (n *Node) Joined(ctx context.Context) error {
 	return create(placement.SecretOf(bots.Secret), placement.AppSettings{Name: "bots"})
 }
 
-// Up prints the banner and lets the bots connect.
+// Up prints the startup banner, and passes the node's client and tunnel addresses to the bots so that they can connect.
 func (n *Node) Up() {
 	_, _ = io.WriteString(n.cfg.Stdout, n.cfg.Banner.text(n.members, n.bots != nil))
 	// Pass the node's addresses to the bots without blocking, because the channel is still full if the node has restarted within the

@@ -21,7 +21,7 @@ type Route struct {
 // roomHosts is the wildcard host of a route with the rule "host".
 const roomHosts = "*.localhost"
 
-// NewRoute parses the flags of a route.
+// NewRoute parses spec into a route to the dev app. With the rule "host", each room gets a host name under .localhost.
 func NewRoute(spec hostroute.Spec) (_ *Route, err error) {
 	if slices.Contains(spec.Rules, hostroute.HostRule) {
 		spec, err = spec.ForHost(roomHosts)
@@ -41,7 +41,7 @@ func NewRoute(spec hostroute.Spec) (_ *Route, err error) {
 }
 
 var (
-	// nodePaths matches the node's files, and its paths that have an app ID.
+	// nodePaths matches the URL paths that the node serves itself: its scripts, health checks and other fixed paths, and those with an app ID.
 	nodePaths = regexp.MustCompile(`^(/connect|/auth/v1|/lobby/v2|/rooms/v1)?/[0-9a-fA-F]{64}(/|$)|` +
 		`^/(trunkline\.js|auto\.js|webtransport\.json|livez|readyz|registerApp|discovery/v[12]/ping|\.well-known/jwks\.json)$|^` + wire.TunnelPath + `$`)
 	// nodePrefixes are paths that belong to the node, unless a rule of the route begins with the same prefix.
@@ -49,7 +49,8 @@ var (
 )
 
 // find returns the dev app's route for a request, or nil if the node itself should serve the request. A host name under .localhost always
-// gets the route, because it belongs wholly to the app, as in production.
+// gets the route, because it belongs wholly to the app, as in production. At other hosts, the route gets every path but the node's own,
+// or none if each room has its own host.
 func (r *Route) find(host, path, query string) *hostroute.Route {
 	if strings.HasSuffix(hostroute.HostOf(host), ".localhost") || !r.route.HostPerRoom && !r.isForNode(path, query) {
 		return r.route
