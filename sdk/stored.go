@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// This file connects a backend and its rooms to package commit.
+// This file connects a backend and its rooms to package commit, which decides when a room is saved. It also commits all rooms when the
+// backend stops, checks the store, and tells the node which rooms the store has.
 
 const (
 	// maxCommitDelay is how long a commit that is due waits for further handlers to share it.
@@ -58,7 +59,8 @@ func (c committedRoom) Committed(state *store.State) {
 	c.room.postSender.recordCommit(state.Outbox)
 }
 
-// roomContent implements commit.Content: it collects a room's bytes, name, alarm, posts and players for a checkpoint.
+// roomContent implements commit.Content. It gives package commit what goes into a copy of a room's state: the result of Save, and the
+// room's name, kind, alarm, posts, players and clients. It also makes the pending acknowledgements wait for the commit.
 type roomContent struct{ room *Room }
 
 func (c roomContent) DeferAcks() {
@@ -105,7 +107,8 @@ type sender struct{ session *Session }
 
 func (s sender) UsesUDP() bool { return s.session.Info().Transport == "udp" }
 
-// message returns the client and the size of a message event, for commit.Commits.Pause. Any other event gives the zero value.
+// message returns the client, the payload's size and the sender of a message event, for commit.Commits.Pause. Any other event gives the
+// zero value.
 func (e *event) message() commit.Message {
 	if e.kind != evData {
 		return commit.Message{}
@@ -113,7 +116,8 @@ func (e *event) message() commit.Message {
 	return commit.Message{Client: e.session.client, Size: e.to - e.from, Sender: sender{e.session}}
 }
 
-// commitRooms makes all stored rooms commit for the backend's stop. The returned function waits for the commits, for up to stopTimeout.
+// commitRooms makes all active stored rooms commit, because the backend is stopping. The returned function waits until each has committed
+// or ended, for up to stopTimeout in all.
 func commitRooms(rooms []*Room) (wait func()) {
 	committed := make(map[*Room]<-chan struct{})
 	for _, r := range rooms {
@@ -135,7 +139,8 @@ func commitRooms(rooms []*Room) (wait func()) {
 	}
 }
 
-// checkStore fails if the backend's store is unusable. Otherwise it adds the store's ID to the registration.
+// checkStore checks the backend's store, if it has one, and fails if the store is unusable. Otherwise it puts the store's ID into the
+// registration that the backend sends to its node.
 func (b *Backend) checkStore(ctx context.Context) (err error) {
 	if b.store != nil {
 		b.connector.reg.Store, err = b.store.Check(ctx)
@@ -151,8 +156,8 @@ func (b *Backend) storeHealth() Health {
 	return Health(b.store.Health())
 }
 
-// findRooms tells the node which of the given rooms the store has. It gives no answer if the store fails. An empty list is the node's
-// request for a check of the store.
+// findRooms looks the given rooms up in the store on a new goroutine, and then calls answer to tell the node which of them the store has.
+// It gives no answer if the store fails. For an empty list, it only requests a check of the store's health, as the node means by that.
 func (b *Backend) findRooms(ctx context.Context, rooms []tunnel.StoredRoom, answer func([]tunnel.StoredRoom)) {
 	if len(rooms) == 0 {
 		b.store.RequestCheck()

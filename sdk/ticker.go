@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// ticker holds the schedule of one call of Room.Every. The room's worker owns it, and has at most one of its ticks in the inbox.
+// ticker holds the interval, the timer and the times of the last and next tick for one call of Room.Every. The room's worker owns it, and
+// has at most one of its ticks in the inbox.
 type ticker struct {
 	ctx      context.Context // ends when the ticks must stop
 	interval time.Duration   // positive
@@ -15,14 +16,14 @@ type ticker struct {
 	meter    *tickMeter      // belongs to the room's activity
 }
 
-// begin records the start of a tick. It returns the time since the last one, and how late this one is.
+// begin stores now as the start of the latest tick. It returns the time since the previous tick's start, and how late this tick is.
 func (t *ticker) begin(now time.Time) (elapsed, late time.Duration) {
 	elapsed = now.Sub(t.last)
 	t.last = now
 	return elapsed, now.Sub(t.due)
 }
 
-// planNext schedules the next tick, and returns the time until then. It skips the ticks that were missed.
+// planNext sets t.due to the next time on the ticks' grid, skipping missed ticks, and returns the time until then. It starts no timer.
 func (t *ticker) planNext(now time.Time) time.Duration {
 	wait := t.interval - now.Sub(t.due)%t.interval
 	t.due = now.Add(wait)

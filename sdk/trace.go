@@ -11,18 +11,20 @@ import (
 )
 
 const (
-	// A room stops announcing its handlers' calls to the node once that has taken 1/traceShare of the trace's duration.
+	// traceShare limits a trace's cost: a room stops the optional announcements of its handlers' calls after 1/traceShare of its duration.
 	traceShare = 60
 	// minTraceCost is the minimum that an announcement is charged, which limits the number of announced calls in a trace.
 	minTraceCost = 500 * time.Microsecond
-	// Each client's first reliable messages are announced at any cost: one for each firstMessageTime of the trace. A message that has
-	// crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
-	// The JavaScript SDK does that only for returning clients, because its writes may have to wait.
+	// firstMessageTime decides how many of each client's first reliable messages a traced room announces to the node at any cost: one for
+	// each firstMessageTime of the trace. A message that has crashed a backend is among them, however long the backlog of the room is,
+	// because its sender resends only what was not acknowledged. The JavaScript SDK does that only for returning clients, because its writes
+	// may have to wait.
 	firstMessageTime = 1875 * time.Millisecond
 )
 
 // A roomTrace tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node
-// turns it on for a while after repeated crashes. sdk/js/backend/room/trace.js is its twin.
+// turns it on for a while after repeated crashes. It also keeps the messages and the alarm that the node has named as causes of crashes.
+// sdk/js/backend/room/trace.js is its twin.
 type roomTrace struct {
 	env        *roomEnv    // nil until the frame that loads the room has arrived
 	id         wire.RoomID // never changes
@@ -102,8 +104,9 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	}
 }
 
-// weigh reports whether a handler's call must be announced to the node at any cost, and whether the trace has time left for an optional
-// announcement. It ends a trace whose time has passed.
+// weigh reports whether a handler's call must be announced to the node at any cost, as an alarm and each sender's first reliable messages
+// or posts must, which it counts. It also reports whether the trace has time left for an optional announcement. It ends a trace whose
+// time has passed.
 func (t *roomTrace) weigh(handler wire.Handler, from clientKey, index uint64) (isEssential, isAffordable bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -157,7 +160,7 @@ func (t *roomTrace) skips(from clientKey, seq uint64) bool {
 	return slices.Contains(t.skipped, skippedMessage{from, seq})
 }
 
-// crashesOf returns how many backends the alarm with the given time has crashed.
+// crashesOf returns how many backends the room's alarm with the given time has crashed, as the node has reported, or 0 for any other alarm.
 func (t *roomTrace) crashesOf(alarm int64) uint8 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

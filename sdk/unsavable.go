@@ -15,14 +15,15 @@ const (
 	unsavableSearchTime = 10 * time.Second
 	// unsavableMemory is how long a backend remembers its failure to save a room, which may try other backends before it returns.
 	unsavableMemory = time.Minute
-	// maxContent is the size of the store's largest record.
+	// maxContent is the largest result of Handlers.Save that a room accepts, in bytes. It is the size of the store's largest record.
 	maxContent = 64 << 20
 )
 
 // candidates maps each client to the number of its last message that may have made Handlers.Save fail.
 type candidates map[clientKey]uint64
 
-// unsavableRooms remembers the rooms that this backend has lately failed to save. It is safe for concurrent use.
+// unsavableRooms remembers the rooms that this backend has lately failed to save, each with the time at which it gave up, and with each
+// client's last message that may be the cause. It is safe for concurrent use.
 type unsavableRooms struct {
 	mu    sync.Mutex
 	rooms map[wire.RoomID]unsavableRoom // guarded by mu; add drops those that are not recent
@@ -69,8 +70,8 @@ type unsavableSearch struct {
 	next       candidates // for the reloaded room; nil unless the last Save has failed
 }
 
-// start turns on the search for the event that makes Save fail, if this backend has lately failed to save the room. Another backend's
-// failure starts no search, because it may be that of a bad deploy.
+// start turns on the search for the event that makes Save fail and logs a warning, if this backend has lately failed to save the room.
+// Another backend's failure starts no search, because it may be that of a bad deploy.
 func (u *unsavableSearch) start() {
 	u.candidates, u.searches = u.b.unsavable.find(u.id)
 	if u.searches {

@@ -27,8 +27,8 @@ const (
 	noteTTL = time.Minute
 )
 
-// startNote tells a room's next backend which backends have already tried the room, and how long it has waited. It travels as a line of
-// JSON, followed by the data.
+// startNote tells a room's next backend the room's name, which backends have already had it or failed to start it, and how long it has
+// waited. It also carries the agent's data, such as the body of the create. It travels as a line of JSON, followed by that data.
 type startNote struct {
 	Name   []byte        // of the room, or empty
 	Tried  wire.Backends // the backends that have had the room
@@ -46,7 +46,8 @@ func (n startNote) encode() []byte {
 	return append(append(head, '\n'), n.data...)
 }
 
-// decodeStartNote parses a startNote from a line of JSON and the data after it. It returns the zero value if b is invalid or incomplete.
+// decodeStartNote parses a startNote from a line of JSON and the data after it, and sets its time of receipt to now. It returns the zero
+// value if b is invalid or incomplete, or lists too many backends.
 func decodeStartNote(b []byte) (n startNote) {
 	head, data, _ := bytes.Cut(b, []byte("\n"))
 	if err := json.Unmarshal(head, &n); err != nil || n.Size != len(data) || max(len(n.Tried), len(n.Failed)) >= wire.MaxUser/8 {
@@ -206,8 +207,8 @@ func (n *startNote) visit(backend wire.BackendID, hasFailed bool) {
 	}
 }
 
-// awaitVerdict blocks, after a request to move a room, until the room has left this backend or the node has said that it stays. It also
-// returns when the tunnel ends, because the node then cancels the move.
+// awaitVerdict blocks, after a request to move a room, until the node has said that the room stays, or ctx ends because the room has left
+// or the wait has timed out. It also returns when the tunnel ends, because the node then cancels the move.
 func (s *lateStart) awaitVerdict(ctx context.Context, att *attachment, stays <-chan struct{}) {
 	select {
 	case <-stays:

@@ -25,7 +25,8 @@ var (
 	errWindowIgnored = errors.New("the node has ignored the body's flow control")
 )
 
-// upload is the body of a request with wire.RequestStreamed. The tunnel's reader fills it, and a detached handler reads it.
+// upload is the streamed body of an HTTP request to a room (wire.RequestStreamed). The tunnel's reader adds the arriving parts to its
+// buffer, a handler of Detach reads them, and the upload acknowledges what was read so that the node sends more.
 type upload struct {
 	exchange *exchange
 	length   int64         // from Content-Length, or -1
@@ -55,7 +56,8 @@ func newUpload(x *exchange, headers wire.Headers) *upload {
 	return u
 }
 
-// attachTo makes the upload the body of req, as a server of net/http would.
+// attachTo makes the upload the body of req, and sets req's length, transfer encoding and announced trailers as a server of net/http
+// would. It does nothing if the Content-Length is 0.
 func (u *upload) attachTo(req *http.Request) {
 	if u.length == 0 {
 		return
@@ -72,8 +74,9 @@ func (u *upload) attachTo(req *http.Request) {
 	req.Trailer = u.trailer
 }
 
-// receive adds the node's next part of a streamed request body to the buffer, and wakes the handler that reads it. An invalid part ends
-// the request. It never waits for the handler.
+// receive adds the node's next part of a streamed request body to the buffer, sends any Ack that is due, and wakes the handler that reads
+// the body. An invalid part ends the request. If the backend's uploads now use too much memory, it ends the longest unread ones. It never
+// waits for the handler.
 func (u *upload) receive(message []byte) {
 	x := u.exchange
 	if err := u.add(message); err != nil {
@@ -123,7 +126,8 @@ func (u *upload) addEnd(trailers wire.Headers) error {
 	return nil
 }
 
-// Read copies as much of the buffered request body into p as fits, and waits if nothing has arrived yet.
+// Read copies as much of the buffered request body into p as fits, and acknowledges it to the node when an Ack is due. If nothing is
+// buffered, it waits for data, the body's end or the read deadline. It fails outside a handler of Detach, where it would block the room.
 func (u *upload) Read(p []byte) (int, error) {
 	if !u.detached.Load() {
 		return 0, errReadInRoom
@@ -183,7 +187,7 @@ func (u *upload) acknowledge() bool {
 	return true
 }
 
-// wasRead reports whether the handler has taken a part of the body. u may be nil.
+// wasRead reports whether the handler has read at least one byte of the streamed request body. It reports false if u is nil.
 func (u *upload) wasRead() bool {
 	if u == nil {
 		return false
@@ -200,7 +204,7 @@ func (u *upload) setDeadline(deadline time.Time) {
 	chans.Wake(u.changed)
 }
 
-// Close interrupts Read, and drops the rest of the body. The response continues.
+// Close drops the rest of the request body, and makes waiting and later calls of Read fail. The response continues.
 func (u *upload) Close() error {
 	u.fail(http.ErrBodyReadAfterClose)
 	return nil

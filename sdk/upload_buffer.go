@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file keeps the bytes of uploads that no handler has read yet.
+// This file buffers the bytes of streamed request bodies that no handler has read yet, and limits their total memory in a backend.
 
 const (
 	// maxUploadMemory limits the buffers of a backend's uploads. It has space for about 500 windows of the initial size.
@@ -23,7 +23,8 @@ type uploadBlock struct {
 
 var uploadBlocks = sync.Pool{New: func() any { return &uploadBlock{data: make([]byte, 0, uploadBlockSize)} }}
 
-// uploadBuffer is a queue of bytes, which uses no memory while it is empty.
+// uploadBuffer is a queue of an upload's unread bytes, in a list of pooled blocks that count towards the backend's memory for uploads. It
+// uses no memory while it is empty.
 type uploadBuffer struct {
 	memory      *atomic.Int64 // of all buffers of the backend
 	first, last *uploadBlock
@@ -87,13 +88,14 @@ func (b *uploadBuffer) removeBlock() {
 	uploadBlocks.Put(block)
 }
 
-// uploadBudget limits the memory of a backend's uploads.
+// uploadBudget holds a backend's open uploads and the total memory of their buffers, so that it can end some above maxUploadMemory.
 type uploadBudget struct {
 	memory atomic.Int64
 	open   sync.Map // set of *upload
 }
 
-// enforce ends the uploads that have not been read for the longest time, until the others fit. The caller holds no lock.
+// enforce ends the requests whose uploads have not been read for the longest time, each with a warning, until the buffers of the others
+// fit into maxUploadMemory. The caller holds no lock.
 func (b *uploadBudget) enforce() {
 	for b.memory.Load() > maxUploadMemory {
 		u := b.longestIdle()

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// dispatcher is the room to which a worker passes each event.
+// dispatcher is what a worker needs of its room: a method that handles each event, and one that reports whether the room is still new.
 type dispatcher interface {
 	dispatch(e *event, payload []byte)
 	isNew() bool
@@ -24,13 +24,13 @@ type worker struct {
 
 	inbox inbox // guarded by mu
 
-	// Owned by the goroutine. The tunnel's reader sets previousFinished before the first event.
+	// The goroutine that runs the worker owns the fields below. The tunnel's reader sets previousFinished before the first event.
 	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID; nil after that, or without one
 	pendingAcks      []pendingAck    // one for each session whose unacked is set
 	beforeJoin       *store.State    // the checkpoint of a new room from before the running Join; nil if there is none
 }
 
-// post queues an event and starts a worker if the room is idle. It returns false if the room has stopped.
+// post queues an event in the room's inbox, and starts the worker on a goroutine if it is idle. It returns false if the room has stopped.
 func (w *worker) post(e event) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,7 +72,8 @@ func (w *worker) drainInbox() {
 	}
 }
 
-// handleBatch runs the handlers of some events, which then share their acknowledgements and their commit.
+// handleBatch passes a batch of events to the room one by one, and before each waits for the lease and for commits that lag behind. It
+// sends acknowledgements and advances the room's commits at the end, so that the events share them, and also during a long batch.
 func (w *worker) handleBatch(b batch) {
 	now := lease.Now()
 	ackedAt := now
@@ -105,9 +106,9 @@ func (w *worker) handleBatch(b batch) {
 	w.commits.Advance()
 }
 
-// prepare takes a checkpoint, a copy of a stored room's state, before the room's next event. It does so before and after a request with an
-// Idempotency-Key, because no failed handler may undo such a request. It also does so before each join or request of a room that has
-// accepted no one, to tell whether a refusal has changed anything.
+// prepare takes a checkpoint, a copy of a stored room's state, if the room's next event needs one, and then waits for the lease. It does
+// so before and after a request with an Idempotency-Key, because no failed handler may undo such a request. It also does so before each
+// join or request of a room that has accepted no one, to tell whether a refusal has changed anything.
 func (w *worker) prepare(next *event) {
 	switch {
 	case w.stored == nil:
@@ -131,8 +132,9 @@ func (w *worker) beginTask() (active bool) {
 	return w.inPhase(phaseActive)
 }
 
-// awaitLease blocks the room's worker until the backend has a lease or the room is leaving, and returns the room's phase. Any wait
-// may outlast the lease or the room, so a call must separate each wait from the next handler.
+// awaitLease blocks the room's worker until the backend has a lease or the room is leaving, and returns the room's phase. Meanwhile it
+// marks the room as stalled, sends pending acknowledgements and lets commits advance. Any wait may outlast the lease or the room, so a
+// call must separate each wait from the next handler.
 func (w *worker) awaitLease() phase {
 	if !w.b.lease.Held() {
 		defer w.beginStall(&stallLease)()
@@ -163,7 +165,7 @@ func (w *worker) awaitSpace(space <-chan struct{}) {
 	<-space
 }
 
-// pendingAck is a cumulative acknowledgement that has not been sent.
+// pendingAck is a cumulative acknowledgement that has not been sent: a session, and the number of its last handled message.
 type pendingAck struct {
 	session *Session
 	seq     uint64 // set by sendAcks

@@ -7,7 +7,8 @@ import (
 
 const maxIdleWorkers = 64
 
-// workerPool tracks the goroutines of a backend, including those that run the rooms' workers. It is safe for concurrent use.
+// workerPool runs the rooms' workers on goroutines that it reuses, and counts all goroutines of a backend so that Backend.Run can wait for
+// them. It is safe for concurrent use.
 type workerPool struct {
 	sync.WaitGroup // Backend.Run waits for it
 
@@ -27,7 +28,8 @@ func (p *workerPool) start(w *worker) {
 	}
 }
 
-// work drains w's inbox and then waits for another worker. Reusing the goroutine avoids growing a new stack for each room.
+// work runs the events in w's inbox, and then waits for further workers and does the same for them. It returns when the pool stops, or
+// already has maxIdleWorkers idle goroutines. Reusing the goroutine avoids growing a new stack for each room.
 func (p *workerPool) work(w *worker) {
 	for {
 		w.drainInbox()

@@ -19,7 +19,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Bucket holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
+// Bucket is a storage that creates, reads, lists and deletes immutable files in folders. Each call must see the effects of all calls that
+// have returned, on any machine.
 type Bucket interface {
 	// Create writes a file atomically and durably. It returns fs.ErrExist if the file exists.
 	Create(ctx context.Context, folder, name string, data []byte) error
@@ -39,7 +40,7 @@ var (
 	errRaced      = errors.New("another backend keeps writing the room; try again")
 )
 
-// EpochError is the [ErrFenced] of an [Open] that found a higher epoch.
+// EpochError is the [ErrFenced] of an [Open] that found a higher epoch than its own in the store. Stored is that epoch.
 type EpochError struct{ Stored wire.Epoch }
 
 func (e *EpochError) Error() string { return fmt.Sprintf("%v in epoch %d", ErrFenced, e.Stored) }
@@ -51,7 +52,7 @@ const (
 	folderPrefix    = "room-"
 )
 
-// Writer commits the states of one room in one epoch. It is not safe for concurrent use.
+// Writer commits the states of one room in one epoch, and can delete the room. [Open] returns it. It is not safe for concurrent use.
 type Writer struct {
 	bucket   Bucket
 	folder   string
@@ -80,8 +81,9 @@ func Exists(ctx context.Context, bucket Bucket, room wire.RoomID) (bool, error) 
 	return len(numbers) > 0, nil
 }
 
-// Open fences all earlier writers of a room, and returns the last committed state. State.Content is nil if the room has no
-// commit. Open returns an *[EpochError] if the room was opened with a higher epoch.
+// Open fences all earlier writers of a room, deletes the room's obsolete records, and returns a Writer for the given epoch and the last
+// committed state. State.Content is nil if the room has no commit. Open returns an *[EpochError] if the room was opened with a higher
+// epoch.
 func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch) (*Writer, State, error) {
 	for attempt := 1; ; attempt++ {
 		w := &Writer{bucket: bucket, folder: folderName(room), epoch: epoch}
@@ -157,7 +159,8 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 }
 
 // createSeal writes a seal, a record that takes the next number and so makes the previous writer's next commit fail. It returns the older
-// record numbers in ascending order, and the content of the file named other if the bucket can read it in the same call.
+// record numbers in ascending order, and the content of the file named other if the bucket can read it in the same call. It returns
+// errRaced if another writer was faster, and errOverwrites if a second write shows that the bucket overwrites files.
 func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (older []uint64, peeked []byte, err error) {
 	// Give the new record random content, to distinguish it from that of a paused Open with the same number and epoch.
 	sealed := w.inherited.with([]byte(rand.Text()))
@@ -250,7 +253,7 @@ func (w *Writer) createPending(ctx context.Context) error {
 	return err
 }
 
-// expectFile returns ErrFenced if a file is missing or has other bytes.
+// expectFile reads a file in the room's folder, and returns ErrFenced if the file is missing or has other bytes than the expected ones.
 func (w *Writer) expectFile(ctx context.Context, name string, want []byte) error {
 	found, err := w.bucket.Read(ctx, w.folder, name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !bytes.Equal(found, want) {
@@ -259,7 +262,7 @@ func (w *Writer) expectFile(ctx context.Context, name string, want []byte) error
 	return err
 }
 
-// listFolder returns the numbers of a folder's records in ascending order, and its newest name file.
+// listFolder returns the numbers of the records in a room's folder in ascending order, and the newest file with the room's name, or "".
 func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, nameFile string, err error) {
 	names, err := bucket.List(ctx, folder)
 	for _, name := range names {
