@@ -19,7 +19,7 @@ import (
 // defaultNodePort is used for --join addresses that omit the port.
 const defaultNodePort = "7947"
 
-// splitHost parses HOST[:PORT]. It returns an empty port if the port is omitted.
+// splitHost splits HOST[:PORT] into its host and port, and fails if either is invalid. It returns an empty port if the port is omitted.
 func splitHost(text string) (host, port string, err error) {
 	host = text
 	if _, parseErr := netip.ParseAddr(text); parseErr != nil {
@@ -36,8 +36,9 @@ func splitHost(text string) (host, port string, err error) {
 	return host, port, nil
 }
 
-// parseJoin returns the invite in --join, if any, and the addresses to dial. Host names stay unresolved, so that each join
-// attempt uses current DNS records.
+// parseJoin returns the invite in --join, if any, and the addresses to dial: the invite's, and then the others, with defaultNodePort where
+// they have no port. It refuses two invites, and a port that this node uses for something other than --node-addr. Host names stay
+// unresolved, so that each join attempt uses current DNS records.
 func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
 	for _, join := range s.Join {
 		if trust.IsInvite(join) {
@@ -87,7 +88,8 @@ func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 	return out, nil
 }
 
-// publicAddrs parses --public-addr, which defaults to the node's advertised IP address.
+// publicAddrs returns the IPv4 and the IPv6 address in --public-addr, which defaults to the node's advertised IP address. It fails for an
+// invalid address, or for two of one family.
 func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 	list := s.PublicAddr
 	if at, err := netip.ParseAddrPort(advertised); err == nil && len(list) == 0 {

@@ -98,7 +98,8 @@ func (n *node) failedOrders() (out []admin.FailedOrder) {
 	return out
 }
 
-// extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
+// extraStatus returns, as JSON, the status fields that package cluster cannot fill in itself: whether the node is draining or needs a
+// restart, its longest disk sync, its failed certificate orders, and after the join its sessions, tunnels and links.
 func (n *node) extraStatus() json.RawMessage {
 	extra := admin.NodeStatus{Draining: n.mark.IsSet(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
 	extra.FailedOrders = n.failedOrders()
@@ -121,7 +122,8 @@ func longestSyncMillis(c *cluster.Node) (millis float64) {
 	return millis
 }
 
-// playgroundURL returns the URL at which the browser that sent r can reach the client port.
+// playgroundURL returns the URL at which the browser that sent r to the admin port can reach the client port. That is --public-url if it
+// is set, and otherwise usually the request's host with the client port, over HTTPS if the TLS mode calls for it.
 func (n *node) playgroundURL(r *http.Request) string {
 	if n.cfg.PublicURL != "" {
 		return strings.TrimSuffix(n.cfg.PublicURL, "/")

@@ -17,7 +17,7 @@ import (
 // maxSocketPath is the longest path of a Unix socket that macOS accepts. Linux accepts four more bytes.
 const maxSocketPath = 103
 
-// adminSocket returns the path in --admin-addr unix:PATH.
+// adminSocket returns the path in --admin-addr unix:PATH, and reports whether the flag has that form.
 func (s *Config) adminSocket() (path string, ok bool) {
 	return strings.CutPrefix(s.AdminAddr, admin.SocketPrefix)
 }
@@ -33,7 +33,8 @@ func (s *Config) checkAdminSocket() error {
 	return nil
 }
 
-// listenOnSocket binds a Unix socket to which only this user and root can connect. It replaces the socket of a killed node.
+// listenOnSocket binds a Unix socket to which only this user and root can connect, and creates its directory if needed. It replaces the
+// stale socket of a killed node, but fails if the path is a socket in use or another kind of file.
 func listenOnSocket(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func listenOnSocket(path string) (net.Listener, error) {
 	return ln, nil
 }
 
-// formatAddr returns an address as the flags accept it.
+// formatAddr returns an address as the flags accept it: unix:PATH for a Unix socket, and otherwise HOST:PORT.
 func formatAddr(addr net.Addr) string {
 	if addr.Network() == "unix" {
 		return admin.SocketPrefix + addr.String()

@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// describeActivity converts a backend's measurements of a room to their API form. It returns nil if a is nil.
+// describeActivity converts a backend's measurements of a room to their API form: the handler errors that the room has survived, with the
+// last one's handler and time, and the interval, rate and average duration of its ticks. It returns nil if a is nil.
 func describeActivity(a *wire.Activity, now time.Time) *admin.RoomActivity {
 	if a == nil {
 		return nil

@@ -36,10 +36,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ErrStarting is the response of a node that has not joined its cluster yet.
+// ErrStarting is the error with which a node answers while it has not joined its cluster yet.
 var ErrStarting = errors.New("the node is starting")
 
-// Node holds the parts of a node that exist before it has joined.
+// Node holds the settings, parts and callbacks of a node that the admin API's handlers need, and that exist before the node has joined.
 type Node struct {
 	Started   time.Time
 	MaxVoters int
@@ -61,7 +61,8 @@ type Node struct {
 	Leave func(context.Context) error
 }
 
-// Dev holds what a node of 'trunkline dev' adds.
+// Dev holds what a node of 'trunkline dev' adds to the admin API: the number of its nodes, a signer of tokens, the wildcard host of its
+// rooms, a simulated network, and endpoints that simulate faults.
 type Dev struct {
 	Nodes int // in this process
 	// Mint signs a token of Node.DevApp with the app's key. Such a token outlasts a restart, unlike the keys of an in-memory node.
@@ -70,7 +71,7 @@ type Dev struct {
 	RoomHosts string
 	// Network is the simulated network in front of the clients.
 	Network DevNetwork
-	// StopBackend and CutLink simulate faults. They are nil without --bots.
+	// StopBackend and CutLink are the endpoints that simulate a stopped backend and a cut link. They are nil without --bots.
 	StopBackend, CutLink admin.Endpoint
 }
 
@@ -100,10 +101,10 @@ type Services struct {
 	DNS         *dns.Server     // nil if disabled
 }
 
-// API connects the handlers to the admin port.
+// API is a node's admin API. It holds the admin port's server, the console's live feed, and the handlers that serve the port's routes.
 type API struct {
 	Port *admin.Server
-	// Live feeds the console. Run it after Join.
+	// Live gives the console its live updates of the cluster's overview. Run it after Join.
 	Live *live.Hub
 
 	id        string
@@ -121,7 +122,8 @@ type API struct {
 	overview overview
 }
 
-// New creates the admin port. cfg must describe the port, the node's checks and metrics, and ClientURL. New adds the rest.
+// New creates the API and the admin port's server with all routes, and starts nothing. cfg must describe the port, the node's checks and
+// metrics, and ClientURL. New adds the endpoints, the console's files and the other callbacks.
 func New(node Node, cfg admin.Config) (_ *API, err error) {
 	c := node.Cluster
 	a := &API{id: cfg.NodeID, log: cfg.Log, clientURL: cfg.ClientURL, node: node}

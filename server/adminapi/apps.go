@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// appHandler serves the apps with their settings, secrets, tokens, share links and webhooks.
+// appHandler serves the admin endpoints for apps, with their settings, secrets, tokens, share links, webhooks, usage and scaling signal.
 type appHandler struct {
 	node      string
 	cluster   *cluster.Node

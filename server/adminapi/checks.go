@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// checkWait is how long one request waits for a backend's answer. It is below callTimeout.
+// checkWait is how long an owner node waits for its backend to report its abilities or answer a rollout's check. It is below callTimeout.
 const checkWait = 3 * time.Second
 
 var (
@@ -93,7 +93,8 @@ func describeCheck(check wire.Check, answer *owner.CheckAnswer) admin.CheckResul
 	return out
 }
 
-// askOwner calls a backend's owner node, and words the error for an operator.
+// askOwner sends an RPC for a rollout's check to a backend's owner node, waits up to callTimeout, and returns the response. It turns a
+// failure into an admin API error, which says so if the node is too old for rollouts.
 func askOwner[Req, Resp any](ctx context.Context, nodes *peers.Set, b placement.Backend, m rpc.Method[Req, Resp], req Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -16,10 +16,11 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// ProfileNames has the values of --profile.
+// ProfileNames maps each of the cluster's profiles to its name as a value of --profile: "one-region" or "multi-region".
 var ProfileNames = []string{placement.OneRegion: "one-region", placement.MultiRegion: "multi-region"}
 
-// clusterHandler serves the state of Raft, the cluster's profile, its members and its secrets.
+// clusterHandler serves the admin endpoints for the cluster itself: the state and snapshots of Raft, the profile, the members, the secrets,
+// and the explanation of DNS answers.
 type clusterHandler struct {
 	node         string
 	cluster      *cluster.Node

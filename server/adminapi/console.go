@@ -27,8 +27,8 @@ func readConsoleFiles() (map[string][]byte, error) {
 	})
 }
 
-// appBySecret returns the app that has a secret with the given fingerprint. It accepts an unlisted app only if the app is in the table.
-// With --apps open, any text would otherwise be a valid secret.
+// appBySecret returns the app that has a secret with the given fingerprint. With --apps open, it also accepts an unlisted app whose ID is
+// the fingerprint, but only if that app is in the table, because any text would otherwise be a valid secret.
 func (n Node) appBySecret(fingerprint wire.AppID) (wire.AppID, bool) {
 	table := n.Cluster.Table()
 	if id, ok := table.AppBySecret(fingerprint); ok {
@@ -38,7 +38,8 @@ func (n Node) appBySecret(fingerprint wire.AppID) (wire.AppID, bool) {
 	return app.ID, ok && !app.Listed && n.Apps.Open
 }
 
-// getViewer tells the console who is logged in, and what they may see.
+// getViewer tells the console the caller's role (operator or app), whether the caller is logged in or read-only, and the IDs and names of
+// the apps that the caller may see. It adds this node's ID, its client URL, and whether it is a dev node.
 func (h *appHandler) getViewer(r *http.Request) (any, error) {
 	ids, err := selectedApps(r, h.policy.Table)
 	if err != nil {
@@ -66,7 +67,8 @@ func (h *appHandler) getViewer(r *http.Request) (any, error) {
 	return viewer, nil
 }
 
-// Each share link has an empty record, named shares/APP/EXPIRY-RANDOM. Deleting the record ends the link.
+// Each share link of the console has an empty record in the table, named shares/APP/EXPIRY-RANDOM, and deleting the record ends the link.
+// These constants are the first part of that name, and the most links that a cluster may have.
 const (
 	shareRecords = "shares"
 	maxShares    = 256 // leaves most of placement.MaxRecords to certificates and invites
@@ -83,7 +85,8 @@ func shareHasExpired(record string) bool {
 	return time.Now().Unix() >= expiry
 }
 
-// share creates a link that lets anyone watch an app in the console.
+// share creates and returns a signed link that lets anyone watch an app in the console for the requested duration. It stores the link's
+// record in the table, after deleting expired ones. It fails for an invalid duration, an unknown app or too many links.
 func (h *appHandler) share(r *http.Request, app wire.AppID, req admin.ShareRequest) (any, error) {
 	if req.DurationSeconds < 1 || req.DurationSeconds > int64(admin.MaxShareDuration/time.Second) {
 		return nil, admin.BadRequest.Errorf("share app: invalid duration of %d seconds; set --for or durationSeconds to between 1s and %dd",

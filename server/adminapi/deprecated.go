@@ -10,12 +10,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file keeps the routes and the JSON fields of release 06d001e9.
+// This file wraps endpoints so that the routes and JSON field names of release 06d001e9, which are deprecated, still work.
 
 // oldRoute wraps an endpoint for a deprecated route, so that its JSON response has the former field names instead of the current ones.
 func oldRoute(next admin.Endpoint) admin.Endpoint { return encodeWith(oldjson.Common.Replace, next) }
 
-// withOldFields adds the former names of the fields to a response.
+// withOldFields wraps an endpoint so that its JSON response has the former field names in addition to the current ones.
 func withOldFields(next admin.Endpoint) admin.Endpoint { return encodeWith(oldjson.Common.Add, next) }
 
 func encodeWith(encoding func(any) json.Marshaler, next admin.Endpoint) admin.Endpoint {
@@ -63,8 +63,9 @@ func createWithMaxStates(next func(*http.Request, admin.CreateAppRequest) (any, 
 	}
 }
 
-// changeWithMaxStates accepts maxStates for maxRooms. A program that edits the settings of a response sends both names, and
-// maxRooms then wins, so that repeating the request changes nothing.
+// changeWithMaxStates wraps the endpoint that changes an app's settings. It decodes the request's body, and accepts the former field
+// maxStates for maxRooms. A program that edits the settings of a response sends both names, and maxRooms then wins, so that repeating the
+// request changes nothing.
 func changeWithMaxStates(next func(*http.Request, wire.AppID, admin.SettingsChange) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		var body struct {

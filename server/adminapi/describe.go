@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// describer turns the table's entries into the API's types, and adds what this node's router knows.
+// describer turns the table's backends and rooms into the admin API's types, and adds what this node's router and room history know.
 type describer struct {
 	node    string
 	cluster *cluster.Node
@@ -102,7 +102,8 @@ func (h *describer) describeWait(app wire.AppID, id wire.RoomID) *admin.RoomWait
 	return &admin.RoomWait{Reason: reason.String(), Text: cmp.Or(detail, reason.Text()), NodeID: h.node}
 }
 
-// lookupRoom is like Table.Lookup, but also finds an unloaded room that has only a reminder. Such a room's row is zero.
+// lookupRoom returns a room's row in the table, and reports whether the room was found. Unlike Table.Lookup, it also finds an unloaded
+// room that has only a reminder. Such a room's row is zero.
 func (h *describer) lookupRoom(app wire.AppID, id wire.RoomID) (placement.Row, bool) {
 	row, ok := h.cluster.Table().Lookup(app, id)
 	if !ok {
@@ -111,7 +112,8 @@ func (h *describer) lookupRoom(app wire.AppID, id wire.RoomID) (placement.Row, b
 	return row, ok
 }
 
-// Links describes the router's links to other nodes.
+// Links returns an admin API entry for each other node with a lease to which the router has links: whether all are connected and since
+// when, what is unacknowledged, how often they broke, and through which node they are relayed, if any.
 func Links(c *cluster.Node, router *edge.Router) []admin.Link {
 	var out []admin.Link
 	for _, p := range router.Peers() {
@@ -130,7 +132,7 @@ func Links(c *cluster.Node, router *edge.Router) []admin.Link {
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// emptyIfNil ensures that an empty list is encoded as [] instead of null.
+// emptyIfNil returns list, or an empty slice if list is nil, so that JSON encodes it as [] instead of null.
 func emptyIfNil[T any](list []T) []T {
 	if list == nil {
 		return []T{}

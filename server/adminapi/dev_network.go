@@ -6,10 +6,10 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// DevNetwork holds the settings of a simulated network. It must be safe for concurrent use.
+// DevNetwork reads and changes the settings of the simulated network of 'trunkline dev'. It must be safe for concurrent use.
 type DevNetwork interface {
 	Get() admin.DevNetwork
-	// Set fails if a value is out of range.
+	// Set replaces the settings of the simulated network. It fails if a value is out of range.
 	Set(admin.DevNetwork) error
 }
 
