@@ -55,8 +55,8 @@ func (c *DevConfig) checkNodes() error {
 	return nil
 }
 
-// nodeConfigs returns the configuration of each node. If there are several nodes, they bind 127.0.0.1, 127.0.0.2 and so on.
-// The first node forms the cluster, and the other nodes join that cluster.
+// nodeConfigs returns the configuration of each dev node. If there are several nodes, they bind 127.0.0.1, 127.0.0.2 and so on, and each
+// gets its own name, data directory and ports file, and a region of --rtt. The first node forms the cluster, and the other nodes join it.
 func (c *DevConfig) nodeConfigs() []Config {
 	if c.Nodes == 1 {
 		return []Config{c.Config}
@@ -106,7 +106,8 @@ func (c *DevConfig) newCluster(configs []Config) *dev.Cluster {
 	return cluster
 }
 
-// runNodes runs the bots and all nodes in this process. Each node gets a copy of base. If one node fails, the other nodes stop.
+// runNodes runs the bots and all dev nodes in this process, and returns when the nodes have stopped. Each node gets a copy of base. A stop
+// signal stops the bots and is passed on to every node. If one node fails, the other nodes stop, and runNodes returns its error.
 func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	configs := c.nodeConfigs()
 	base.dev = c.newCluster(configs)

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/dev"
 )
 
-// NetworkFlags holds the bad network with which `trunkline dev` starts.
+// NetworkFlags holds the simulated lag, jitter and packet loss that clients get when `trunkline dev` starts.
 type NetworkFlags struct {
 	Lag    Duration `help:"Simulated delay of each client's round trip, such as 100ms, or 0 for none. Each direction gets half." placeholder:"TIME" default:"0s"`
 	Jitter Duration `help:"Upper bound of a random delay that each round trip gets in addition to --lag, or 0 for none." placeholder:"TIME" default:"0s"`

@@ -4,7 +4,7 @@ package server
 
 import "syscall"
 
-// The reasons why a socket cannot be bound.
+// These errors say that a socket cannot be bound because its address is in use, is not on this machine, or has an unsupported family.
 const (
 	errAddrInUse          = syscall.EADDRINUSE
 	errAddrNotAvailable   = syscall.EADDRNOTAVAIL

@@ -2,7 +2,8 @@ package server
 
 import "golang.org/x/sys/windows"
 
-// The reasons why a socket cannot be bound. Package syscall has these names on Windows too, but no call returns its values.
+// These errors say that a socket cannot be bound because its address is in use, is not on this machine, or has an unsupported family.
+// Package syscall has these names on Windows too, but no call returns its values.
 const (
 	errAddrInUse          = windows.WSAEADDRINUSE
 	errAddrNotAvailable   = windows.WSAEADDRNOTAVAIL

@@ -31,7 +31,7 @@ func (s *Config) readOTLPHeader() (http.Header, error) {
 	return header, nil
 }
 
-// initExport creates the components that push events and metrics to other systems.
+// initExport creates the sender of webhooks and, with --otlp-endpoint, the exporter that pushes metrics and events over OTLP.
 func (n *node) initExport() error {
 	s := n.cfg
 	n.webhooks = webhook.New(webhook.Config{NodeID: s.NodeID, Hooks: func() map[string]webhook.Hook { return adminapi.Webhooks(n.cluster) }, Log: n.log})

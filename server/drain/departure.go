@@ -42,14 +42,14 @@ type Departure struct {
 	log      *slog.Logger
 }
 
-// detector has the methods of cluster.DropoutDetector.
+// detector notices when this node misses its lease renewals, and whether it hears the leader. cluster.DropoutDetector implements it.
 type detector interface {
 	Dropout() *cluster.Dropout
 	HearsLeader() bool
 	Run(ctx context.Context, onDropout func())
 }
 
-// NewDeparture returns the departure of a node that has joined its cluster.
+// NewDeparture returns a Departure for a node that has joined its cluster, with a new detector of missed lease renewals.
 func NewDeparture(c *cluster.Node, load *overload.Monitor, log *slog.Logger) Departure {
 	return Departure{cluster.NewDropoutDetector(c), load.IsLate, log}
 }
@@ -100,7 +100,9 @@ func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client
 	return nil
 }
 
-// askToLeave repeatedly asks backends and clients to move to other nodes, for as long as this node misses its lease renewals.
+// askToLeave repeatedly asks the backends, and the clients of rooms that this node no longer takes, to move to other nodes, for as long as
+// this node misses its lease renewals. If other nodes may serve, it also sends away the clients that are stranded here. It logs when it
+// begins and ends.
 func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
 	out := d.dropout()
 	if out == nil {

@@ -40,7 +40,7 @@ const (
 
 var errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel another node's drain")
 
-// Method calls [Drainer.Step] on a node.
+// Method is the RPC by which one node runs a step of an operator's drain, [Drainer.Step], on another.
 var Method = rpc.Method[admin.NodeDrainRequest, Response]{Name: "drain", Bulk: true, ExtraTime: tunnel.MaxFinishTime}
 
 // Response is the state of a drain after a step, or the reason why the node refused the step.
@@ -49,7 +49,8 @@ type Response struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
-// Drainer empties a node that has joined its cluster. It is safe for concurrent use.
+// Drainer sends the clients and backends of a node to other nodes, for an operator's drain, a leave or the shutdown. The node must have
+// joined its cluster. It is safe for concurrent use.
 type Drainer struct {
 	Node    string
 	Mark    *Mark
@@ -57,7 +58,7 @@ type Drainer struct {
 	Router  *edge.Router
 	Clients *client.Server
 	Log     *slog.Logger
-	// StopTime is how long requests may take to finish.
+	// StopTime is how long HTTP requests may take to finish during a drain. A shutdown also has this long to move the clients.
 	StopTime time.Duration
 }
 
@@ -71,8 +72,10 @@ func (d *Drainer) PublishMark() {
 	})
 }
 
-// ForShutdown sends all clients and backends to other nodes, and lets requests finish, within StopTime. A tunnel whose
-// requests use that time up still gets shutdownTunnelWait to leave.
+// ForShutdown sends all clients and then all backends to other nodes, and lets requests finish, within StopTime. A tunnel whose
+// requests use that time up still gets shutdownTunnelWait to leave. If no other node may take over, the backends only finish their
+// requests. A node without a lease just redirects all clients at once. In each case, ForShutdown finally drains the router, and waits
+// for the responses that are still being sent.
 func (d *Drainer) ForShutdown(ctx context.Context) {
 	defer d.Clients.AwaitResponses(ctx)
 	defer d.Router.Drain()
@@ -110,14 +113,14 @@ func (d *Drainer) mayHaveSuccessor() bool {
 	return slices.ContainsFunc(d.Cluster.Members(), func(m cluster.Member) bool { return m.Node != d.Node && mayTakeClients(m) })
 }
 
-// mayTakeClients reports whether a member may take clients. That includes a suspect member, because a node that has just joined is
-// suspect until gossip has heard of it.
+// mayTakeClients reports whether a member may take clients: it is live or suspect, is neither draining nor revoked, and has no wrong
+// clock. A suspect member counts, because a node that has just joined is suspect until gossip has heard of it.
 func mayTakeClients(m cluster.Member) bool {
 	return (m.Status == "live" || m.Status == "suspect") && !m.Draining && !m.Revoked && !m.WrongClock
 }
 
-// redirectTunnels asks all attached backends to move to other nodes. The redirects overlap, so that a backend with a slow request or
-// without another address delays no other backend.
+// redirectTunnels asks all attached backends to move to other nodes, at short intervals, and waits for these redirects. They overlap, so
+// that a backend with a slow request or without another address delays no other backend.
 func (d *Drainer) redirectTunnels(ctx context.Context, stop owner.StopTime) {
 	how := owner.Redirection{Requests: stop, Wait: shutdownTunnelWait}
 	var redirects sync.WaitGroup
@@ -133,8 +136,9 @@ func (d *Drainer) redirectTunnels(ctx context.Context, stop owner.StopTime) {
 	}
 }
 
-// ForLeave asks the SDKs to move while the node still has its lease, so that they keep their sessions, and lets requests finish.
-// It does nothing if no other node is ready. The returned function cancels the drain.
+// ForLeave marks the node as draining, and asks first the SDK clients and then the backends to move while the node still has its lease, so
+// that they keep their sessions. It then lets requests finish, within StopTime. It does nothing if no other node is ready. The returned
+// function cancels the drain.
 func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 	if !d.hasReadyPeer(ctx) {
 		return func() {}
@@ -161,8 +165,9 @@ func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 	}
 }
 
-// Step does one step of an operator's drain: it marks the node as draining and redirects some clients or backends, or cancels the drain. It
-// returns the drain's state, or a refusal if the node is stopping or no other node is ready. The command line sends one request per step.
+// Step does one step of an operator's drain: it marks the node as draining, gives up any leadership and redirects some clients or one
+// backend, or it cancels the drain. It returns the drain's state, or a refusal if the node is stopping or no other node is ready. A dry run
+// changes nothing. The command line sends one request per step.
 func (d *Drainer) Step(ctx context.Context, req admin.NodeDrainRequest) Response {
 	switch {
 	case errors.Is(d.Mark.Reason(), errStopping):

@@ -10,15 +10,15 @@ var (
 	errDrained  = errors.New("the node is draining; restart it, or use 'trunkline drain NODE --cancel'")
 )
 
-// Mark holds the reasons for which a node is draining. It may be set before the node has a [Drainer]. It is safe for concurrent
-// use, and the zero value is ready to use.
+// Mark holds the two reasons for which a node may be draining: an operator has asked for it, or the node is stopping. It may be set before
+// the node has a [Drainer]. It is safe for concurrent use, and the zero value is ready to use.
 type Mark struct {
 	mu                   sync.Mutex
 	byOperator, stopping bool
 	publish              func(draining bool) // nil without a Drainer
 }
 
-// Reason returns why the node is draining, or nil if it is not.
+// Reason returns an error that says why the node is draining, or nil if it is not. A shutdown takes precedence over an operator's drain.
 func (m *Mark) Reason() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

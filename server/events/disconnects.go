@@ -19,7 +19,8 @@ type Disconnects struct {
 	ended, rejected []*client.Disconnect
 }
 
-// Add records an event if it is an ended session or a rejected join. It subscribes to the scope Local.
+// Add appends the details of an ended session or a rejected join to its list, and drops the oldest beyond maxDisconnects. It ignores all
+// other events. The node subscribes Add to its event stream with the scope Local.
 func (l *Disconnects) Add(e Event) {
 	if e.Disconnect == nil {
 		return
@@ -33,14 +34,14 @@ func (l *Disconnects) Add(e Event) {
 	*list = recent.Append(*list, e.Disconnect, maxDisconnects)
 }
 
-// All returns the disconnects in no particular order. The caller must not change them.
+// All returns the kept records of ended sessions and rejected joins, in no particular order. The caller must not change them.
 func (l *Disconnects) All() []*client.Disconnect {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Concat(l.ended, l.rejected)
 }
 
-// Forget removes the disconnects of a user.
+// Forget removes all records of one user of an app, both of ended sessions and of rejected joins.
 func (l *Disconnects) Forget(app wire.AppID, user string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Source publishes the events of one node. It implements [client.Recorder], and its other methods are callbacks for the router
-// and the history. All fields are required.
+// Source turns one node's reports about sessions, rooms and backends into events, and publishes them on Stream. It implements
+// [client.Recorder], and its other methods are callbacks for the router and the history. All fields are required.
 type Source struct {
 	Stream         *Stream
 	Table          *placement.Table
@@ -36,7 +36,8 @@ var tableKinds = map[placement.EventKind]string{
 	placement.HandlerFailed:   HandlerFailed,
 }
 
-// TableChanged publishes an event for a change of a room or backend in the table. It is the callback of [history.New].
+// TableChanged publishes an event for a change of a room or backend in the table. The event is local to this node, except that the leader
+// publishes an assignment, its end and a backend's end for the app's log. It is the callback of [history.New].
 func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	e := Event{AppID: change.App, Scope: Local, Rooms: change.Backend.Rows, Draining: change.Backend.Draining, Event: admin.Event{
 		Time: time.Now(), Kind: tableKinds[change.Kind], Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause,
@@ -89,8 +90,9 @@ func (s *Source) Attached(id wire.BackendID) {
 	}
 }
 
-// Held publishes an event for each session that waits, or has waited, for its room's backend. It also records the pause in the history.
-// The router calls it as [edge.Deps.OnHold].
+// Held publishes an event for each session that waits, or has waited, for its room's backend: the session is held, has continued on the
+// same backend, has moved to another, or has ended unserved. If the room's epoch has ended, Held also records the length of the pause in
+// the history. The router calls it as [edge.Deps.OnHold].
 func (s *Source) Held(h edge.Hold) {
 	if h.EpochEnded {
 		s.History.RecordPause(h.App, h.Room, h.Epoch, h.Until.Sub(h.Since))
@@ -146,8 +148,8 @@ func (s *Source) Joined(j client.Join) {
 	s.Publish(e)
 }
 
-// Measured publishes a session's traffic, and a change of its round trip. It runs for every session in each ping interval, so it sets
-// only the fields that are counted.
+// Measured publishes a session's traffic as an event that only adds to the app's totals, and a second event, for the app's log, if its
+// round trip has changed. It runs for every session in each ping interval, so the first event has only the fields that are counted.
 func (s *Source) Measured(m client.Measurement) {
 	s.Publish(Event{AppID: m.App, Scope: Counted, Traffic: m.Traffic, Event: admin.Event{
 		Kind: Measured, User: m.User, Transport: m.Transport, Backend: s.backendOf(m.SessionInfo),
@@ -157,7 +159,8 @@ func (s *Source) Measured(m client.Measurement) {
 	}
 }
 
-// Disconnected publishes that a client has left, has lost a connection that it may resume, or was refused.
+// Disconnected publishes that a client has left, has lost a connection that it may resume, or was refused, with the close code and the
+// reason. It replaces a backend's own reason with a fixed text. A refusal for an unknown app stays local to this node.
 func (s *Source) Disconnected(d client.Disconnect) {
 	e := s.sessionEvent(admin.EventLeft, d.Time, d.SessionInfo)
 	e.Disconnect = &d

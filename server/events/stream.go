@@ -66,7 +66,8 @@ const (
 	maxLimitedSubjects    = 200_000
 )
 
-// Stream passes events to subscribers. It is safe for concurrent use.
+// Stream passes each published event to the subscribers of its scope, and limits the events per minute that an app's log gets about one
+// user, room or backend. It is safe for concurrent use.
 type Stream struct {
 	now  func() time.Time
 	seed maphash.Seed
@@ -158,7 +159,8 @@ type subject struct {
 	kind, name string
 }
 
-// An event has one of these kinds of subject. The stored hashes of the usage log depend on the exact texts.
+// These are the kinds of subject that an event can be about: a user, nobody known, a room or a backend. The stored hashes of the usage log
+// depend on the exact texts.
 const (
 	OfUser      = "user "
 	OfAnonymous = "anonymous"

@@ -65,7 +65,7 @@ func Describe(e *admin.Event) string {
 	return e.Kind
 }
 
-// plannedEnds are the texts for the values of admin.ProcessEnd.Cause that are no failure.
+// plannedEnds has a phrase for each way in which a room's process ends without a failure, by the value of admin.ProcessEnd.Cause.
 var plannedEnds = map[string]string{
 	"finished": "finished (exit status 0)",
 	"idle":     "was stopped, because it was idle",
@@ -73,7 +73,8 @@ var plannedEnds = map[string]string{
 	"no-lease": "was stopped, because the agent had lost contact with the cluster",
 }
 
-// DescribeProcessEnd says what a process did, given the kind and the reason of its last event.
+// DescribeProcessEnd returns a phrase for how a room's process ended, such as "crashed (REASON)" or "was stopped, because it was idle",
+// given the kind and the reason of its last event.
 func DescribeProcessEnd(kind, reason string) string {
 	switch kind {
 	case admin.EventProcessCrashed:

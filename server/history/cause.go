@@ -12,7 +12,7 @@ var endCauses = map[placement.EndReason]admin.Cause{
 	placement.EndShutdown:     admin.CauseShutdown,
 }
 
-// causeOf returns why a backend has ended, or why a room has left a live backend.
+// causeOf returns why a backend has ended, or why a room has left a live backend, judging by the command that has changed the table.
 func causeOf(e *placement.Event) admin.Cause {
 	switch command := e.Command.(type) {
 	case *placement.EndBackend:

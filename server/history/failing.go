@@ -15,8 +15,10 @@ const (
 	maxTimeToFailure = 2 * time.Minute
 )
 
-// RepeatedFailure returns a room's failure if a failed handler has ended each of its last two loads, and otherwise nil. The room counts
-// as working again once it has run twice as long as before the last failure, plus settleTime. assignments are sorted oldest first.
+// RepeatedFailure returns the handler and time of a room's last failure, if a handler that no client's input had prompted has failed in two
+// successive assignments, the second time within maxTimeToFailure of the start. Otherwise it returns nil. The room counts as working again
+// once it has run twice as long as before the last failure, plus settleTime, or was released without a failure. assignments are sorted
+// oldest first.
 func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomFailure {
 	hasFailed := func(a admin.Assignment) bool {
 		// Only an unprompted handler counts. Any other fails because of one client's input, and the room then continues to work.
@@ -39,7 +41,8 @@ func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomF
 	return &admin.RoomFailure{Step: last.FailedHandler, Time: last.FailedAt}
 }
 
-// IsSuperseded reports whether a room has worked under a later assignment since a failure in the given epoch.
+// IsSuperseded reports whether a room has worked since a failure in the given epoch: its next assignment began at least settleTime ago, or
+// a later one was released without a failure.
 func IsSuperseded(assignments []admin.Assignment, epoch wire.Epoch, now time.Time) bool {
 	next, _ := findEpoch(assignments, uint64(epoch)+1)
 	return hasLasted(assignments[next:], settleTime, now)

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// limits holds the maximum numbers of assignments that the history keeps.
+// limits holds the maximum numbers of assignments that the history keeps for one room, for one app and on the whole node.
 type limits struct {
 	room, app, node int
 	// Once the node keeps more than shared assignments, an app with more than reserve of them loses an old room for each new assignment.
@@ -249,7 +249,8 @@ func (p *app) dropRoom() int {
 	return len(r.assignments)
 }
 
-// RecordPause records how long this node held a room's sessions after the given epoch.
+// RecordPause stores how long this node held a room's sessions after the given epoch, in the recorded assignment of that epoch if there is
+// one. Of several pauses, it keeps the longest.
 func (h *History) RecordPause(appID wire.AppID, id wire.RoomID, epoch wire.Epoch, pause time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -258,7 +259,7 @@ func (h *History) RecordPause(appID wire.AppID, id wire.RoomID, epoch wire.Epoch
 	}
 }
 
-// find returns a recorded assignment, or nil. The caller holds h.mu.
+// find returns the recorded assignment of a room in the given epoch, or nil. The caller holds h.mu.
 func (h *History) find(appID wire.AppID, id wire.RoomID, epoch wire.Epoch) *admin.Assignment {
 	p := h.apps[appID]
 	if p == nil {
@@ -275,7 +276,8 @@ func (h *History) find(appID wire.AppID, id wire.RoomID, epoch wire.Epoch) *admi
 	return nil
 }
 
-// Room returns this node's history of a room. It always includes the room's current row.
+// Room returns the assignments of a room that this node remembers, oldest first, always including the one in the room's current row. If
+// earlier ones may be missing, because of the history's limits or skipped log entries, the result says before which time and why.
 func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory) {
 	// Read the room's row, backend and node before taking h.mu, because the table locks in the opposite order when it calls observe.
 	row, placed := h.table.Lookup(appID, id)

@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// Merge combines the histories that several nodes have of one room. The result is complete if one of the histories is.
+// Merge combines the histories that several nodes have of one room into one list, with one assignment for each epoch. The result is
+// complete if one of the histories is, and otherwise reaches as far back as the best of them.
 func Merge(histories []admin.RoomHistory) (out admin.RoomHistory) {
 	for i, h := range histories {
 		for _, a := range h.Assignments {

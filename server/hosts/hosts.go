@@ -82,7 +82,8 @@ func (o OwnNames) checkWildcard(host, domain string) error {
 	return nil
 }
 
-// Directory finds the routes of apps. It is safe for concurrent use.
+// Directory finds the route for a host name, and the routing rules of an app, in an index that it builds from the table's routes. It is
+// safe for concurrent use.
 type Directory struct {
 	Table *placement.Table
 	Own   OwnNames
@@ -100,7 +101,7 @@ type index struct {
 	apps      map[wire.AppID]hostroute.App
 }
 
-// Find returns the route for a Host header, or nil if no app has that host.
+// Find returns the route of exactly the host in a Host header, or else the nearest wildcard route above it, or nil if there is neither.
 func (d *Directory) Find(header string) *hostroute.Route {
 	i := d.current()
 	if len(i.routes) == 0 {
@@ -128,10 +129,10 @@ func (i *index) findWildcard(host string) *hostroute.Route {
 // App returns the rules that follow from all routes of an app, and that apply to its clients however they connect.
 func (d *Directory) App(app wire.AppID) hostroute.App { return d.current().apps[app] }
 
-// Versions returns the [placement.Route.Version] of each host that Find knows. The map must not be modified.
+// Versions maps the host of each route that this node serves to its [placement.Route.Version]. The map must not be modified.
 func (d *Directory) Versions() map[string]uint64 { return d.current().versions }
 
-// WildcardDomains returns the domain of each wildcard that Find knows, such as notes.example.com.
+// WildcardDomains returns the domain of each wildcard route that this node serves, such as notes.example.com for *.notes.example.com.
 func (d *Directory) WildcardDomains() []string {
 	return slices.Collect(maps.Keys(d.current().wildcards))
 }
@@ -149,8 +150,8 @@ func (d *Directory) current() *index {
 	return d.parsed.Load()
 }
 
-// parse builds the index of the table's routes. It skips routes for this node's own names, which another node with other flags may have
-// accepted.
+// parse builds the index of the table's routes, by host, by wildcard domain and by app. It skips, with a warning, invalid routes and
+// those for this node's own names, which another node with other flags may have accepted.
 func (d *Directory) parse(source *placement.Routes) *index {
 	i := &index{source: source, routes: map[string]*hostroute.Route{}, versions: map[string]uint64{}, apps: map[wire.AppID]hostroute.App{}}
 	i.wildcards = map[string]*hostroute.Route{}

@@ -36,9 +36,10 @@ func (l eventList) withOmitted(n int) eventList {
 	return l
 }
 
-// describeChanges returns the events between two observations, with causes before their effects. Only the backends' events come from
-// the event stream. The others are derived from the observations, because no event announces that a node is silent, that a link
-// between two other nodes is down, or how many sessions a room has on all nodes.
+// describeChanges returns the console's events between two observations: those of nodes, links, backends and moved rooms, in this order so
+// that causes precede their effects, and only a limited number of each. Only the backends' events come from the event stream. The others
+// are derived from the observations, because no event announces that a node is silent, that a link between two other nodes is down, or how
+// many sessions a room has on all nodes.
 func describeChanges(before, after State, backends backlog) eventList {
 	return slices.Concat(
 		nodeEvents(before, after).limited(), linkEvents(before, after).limited(),
@@ -46,7 +47,7 @@ func describeChanges(before, after State, backends backlog) eventList {
 	)
 }
 
-// A backlog holds the events of backends until the next observation, in their order.
+// A backlog holds the events of backends, in their order, until a feed's next observation. It also counts those that it had to omit.
 type backlog struct {
 	events            eventList
 	warnings, omitted int

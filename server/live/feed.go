@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/internal/recent"
 )
 
-// A feed holds the current state and the recent past of one app, or of the cluster.
+// A feed holds what the console shows of one app, or of the cluster: the current state, and the recent samples, events and failed handlers.
 type feed struct {
 	app                string
 	readAt, observedAt time.Time

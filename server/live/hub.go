@@ -32,7 +32,8 @@ const (
 // State.Nodes and the totals are required.
 type Observer func(ctx context.Context, app string, watched bool) State
 
-// State is one observation. The hub takes ownership of its lists, and shares them between viewers.
+// State is one observation of an app or of the cluster: its nodes, links, backends and rooms, their totals, the nodes' traffic, and the
+// problems of rooms' processes. The hub takes ownership of its lists, and shares them between viewers.
 type State struct {
 	Nodes         []admin.LiveNode
 	Links         []admin.LiveLink
@@ -45,7 +46,7 @@ type State struct {
 	ProcessProblems []admin.ProcessProblem
 }
 
-// Counters holds the traffic of one node since its start.
+// Counters holds a node's uptime, and its numbers of messages, joins, leaves and requests since its start.
 type Counters struct {
 	Uptime   time.Duration `json:"uptime"`
 	Messages int64         `json:"messages"`
@@ -64,7 +65,7 @@ type Hub struct {
 	feeds map[string]*feed
 }
 
-// NewHub returns a hub. Call [Hub.Run] to start observing.
+// NewHub returns a hub that has only the cluster's feed, and gets each state from observe. Call [Hub.Run] to start observing.
 func NewHub(observe Observer) *Hub {
 	return &Hub{
 		observe: observe, wake: make(chan struct{}, 1), stopped: make(chan struct{}),
@@ -72,8 +73,8 @@ func NewHub(observe Observer) *Hub {
 	}
 }
 
-// Add passes a backend's event or a failed handler to the feeds that show its app, for their next observation. It subscribes to the
-// scope [events.Local].
+// Add passes a backend's event or a failed handler to the cluster's feed and to its app's feed, for their next observation. It ignores
+// other events. The node subscribes Add to its event stream with the scope [events.Local].
 func (h *Hub) Add(e events.Event) {
 	for _, event := range backendEvents(&e) {
 		h.changeFeeds(event.App, func(f *feed) { f.backlog.add(event) })
@@ -94,7 +95,8 @@ func (h *Hub) changeFeeds(app string, change func(*feed)) {
 	}
 }
 
-// Run updates the feeds until ctx is canceled.
+// Run observes the state for each feed that is due, in parallel, and updates the feed with it. It does so every second, and at once for a
+// feed's first viewer, until ctx is canceled.
 func (h *Hub) Run(ctx context.Context) error {
 	defer close(h.stopped)
 	ticker := time.NewTicker(interval)
@@ -121,7 +123,8 @@ func (h *Hub) Run(ctx context.Context) error {
 	}
 }
 
-// dueFeeds returns the feeds that need an update, and whether each is watched. It deletes the feeds of unwatched apps.
+// dueFeeds returns the feeds that need an update, and whether each is watched, and marks them as observed now. It deletes the feeds of
+// unwatched apps.
 func (h *Hub) dueFeeds() map[*feed]bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -141,7 +144,8 @@ func (h *Hub) dueFeeds() map[*feed]bool {
 	return due
 }
 
-// Next waits for a sample that is newer than after. It returns the current state, with the samples and events since that time.
+// Next waits until the feed of an app, or of the cluster if app is empty, has a sample that is newer than after. It creates the feed if
+// necessary. It returns the current state, with the samples and events since that time, or an error if ctx ends or the hub stops.
 func (h *Hub) Next(ctx context.Context, app string, after time.Time) (admin.Live, error) {
 	for {
 		live, updated := h.read(app, after)
@@ -174,7 +178,8 @@ func (h *Hub) read(app string, after time.Time) (live admin.Live, updated <-chan
 	return admin.Live{}, f.updated.Next()
 }
 
-// addFeed starts an app's feed with the app's events from the cluster's feed.
+// addFeed creates and returns an app's feed, which starts with the app's events and failures from the cluster's feed. If maxAppFeeds apps
+// have a feed already, it first deletes the one that was least recently read.
 func (h *Hub) addFeed(app string) *feed {
 	if len(h.feeds) > maxAppFeeds {
 		appFeeds := filter(slices.Collect(maps.Values(h.feeds)), func(f *feed) bool { return f.app != allApps })

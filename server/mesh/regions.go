@@ -21,7 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
 )
 
-// RegionsConfig describes this node to [Regions].
+// RegionsConfig gives [Regions] this node's name, region, client URL and readiness check, and its access to the cluster.
 type RegionsConfig struct {
 	Node, Region string
 	ClientURL    string // where clients reach this node's region
@@ -52,8 +52,8 @@ func NewRegions(cfg RegionsConfig) *Regions {
 	return &Regions{RTTs: rtts, cfg: cfg, rttTopic: cfg.Spread.Add("rtts", nearest.Log{Map: rtts})}
 }
 
-// Nodes returns the cluster's nodes for DNS and region discovery. It includes dead nodes, marked as not ready, so that
-// a failed region keeps its DNS name.
+// Nodes returns each node of the cluster that is not revoked, with its region, public addresses and readiness, for DNS and region
+// discovery. It includes dead and unresponsive nodes, marked as not ready, so that a failed region keeps its DNS name.
 func (r *Regions) Nodes() (out []dns.Node) {
 	for _, m := range r.cfg.Cluster.Members() {
 		if m.Revoked {
@@ -79,7 +79,8 @@ func (r *Regions) Nodes() (out []dns.Node) {
 	return out
 }
 
-// List returns the URL of one ready node per region, for GET /discovery/v2/ping. For the local region, it prefers this node.
+// List returns the URL of one ready node per region, sorted by region, for GET /discovery/v2/ping. For the local region, it prefers this
+// node. The list is cached for dns.NodeCacheTTL.
 func (r *Regions) List() []api.Region {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -108,8 +109,8 @@ func (r *Regions) List() []api.Region {
 
 const maxClientURLBytes = 300
 
-// Run learns the client URLs of the other nodes, and which of them respond. It also publishes this node's round trips. nameServer
-// is nil if the node serves no zone.
+// Run regularly probes the other nodes until ctx ends, and so learns their client URLs and which of them respond. It also keeps the list of
+// nodes in RTTs current, and publishes this node's new round trips to the other nodes. nameServer is nil if the node serves no zone.
 func (r *Regions) Run(ctx context.Context, nameServer *dns.Server) error {
 	log := nearest.Log{Map: r.RTTs}
 	var published, queries uint64
@@ -186,7 +187,8 @@ func (r *Regions) probe(ctx context.Context, due dns.Peer, p peer) error {
 	return r.RTTs.Merge(p.Node, measurements)
 }
 
-// ServeProbe serves MethodRTTs. The response has this node's client URL on the first line, followed by new measurements.
+// ServeProbe answers another node's probe (MethodRTTs). The response has this node's client URL on the first line, followed by the
+// new measurements of round trips that the request asks for.
 func (r *Regions) ServeProbe(_ context.Context, _ nodeport.Peer, request []byte) ([]byte, error) {
 	measurements, err := r.RTTs.ServePoll(request)
 	return slices.Concat([]byte(r.cfg.ClientURL+"\n"), measurements), err

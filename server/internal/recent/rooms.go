@@ -6,11 +6,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A Group is 0 or 1, and the caller gives both values a meaning. Two groups let the caller decide which kind of room is dropped first.
+// A Group, 0 or 1, names one of the two lists in Rooms. The caller gives each a meaning, and so decides which kind of room goes first.
 type Group uint8
 
-// Rooms has a record of type R for each room of one app. Each room is in one Group. The zero value is empty, and must not be copied
-// after its first use.
+// Rooms has a record of type R for each room of one app. Each room is in one of two Groups, which are ordered by when their rooms were last
+// touched, so that the oldest can be dropped. The zero value is empty, and must not be copied after its first use.
 type Rooms[R any] struct {
 	byID   map[wire.RoomID]*entry[R] // nil before the first room
 	groups [2]list.List              // of *entry[R], least recently touched first
@@ -22,7 +22,7 @@ type entry[R any] struct {
 	record  R
 }
 
-// Len returns the number of all rooms.
+// Len returns the number of rooms in both groups together.
 func (s *Rooms[R]) Len() int { return len(s.byID) }
 
 // GroupLen returns the number of rooms in one group.
@@ -52,7 +52,7 @@ func (s *Rooms[R]) FindOrAdd(id wire.RoomID) (record *R, isNew bool) {
 	return &e.record, true
 }
 
-// Touch makes a room the newest one of a group. The room must have a record.
+// Touch moves a room to the given group, as its newest room. The room must have a record.
 func (s *Rooms[R]) Touch(id wire.RoomID, group Group) {
 	e := s.byID[id]
 	for i := range s.groups {
