@@ -48,12 +48,16 @@ export class Exchange {
     uplink.tunnel.channels.set(id, this);
   }
 
-  /** Aborts if the exchange ends before its response is complete. */
+  /** An AbortSignal that aborts if the exchange ends before its response is complete. */
   get signal() {
     return this.#abort.signal;
   }
 
-  /** Handles a frame of the channel. The channel outlives its room, until the node has closed it too. @param {Required<Frame>} frame */
+  /**
+   * Dispatches a frame of the request's channel: Data adds to the request's body, Ack opens the response's window, and Close removes the
+   * channel and ends the exchange. The channel outlives its room, until the node has closed it too.
+   * @param {Required<Frame>} frame
+   */
   handle(frame) {
     if (frame.type === DATA) return this.#receive(frame);
     if (frame.type === ACK) return this.#acknowledge(frame.seq);
@@ -76,14 +80,17 @@ export class Exchange {
     return body ?? Buffer.alloc(0);
   }
 
-  /** Keeps the response that `send` will send. @param {Reply} reply */
+  /** Stores the response for `send`, or cancels its body if the exchange has ended, and returns the exchange. @param {Reply} reply */
   prepare(reply) {
     this.reply = reply;
     if (this.ended) reply.cancel();
     return this;
   }
 
-  /** Sends the response. Its head, and a whole body, are queued before the call returns. */
+  /**
+   * Sends the prepared response, streams the rest of its body if there is any, and then closes the channel. The head, and a whole body,
+   * are queued before the call returns. It does nothing if the exchange has ended.
+   */
   send() {
     const { reply } = this;
     if (this.ended || !reply) return;
@@ -104,7 +111,11 @@ export class Exchange {
     });
   }
 
-  /** Closes the backend's end after the queued messages. Only the first call has an effect. @param {number} code */
+  /**
+   * Ends the exchange: it sends a Close frame after the queued messages, drops the request's body, and calls `ended`. Unless the code is
+   * COMPLETE, it also aborts the signal and cancels the response. Only the first call has an effect.
+   * @param {number} code
+   */
   close(code) {
     if (this.ended) return;
     this.ended = true;

@@ -1,6 +1,6 @@
 // Converts between the heads of HTTP messages on a tunnel and the standard classes. wire/http.go has the layouts.
 
-/** The flags of a request's head. */
+/** The bits of the flags byte with which an HTTP request's head begins on a tunnel. */
 const OWN_HOST = 1, ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32, EXTENDED = 128;
 /** The flag of a response whose first message has the whole body. */
 const WHOLE = 1;
@@ -34,9 +34,9 @@ function watchParsing(request) {
   return Object.defineProperties(request, { json: watch("json"), formData: watch("formData"), clone: { value: clone, writable: true } });
 }
 
-/** An HTTP request, or a WebSocket upgrade, without its body. The node has validated it. */
+/** The decoded flags, method, target and headers of an HTTP request or a WebSocket upgrade. The node has validated them. */
 export class RequestHead {
-  /** The names in lowercase, with their values as Latin-1. @type {[string, string][]} */
+  /** The request's headers, as pairs of a lowercase name and a Latin-1 value. @type {[string, string][]} */
   headers;
 
   /** @param {Buffer} bytes */
@@ -78,13 +78,13 @@ export class RequestHead {
     return this.method === "GET" && this.values("accept")[0] === "text/event-stream";
   }
 
-  /** The origin of the client's URL. */
+  /** The origin of the client's URL, built from X-Forwarded-Proto and Host. Its host is localhost if Host is missing or invalid. */
   get #origin() {
     const scheme = this.values("x-forwarded-proto")[0] === "https" ? "https://" : "http://", named = scheme + (this.values("host")[0] ?? "");
     return URL.canParse(named) ? new URL(named).origin : `${scheme}localhost`;
   }
 
-  /** Whether the class Request accepts the method. */
+  /** Whether the class Request accepts the method, which it does for all but CONNECT, TRACE and TRACK. */
   get supported() {
     return !/^(CONNECT|TRACE|TRACK)$/i.test(this.method);
   }
@@ -122,7 +122,11 @@ export class RequestHead {
   }
 }
 
-/** Returns header lines, or throws if a node would reject them. @param {Iterable<[string, string]>} headers */
+/**
+ * Encodes a response's headers as Latin-1 lines. It throws if a value has a control character, or the head would exceed 20 KiB, because
+ * a node would reject that.
+ * @param {Iterable<[string, string]>} headers
+ */
 export function encodeHeaders(headers) {
   let lines = "";
   for (const [name, value] of headers) {

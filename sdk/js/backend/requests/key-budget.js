@@ -1,8 +1,9 @@
-// Decides which keys and responses a room forgets. docs/internals/design/store.md has the rules.
+// Decides which Idempotency-Keys and remembered responses a room evicts when its list is full. docs/internals/design/store.md has the
+// rules.
 
 /** @typedef {{ bytes: Buffer, caller: string, time: number }} Entry an encoded keyed request, a hash of its sender, and its Unix seconds */
 
-/** The age up to which a key is recent. */
+/** The age in seconds below which an Idempotency-Key counts as recent, which protects it from most evictions. */
 const PROMPT_RETRY_SECONDS = 600;
 
 export const unixTime = () => Math.floor(Date.now() / 1000);

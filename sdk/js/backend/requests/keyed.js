@@ -36,7 +36,8 @@ export function hash(...parts) {
 export const hasKey = (head) => !head.onlyReads && Boolean(head.values("idempotency-key")[0]);
 
 /**
- * Returns the hashes of a request's key, fingerprint and caller, or undefined if the request has no key.
+ * Returns one buffer with three hashes: of the sender and its Idempotency-Key, of the request's content (its fingerprint), and of the
+ * caller. It returns undefined for a GET, a HEAD or a request without a key.
  * @param {RequestHead} head @param {Caller} caller @param {Buffer} body
  */
 export function identify(head, { user, info }, body) {
@@ -62,7 +63,11 @@ function encodeEntry(hashes, status, ...response) {
 /** @param {Buffer} bytes */
 const withoutResponse = (bytes) => encodeEntry(bytes, bytes.readUInt16BE(STATUS));
 
-/** Returns copies of a section's entries, which do not keep the record in memory. @param {Buffer} section */
+/**
+ * Splits a stored list of keyed requests into its entries, and throws if it is damaged. The entries are copies, which do not keep the
+ * record in memory.
+ * @param {Buffer} section
+ */
 function splitEntries(section) {
   const entries = [];
   for (let rest = section; rest.length;) {
@@ -75,7 +80,11 @@ function splitEntries(section) {
   return entries;
 }
 
-/** Encodes entries. Their callers and times come first, in the form of an entry, so that older SDKs can read the list. @param {Entry[]} entries */
+/**
+ * Encodes a list of keyed requests for the store. If any caller is known, a table of callers and times comes first, in the form of an
+ * entry, so that older SDKs can read the list.
+ * @param {Entry[]} entries
+ */
 function encodeEntries(entries) {
   const parts = entries.map(({ bytes }) => bytes);
   if (entries.every(({ caller }) => caller === UNKNOWN_CALLER)) return Buffer.concat(parts);
@@ -88,7 +97,10 @@ function encodeEntries(entries) {
   return Buffer.concat([encodeEntry(TABLE_HASHES, 200, table), ...parts]);
 }
 
-/** The last keyed requests of one room, with the newest responses. */
+/**
+ * The last requests with an Idempotency-Key that one room has handled, so that a repeated one is answered without the handler. The list
+ * is bounded, and old or large responses keep only their status.
+ */
 export class KeyedRequests {
   /** The entries by key, oldest first. @type {Map<string, Entry>} */
   #entries = new Map();
@@ -110,7 +122,7 @@ export class KeyedRequests {
     return encodeEntries([...this.#entries.values()]);
   }
 
-  /** Encodes the keys that outlive the room's deletion. It omits their responses, which are the room's data and are deleted with it. */
+  /** Encodes only the recent keys, which outlive the room's deletion. It omits their responses, which are deleted with the room's data. */
   encodeRecent() {
     return encodeEntries([...this.#entries.values()].filter(isRecent).map((entry) => ({ ...entry, bytes: withoutResponse(entry.bytes) })));
   }

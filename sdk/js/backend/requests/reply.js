@@ -3,7 +3,7 @@ import { checkMessage } from "../checks.js";
 import { wasDecoded } from "./codings.js";
 import { encodeHeaders } from "./heads.js";
 
-/** The limits for a body that leaves in one message with its head. */
+/** The most bytes and chunks of a response's body that are read ahead, so that the body can leave in one message with its head. */
 const MAX_WHOLE = 64 << 10, MAX_WHOLE_CHUNKS = 256;
 const HOP_BY_HOP = ["connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"];
 
@@ -17,7 +17,7 @@ export class Reply {
   temporary = false;
   /** The reader of the rest of the body, or undefined if `body` is the whole body. @type {ReadableStreamDefaultReader | undefined} */
   #reader;
-  /** The read that is under way. @type {Promise<Uint8Array | undefined> | undefined} */
+  /** A read of the body that the read-ahead has begun but not used. `read` returns it first. @type {Promise<Uint8Array | undefined> | undefined} */
   #next;
 
   /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */
@@ -27,12 +27,18 @@ export class Reply {
     this.body = body;
   }
 
-  /** Returns a response of the SDK itself. @param {number} status @param {string} text @param {[string, string][]} headers */
+  /**
+   * Returns a plain-text response with the given status and further headers, for answers that the SDK gives itself.
+   * @param {number} status @param {string} text @param {[string, string][]} headers
+   */
   static text(status, text, ...headers) {
     return new Reply(status, encodeHeaders([["content-type", "text/plain; charset=utf-8"], ...headers]), Buffer.from(`${text}\n`));
   }
 
-  /** Returns the SDK's own status 503. @param {string} text @param {[string, string][]} headers */
+  /**
+   * Returns a plain-text response with status 503, marked as a temporary refusal by the SDK itself.
+   * @param {string} text @param {[string, string][]} headers
+   */
   static tryLater(text, ...headers) {
     const reply = Reply.text(503, text, ...headers);
     reply.temporary = true;
@@ -40,7 +46,8 @@ export class Reply {
   }
 
   /**
-   * Converts a handler's result, or throws if it is not a usable response. It waits for the body for at most one turn of the event loop.
+   * Converts a handler's Response into a Reply, or throws if it is not usable. It reads as much of the body as is ready within one turn of
+   * the event loop, translates Location, and drops hop-by-hop headers and a length or coding that no longer applies.
    * @param {Response} response may come from another implementation of the class @param {string} method
    * @param {(location: string) => string} [locate] translates the header Location
    */
@@ -81,7 +88,7 @@ export class Reply {
     return done ? undefined : checkMessage(value, Infinity, "a chunk of the response's body");
   }
 
-  /** Tells the source of the body that nobody reads the rest. */
+  /** Cancels the stream with the rest of the response's body, and drops its reader. */
   cancel() {
     this.#reader?.cancel().catch(ignore);
     this.#reader = undefined;

@@ -26,8 +26,8 @@ import { Reply } from "./reply.js";
 /** The number of a room's requests that can wait for their handler or for their commit. */
 const MAX_WAITING = 1024;
 /**
- * The most time that begun requests get at the end of a move or a stop, while the room's sessions wait. It follows the node's wait of
- * `finishWithin`.
+ * The longest wait for begun requests at the end of a move or a stop, if sessions or other requests are waiting for the room. It comes
+ * after the node's own wait of `finishWithin`.
  */
 export const LAST_WAIT_MS = 3000;
 const TRY_LATER = [429, 503];
@@ -38,9 +38,9 @@ const failedReply = () => Reply.text(500, "the room's handler has failed; see th
 export class RoomRequests {
   #room;
   #router;
-  /** The requests that no handler has seen. @type {Map<Exchange, Task>} */
+  /** The open requests that no handler has seen, each with the task that will run it. @type {Map<Exchange, Task>} */
   #waiting = new Map();
-  /** The other open requests. @type {Set<Exchange>} */
+  /** The open requests whose handling has begun. @type {Set<Exchange>} */
   #begun = new Set();
   /** The number of responses that wait for a commit. */
   #uncommitted = 0;
@@ -76,12 +76,16 @@ export class RoomRequests {
     return this.#begun.size > 0 || [...this.#waiting.keys()].some(({ head }) => !head.wake);
   }
 
-  /** The requests with posts that no handler has seen. */
+  /** The waiting requests that carry a batch of posts, and that no handler has seen yet. */
   get waitingPosts() {
     return [...this.#waiting.keys()].filter(({ head }) => head.post);
   }
 
-  /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
+  /**
+   * Opens a request's channel, and keeps the request waiting until its body has arrived, when its handler is queued. It closes the request
+   * as UNHANDLED if the room or backend takes no more, answers 503 if too many wait, and passes a node's wake to `#wake`.
+   * @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head
+   */
   open(frame, { roomName, userName, info }, head) {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
     this.#room.uplink.tunnel.sawRequests = true;
@@ -103,7 +107,7 @@ export class RoomRequests {
     return this.#waiting.size > 0 && this.#keyedTasks.has(task);
   }
 
-  /** Waits for the requests that have begun, except for event streams. @param {number} ms */
+  /** Waits at most `ms` until no response awaits a commit and all begun requests, except event streams, have ended. @param {number} ms */
   async settle(ms) {
     if (this.#isSettled()) return;
 
@@ -135,7 +139,11 @@ export class RoomRequests {
     return !this.#uncommitted && [...this.#begun].every((exchange) => exchange.reply?.endless);
   }
 
-  /** Takes a node's request to load the room. No handler sees it, and it is answered once the room is active. @param {Exchange} exchange */
+  /**
+   * Takes a wake, which is a node's request to load the room, and sets `reminder.woken`. No handler sees it. It is answered once the room
+   * is active, except that an operator's inquiry about posts goes to the room's Inquiries.
+   * @param {Exchange} exchange
+   */
   #wake(exchange) {
     this.#room.reminder.woken = true;
     this.#waiting.set(exchange, () => {});
@@ -148,7 +156,7 @@ export class RoomRequests {
     return Boolean(this.#room.stored) && isInquiry(exchange);
   }
 
-  /** Answers the waiting wakes, which are a node's requests to load the room, with status 204. */
+  /** Answers the waiting wakes, which are a node's requests to load the room, with status 204. Operators' inquiries keep waiting. */
   answerWakes() {
     const reply = new Reply(204);
     for (const exchange of this.#waiting.keys()) if (exchange.head.wake && !this.#isInquiry(exchange)) exchange.prepare(reply).send();
@@ -159,7 +167,7 @@ export class RoomRequests {
     for (const exchange of this.#waiting.keys()) exchange.close(UNHANDLED);
   }
 
-  /** Closes all open requests. */
+  /** Closes all open requests: the waiting ones with the code UNHANDLED, and the begun ones with UNDELIVERED. */
   closeAll() {
     this.refuseWaiting();
     for (const exchange of this.#begun) exchange.close(UNDELIVERED);
@@ -200,8 +208,8 @@ export class RoomRequests {
   }
 
   /**
-   * Runs a request under the watch of the UnsavableSearch, if one runs. A request that makes `save` fail gets status 500, so that the node
-   * does not repeat it.
+   * Runs a request's handler. If the room is searching for the event that makes `save` fail, that search watches the request, and answers
+   * it with status 500 if it is the cause, so that the node does not repeat it.
    * @param {Exchange} exchange @param {Caller} caller
    */
   #runWatched(exchange, caller) {
@@ -239,8 +247,8 @@ export class RoomRequests {
   }
 
   /**
-   * Reports whether a request may reach its handler. One that may not stays open until the room has left, because the node would otherwise
-   * repeat it to this backend at once.
+   * Reports whether a request may reach its handler: it is still open, the room is active, and the backend takes requests. One that may not
+   * stays open until the room has left, because the node would otherwise repeat it to this backend at once.
    * @param {Exchange} exchange
    */
   #mayBegin(exchange) {
@@ -253,7 +261,11 @@ export class RoomRequests {
     this.#begun.add(exchange);
   }
 
-  /** Sends a response when the room's changes so far are committed. If they never are, the request fails. @param {Exchange} exchange */
+  /**
+   * Hurries a commit, and sends the prepared response once the room's changes so far are committed, or at once without a store. If they
+   * never are, it closes the request as UNDELIVERED.
+   * @param {Exchange} exchange
+   */
   #sendAfterCommit(exchange) {
     const { commits } = this.#room;
     const finish = (/** @type {boolean} */ saved) => {
@@ -282,7 +294,9 @@ export class RoomRequests {
   }
 
   /**
-   * Calls the handler, except for a duplicate. It returns undefined after an exception, unless the handler `error` lets the room go on.
+   * Returns the reply to a request: the remembered one for a repeated Idempotency-Key, or else the handler's, which it remembers under the
+   * key. Unless the reply is a refusal, the room counts as having accepted a caller. After an exception it returns status 500 if the
+   * handler `error` lets the room go on, and otherwise undefined.
    * @param {Exchange} exchange @param {Caller} caller
    */
   async #respond(exchange, caller) {
@@ -337,7 +351,11 @@ export class RoomRequests {
     }
   }
 
-  /** Reports whether the handler `error` lets the room go on after an exception. @param {Exchange} exchange @param {unknown} error */
+  /**
+   * Passes a request's exception to the handler `error`, and reports whether that lets the room go on. If not, a stored room is released,
+   * while a room without a store only logs the exception and keeps running. Without a store, the abort of a client that has left is ignored.
+   * @param {Exchange} exchange @param {unknown} error
+   */
   async #recover(exchange, error) {
     const { stored, failures } = this.#room;
     if (stored) { // the handler may have stopped between two changes

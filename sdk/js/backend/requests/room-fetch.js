@@ -34,7 +34,9 @@ class FetchFailure extends Error {
 class Interruption extends FetchFailure {}
 
 /**
- * Sends a request of a room, and returns the whole response.
+ * Implements `room.fetch`: it sends an HTTP request through the tunnel to the room `target`, and returns the whole response. It rejects,
+ * with an error that names both rooms, after the timeout, or if the room leaves or the tunnel is lost. A rollout's copy of a room may
+ * only GET or HEAD.
  * @param {RoomState} room @param {string} target @param {string} path @param {FetchOptions} options
  * @returns {Promise<Response>}
  */
@@ -66,15 +68,19 @@ export async function fetchFromRoom(room, target, path, options) {
 }
 
 /**
- * Reports whether a failure is not the application's fault. A release that the application has requested does count as its fault,
- * because it would happen again after a reload.
+ * Reports whether a fetch has failed without the application's fault: the backend stops or has lost its tunnel, or the room is gone or
+ * paused. A release that the application has requested does count as its fault, because it would happen again after a reload.
  * @param {FetchFailure} error @param {RoomState} room
  */
 function isInterruption(error, room) {
   return error instanceof Interruption || room.phase === "gone" || room.paused;
 }
 
-/** Returns a URL with the path and the query that the target sees. @param {string} path */
+/**
+ * Returns a URL on localhost with the path and the query that the target room sees. It throws if the path has a host, or leads out of
+ * the room.
+ * @param {string} path
+ */
 function urlOf(path) {
   if (typeof path !== "string" || /^https?:\/\//i.test(path)) throw new TypeError('the path must be text such as "/items", without a host');
   const rest = /^[/?]/.test(path) ? path : `/${path}`;
@@ -83,8 +89,8 @@ function urlOf(path) {
 }
 
 /**
- * Returns a signal that aborts when the caller's signal does, at the time limit, or when the room begins to leave. If the room is
- * already leaving, its last handlers may still fetch.
+ * Returns a signal that aborts when the caller's signal does, at the time limit, or when the room begins to leave, and a function `stop`
+ * that removes the timer and listeners. If the room is already leaving, its last handlers may still fetch.
  * @param {RoomState} room @param {number} timeout @param {AbortSignal | null} [given]
  */
 function limitFetch(room, timeout, given) {
@@ -161,7 +167,7 @@ function decodeResponse(message, method) {
 
 /** @typedef {{ parts: Buffer[], missing: number, resolve(response: Buffer): void, reject(error: unknown): void }} OpenFetch */
 
-/** The fetches that wait for their responses on one tunnel. */
+/** Sends the requests of `room.fetch` on one tunnel, assembles their responses, and fails the open ones when the tunnel ends. */
 export class TunnelFetches {
   /** @type {WeakMap<Tunnel, TunnelFetches>} */
   static #byTunnel = new WeakMap();
@@ -189,7 +195,8 @@ export class TunnelFetches {
   }
 
   /**
-   * Sends a request, and returns the encoded response.
+   * Sends an encoded request in Fetch frames, and resolves with the encoded response. It rejects at once if the tunnel has ended, the
+   * backend has stopped fetching, or the node is too old.
    * @param {Buffer} request @param {AbortSignal} signal cancels the request at the node
    * @returns {Promise<Buffer>}
    */
@@ -222,7 +229,11 @@ export class TunnelFetches {
     for (const id of this.#open.keys()) this.#cancel(id, new Interruption("the backend stops, and the request may have taken effect"));
   }
 
-  /** Handles a frame of the node. It ignores the rest of a fetch that has been cancelled. @param {Required<Frame>} frame */
+  /**
+   * Adds a Fetch frame of the node to its response, and resolves the fetch once that is complete, or rejects it if the frame is an abort.
+   * It ignores the frames of a fetch that has been cancelled.
+   * @param {Required<Frame>} frame
+   */
   receive({ seq: id, index, size, payload }) {
     const fetch = this.#open.get(id);
     if (!fetch) return;

@@ -8,7 +8,7 @@ import { handlerNumber } from "../handlers.js";
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
 /** @import { TracedHandler } from "../handlers.js" */
 
-/** The kinds of the Trace frames with the question and the answer. */
+/** The kinds of the Trace frames in which the node asks for a room's activity, and the backend answers. */
 export const ASK_ACTIVITY = 12;
 const ACTIVITY = 13;
 /** The minimum length of a TickMeter's window. */
@@ -17,11 +17,11 @@ const WINDOW_MS = 2000;
 /** @param {number} ms */
 const micros = (ms) => Math.max(Math.round(ms * 1000), 0);
 
-/** Counts the ticks of one call of `room.every`, in the current window and the one before it. */
+/** Counts the ticks of one call of `room.every`, and sums their running time, in the current time window and the one before it. */
 export class TickMeter {
   /** When the last finished tick began, or at first when `room.every` was called. */
   #last;
-  /** The two windows. Each counts the ticks that began after its `since`. */
+  /** The previous and the current time window. Each has the number and the running time of the ticks that began after its `since`. */
   #previous;
   #current;
 
@@ -52,7 +52,7 @@ export class TickMeter {
   }
 }
 
-/** Counts the exceptions after which a room has kept running. */
+/** Counts the exceptions after which a room has kept running, and keeps the handler and the time of the last one. */
 export class SurvivedErrors {
   #count = 0;
   #lastHandler = 0;
@@ -71,7 +71,11 @@ export class SurvivedErrors {
   }
 }
 
-/** Answers the node's request for a room's activity. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
+/**
+ * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker and of its
+ * survived exceptions. The body is empty if the backend does not have the room.
+ * @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room]
+ */
 export function reportActivity(tunnel, question, room) {
   const fields = room ? measure(room) : [];
   const body = Buffer.alloc(8 * fields.length);

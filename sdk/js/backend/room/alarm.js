@@ -9,7 +9,7 @@ import { nthPause } from "../pacing/backoff.js";
 
 /** The earliest valid time, in March 1973. An earlier value is a duration or a number of seconds, passed by mistake. */
 const MIN_TIME = 1e11;
-/** Timers follow a clock that ignores suspensions and steps of the wall clock, so no timer is longer than this. */
+/** The longest sleep before an alarm's time is checked again, because timers ignore suspensions and steps of the wall clock. */
 const MAX_SLEEP_MS = 1000;
 /** Once an alarm has had this many failed runs, a further run that crashes its backend drops it. */
 const MAX_CRASH_RETRIES = 6;
@@ -18,7 +18,11 @@ const MAX_COUNT = 255;
 /** A room stays loaded if its alarm is due within this time. It exceeds the time by which a node wakes a room early. */
 const NEAR_MS = 3000;
 
-/** Returns the argument of `room.setAlarm` in whole milliseconds. @param {unknown} time */
+/**
+ * Returns the argument of `room.setAlarm`, a Date or a number, as Unix milliseconds, rounded up. It throws for another type, or a time
+ * that is out of range.
+ * @param {unknown} time
+ */
 function checkTime(time) {
   const ms = time instanceof Date ? time.getTime() : time, advice = "pass Unix milliseconds such as Date.now() + 30_000, a Date, or null to cancel";
   if (typeof ms !== "number") throw new TypeError(`set alarm: the time has the type ${typeof ms}; ${advice}`);
@@ -28,7 +32,7 @@ function checkTime(time) {
 
 /** A room's alarm in memory, and the timer that runs its handler. StoredRoom commits it with the room's content. */
 export class RoomAlarm {
-  /** What the next commit stores. A change replaces the object. @type {Alarm | undefined} */
+  /** The alarm that the next commit stores, or undefined if none is set. A change replaces the object. @type {Alarm | undefined} */
   current;
   #room;
   #router;
@@ -49,7 +53,7 @@ export class RoomAlarm {
     return this.#left < NEAR_MS;
   }
 
-  /** Whether the alarm would run now in a room that is active. */
+  /** Whether the alarm's time and any pause after a failure have passed, and the room has a handler `alarm`. */
   get due() {
     return this.#left <= 0 && Boolean(this.#room.handlers.alarm);
   }
@@ -99,7 +103,10 @@ export class RoomAlarm {
     this.schedule();
   }
 
-  /** Restarts the alarm's timer. The timer is not renewed once the room leaves. */
+  /**
+   * Restarts the timer that queues `fire` as a task of the room when the alarm is due. It only clears the timer if there is no alarm or
+   * handler, a run is already queued, or the room has left.
+   */
   schedule() {
     clearTimeout(this.#timer);
     if (!this.current || !this.#room.canSend || this.#queued || !this.#room.handlers.alarm) return;
@@ -129,7 +136,10 @@ export class RoomAlarm {
     await this.fire();
   }
 
-  /** Runs the handler if the alarm is due. Only a task of the room may call it. */
+  /**
+   * Runs the handler `alarm`, after a checkpoint and under the lease, if the alarm is due and committed. It restarts the timer for an alarm
+   * that is not due, hurries the commit of a due one, and logs an error if the handler is missing. Only a task of the room may call it.
+   */
   async fire() {
     const room = this.#room, { stored } = room;
     if (!this.#room.handlers.alarm) { // the alarm stays for a backend that has the handler
@@ -150,7 +160,11 @@ export class RoomAlarm {
     if (this.current && this.#ready) await this.#run(this.current, stored);
   }
 
-  /** Calls the handler. One checkpoint has its changes and the end of the alarm. @param {Alarm} alarm @param {StoredRoom} stored */
+  /**
+   * Clears the alarm and calls its handler, so that one checkpoint has the handler's changes and the end of the alarm. After an exception
+   * that the handler `error` does not accept, it releases the room, and stores the alarm's next try unless the run was interrupted.
+   * @param {Alarm} alarm @param {StoredRoom} stored
+   */
   async #run(alarm, stored) {
     const room = this.#room;
     this.current = undefined;

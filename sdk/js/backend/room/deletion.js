@@ -7,7 +7,10 @@ const ROOM_NOT_FOUND = 4000;
 /** How long after a room's load its players may still be arriving from other nodes, and how often the room looks for them. */
 const ARRIVAL_MS = 1000, CHECK_MS = 20;
 
-/** Reports whether a deleted room must not linger, because somebody waits for its release. @param {RoomState} room @param {Router} router */
+/**
+ * Reports whether a leaving room must not linger: its uplink has ended, the backend stops, or a request or an open session waits for it.
+ * @param {RoomState} room @param {Router} router
+ */
 export function mustLeave({ uplink, requests, sessions }, { stopping }) {
   return uplink.ended || stopping || requests.hasCaller || [...sessions.byKey.values()].some((session) => !session.closed);
 }
@@ -33,7 +36,10 @@ export class Deletion {
     for (const session of [...this.#present, ...returning]) sessions.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }
 
-  /** Keeps a room that was deleted just after its load, to close the sessions that still arrive. It stops once anyone else waits. */
+  /**
+   * Closes the deleted room's sessions. If the room was stored, it goes on closing returning sessions until ARRIVAL_MS after the load, but
+   * stops once `mustLeave` holds.
+   */
   async closeLateSessions() {
     const room = this.#room;
     this.closeSessions();

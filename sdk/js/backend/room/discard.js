@@ -8,7 +8,8 @@ import { FencedError } from "../store/store.js";
 const ATTEMPTS = 3, PAUSE_MS = 1000;
 
 /**
- * Deletes a room whose creation has failed. Even a commit that has thrown may have stored it.
+ * Deletes a room whose creation has failed from the store, and drops its posts. Even a commit that has thrown may have stored it. It
+ * tries up to ATTEMPTS times, and logs a warning instead of throwing if the deletion fails.
  * @param {RoomState} room @param {Log} log
  */
 export async function discard({ stored, commits, label }, log) {

@@ -45,14 +45,14 @@ export class Expiry {
     return this.isNew && !name && kind.isBesideKinds;
   }
 
-  /** Records that a request with a token has come, so that the room is not released as soon as it is empty. */
+  /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the room is not released once it is empty. */
   expectRequest() {
     if (this.#use === "nobody") this.#use = "requests";
   }
 
   /**
-   * Records that a client with a token has come for a session. From then on, only the application or its option `releaseAfter` releases the
-   * room.
+   * Sets `#use` to "sessions" when a client with a token comes for a session. Unless the room is still new, only the application or its
+   * option `releaseAfter` releases it from then on.
    */
   expectSession() {
     this.#use = "sessions";
@@ -74,7 +74,10 @@ export class Expiry {
     if (startsFirstCommit) this.#room.commits?.hurry();
   }
 
-  /** Keeps a new room if the handler that has just refused a caller has changed it, as a count of wrong passwords does. */
+  /**
+   * Counts a new room as having accepted a caller, so that it gets stored, if the handler that has just refused one has changed the room,
+   * as a count of wrong passwords does.
+   */
   async acceptIfChanged() {
     const room = this.#room;
     if (!this.isNew || this.mayBlockKind || await room.awaitLease() === "gone" || room.paused || room.stored?.abandoned) return;
@@ -82,7 +85,7 @@ export class Expiry {
     if (!unchanged) this.#accept();
   }
 
-  /** Starts the timer of `releaseAfter`. Call it when the room has loaded, because nobody may ever join. */
+  /** Starts the room's idle time, and the timer of `releaseAfter` if that is set. Call it after the load, because nobody may ever join. */
   start() {
     this.#lastUsed = Date.now();
     if (this.#releaseAfter) this.#checkAfter(this.#releaseAfter);
@@ -101,7 +104,10 @@ export class Expiry {
     return this.#releaseAfter ?? (this.#use === "sessions" && !this.isNew ? Infinity : IDLE_MS);
   }
 
-  /** Schedules a check for idleness, after a request or a session has ended. For a wake, `used` is false, so the idle time goes on. */
+  /**
+   * Restarts the idle time after a request or a session has ended, and schedules a check for idleness, at once if the room has had only
+   * refused anonymous callers. For a wake, `used` is false, so the idle time goes on.
+   */
   check(used = true) {
     if (used) this.#lastUsed = Date.now();
     if (this.#use === "nobody") this.#queueCheck();
@@ -117,7 +123,10 @@ export class Expiry {
     }, ms).unref();
   }
 
-  /** Releases the room if it is empty and has expired. This runs as a task, because a handler may still run for a caller that has left. */
+  /**
+   * Queues a task that releases the room if it is empty and has expired. The task checks again later if idle time is left, or if a near
+   * alarm, posts or a missing reminder keep the room. It is a task because a handler may still run for a caller that has left.
+   */
   #queueCheck() {
     if (this.#checkQueued) return;
     this.#checkQueued = true;

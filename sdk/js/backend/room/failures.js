@@ -11,7 +11,7 @@ import { nameInLog, traitsOf } from "../handlers.js";
 /** @import { Handler } from "../handlers.js" */
 
 /**
- * Describes an exception for the handler `error`.
+ * Tells the handler `error` which handler has thrown, and for which session.
  * @template [SessionData=any]
  * @typedef {object} Failure
  * @property {Exclude<Handler, "error" | "release">} handler
@@ -33,7 +33,10 @@ const MAX_LOGGED = 50, LOG_INTERVAL_MS = 10_000;
 /** For each backend, the rooms and handlers with a recent rejection. Entries outlast a reload. @type {WeakMap<Router, RecentKeys>} */
 const recentRejections = new WeakMap();
 
-/** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
+/**
+ * Calls a room's handlers, and decides after an exception or an unhandled rejection whether the room goes on or is released. Its async
+ * methods must run in tasks of the room.
+ */
 export class Failures {
   survived = new SurvivedErrors();
   /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
@@ -55,7 +58,8 @@ export class Failures {
   }
 
   /**
-   * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
+   * Calls one of the application's handlers, and returns its result. A promise that the call starts, and that rejects unhandled within
+   * CERTAIN_MS, counts as an exception of the handler. A later rejection is only logged.
    * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
    */
   call(handler, call, session) {
@@ -69,8 +73,8 @@ export class Failures {
   }
 
   /**
-   * Records that a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a store, a
-   * reload loses the state, so the handler `error` still decides if there is one.
+   * Sets `#interrupted` after a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a
+   * store, a reload loses the state, so the flag stays unset if there is a handler `error` to decide.
    */
   noteInterruption() {
     this.#interrupted = Boolean(this.#room.stored) || !this.#room.handlers.error;
@@ -108,7 +112,8 @@ export class Failures {
   }
 
   /**
-   * Runs a handler of an active room, and reports whether it succeeded.
+   * Marks an active room as changed, runs one of its handlers, and reports whether that succeeded. An exception goes to `recover`, which
+   * releases the room unless the handler `error` lets it go on.
    * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
    */
   async run(handler, call, session) {
@@ -123,7 +128,8 @@ export class Failures {
   }
 
   /**
-   * Runs a handler from whose exceptions the room cannot recover. The handler `error` sees them, but its answer is ignored.
+   * Runs a handler from whose exceptions the room cannot recover, and rethrows them. The handler `error` sees each except a CloseError, but
+   * its answer is ignored.
    * @param {"create" | "load" | "save"} handler @param {Task} call
    */
   async callWithoutRecovery(handler, call) {
@@ -136,7 +142,8 @@ export class Failures {
   }
 
   /**
-   * Reports whether the room goes on after an exception. Otherwise the room is released.
+   * Passes an exception to the handler `error`, if there is one, and returns true if that lets the room go on. Otherwise it logs the
+   * exception, releases the room and returns false.
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async recover(handler, error, session) {
@@ -152,7 +159,8 @@ export class Failures {
   }
 
   /**
-   * Passes an exception to the handler `error`, and reports whether that handler wants the room to keep running.
+   * Passes an exception to the handler `error`, and reports whether that handler wants the room to keep running. If so, and the room can
+   * recover from the failed handler, it counts and logs the exception as survived.
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async report(handler, error, session) {
@@ -180,7 +188,11 @@ export class Failures {
     return false;
   }
 
-  /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
+  /**
+   * Logs an exception, abandons the room's state, which may be inconsistent, and releases the room. After an interrupted fetch it sets
+   * `excused`, and otherwise it tells the node which handler has failed.
+   * @param {Failure["handler"]} handler @param {unknown} error
+   */
   giveUp(handler, error) {
     this.excused = this.#interrupted;
     const { label } = this.#room;

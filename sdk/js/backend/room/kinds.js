@@ -12,13 +12,14 @@ import { MAX_KIND, isKindName } from "../store/record.js";
 /** @typedef {{ user: string, data: Buffer }} Creation */
 
 const ROOM_NOT_FOUND = 4000, TRY_ELSEWHERE = 1011;
-/** The close code that permanently refuses a creation. Only the node sees it. */
+/** The close code that permanently refuses to create a room of an unknown or unusable kind. Only the node sees it. */
 const UNKNOWN_KIND = 995;
 /** How long a room that has moved here without its name waits for a caller who knows the name. */
 const NAME_WAIT_MS = 2000;
 
 /**
- * Splits a room's name or a create's data at its first colon. An overlong kind is truncated, but to a length that is still invalid.
+ * Splits a room's name or a create's data at its first colon, into the kind's name and the rest. Without a colon, all of it is the name.
+ * An overlong kind is truncated, but to a length that is still invalid.
  * @param {Buffer} bytes
  */
 function cutKind(bytes) {
@@ -32,17 +33,23 @@ const quote = (name) => `"${name.slice(0, MAX_KIND).replace(/[^\w-]/g, "?")}"`;
 /** The sender of a post retries after a refusal whose reason begins like this, because a rollout may bring the kind. */
 export const UNKNOWN_KIND_REASON = "unknown kind of room";
 
-/** Returns the error that refuses a room permanently. @param {string} reason @param {Creation | undefined} creation */
+/**
+ * Returns the CloseError that refuses a room permanently, with the code UNKNOWN_KIND for a creation, and otherwise ROOM_NOT_FOUND.
+ * @param {string} reason @param {Creation | undefined} creation
+ */
 const refusal = (reason, creation) => Object.assign(new CloseError(ROOM_NOT_FOUND, reason), creation && { code: UNKNOWN_KIND });
 
-/** A backend's sets of handlers. It never changes. */
+/** A backend's sets of handlers: one for each declared kind of room, and possibly one for all other rooms. It never changes. */
 export class Kinds {
   /** @type {Map<string, Handlers>} */
   declared;
   /** The handlers for rooms that select no declared kind, or undefined if such rooms are refused. @type {Handlers | undefined} */
   others;
 
-  /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
+  /**
+   * Splits the handlers into the declared kinds and those for other rooms, and throws for an invalid declaration.
+   * @param {Handlers} handlers the argument of `serve`
+   */
   constructor(handlers) {
     checkKeys("handler", handlers, [...HANDLER_NAMES, "kinds"]);
     const { kinds = {} } = Object.hasOwn(handlers, "kinds") ? handlers : {}; // a class may have a method of this name
@@ -60,12 +67,12 @@ export class Kinds {
     return this.declared.has(name) ? name : "";
   }
 
-  /** Whether every room can be saved. */
+  /** Whether every set of handlers has the handler `save`. */
   get savesRooms() {
     return this.#sets.every((set) => set.save);
   }
 
-  /** Whether any room takes requests, or the posts that travel in them. */
+  /** Whether any set of handlers has the handler `request`, or the handler `post`, because posts travel in requests. */
   get takesRequests() {
     return this.#sets.some((set) => this.has(set, "request") || this.has(set, "post"));
   }
@@ -80,7 +87,7 @@ export class Kinds {
     return Boolean(Reflect.get(set, name)) && !mayBeOlder;
   }
 
-  /** Throws unless every room can be saved. */
+  /** Throws a TypeError with advice unless every set of handlers has the handler `save`, which a backend with a store needs. */
   requireSave() {
     for (const [name, set] of this.declared) {
       if (!set.save) throw new TypeError(`the option store is set, but the kind ${name} has no handler save: add the handler`);
@@ -103,7 +110,7 @@ function checkKind(name, set) {
   checkKeys(`handler of the kind ${name}:`, set, HANDLER_NAMES);
 }
 
-/** The kind of one room. It is selected once, after the store's open and before the first handler. */
+/** The kind of one room, with its handlers. It is selected once, after the store's open and before the first handler. */
 export class RoomKind {
   /** The kind's name, or "" for a room without a kind. */
   name = "";
@@ -136,7 +143,10 @@ export class RoomKind {
     this.#onCaller();
   }
 
-  /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */
+  /**
+   * Whether `select` must wait for a caller who brings the room's name: the backend declares kinds, no caller has come, and neither the
+   * store nor the ID gives the kind. That happens because a move loads a room by its ID.
+   */
   get lacksName() {
     const { declared } = this.#router.kinds;
     return declared.size > 0 && !this.#hasCaller && !this.#room.wasStored && !declared.has(this.#room.api.id);
@@ -146,7 +156,11 @@ export class RoomKind {
     await waitAtMost(NAME_WAIT_MS, new Promise((resolve) => this.#onCaller = () => resolve(null)));
   }
 
-  /** Selects the kind, and returns the call of its first handler. It throws a CloseError if the room must be refused. @param {Creation} [creation] */
+  /**
+   * Selects the room's kind from the store, the creation's data or the room's name, and returns a function that calls its handler `create`
+   * or `load`. It throws a CloseError if the room must be refused.
+   * @param {Creation} [creation]
+   */
   select(creation) {
     if (!creation && !this.#room.name) this.#findName();
 

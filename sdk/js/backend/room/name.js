@@ -25,7 +25,7 @@ class UnclaimedError extends CloseError {
  */
 export const nameOf = (id, text = "") => text === id ? "" : text;
 
-/** Gives a room the name of one of its callers. */
+/** Gives a nameless room the name of one of its callers, and resolves the conflict if that name selects another kind of room. */
 export class RoomNaming {
   /** The first name that a caller has brought, or "". */
   offered = "";
@@ -73,7 +73,11 @@ export class RoomNaming {
     return room.runsHandlers ? this.refuse(name) : new UnclaimedError();
   }
 
-  /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name @param {number} [code] */
+  /**
+   * Logs a warning that tells the operator to run `trunkline store claim` for a room that was stored without the caller's name, and returns
+   * the UnclaimedError that refuses the caller.
+   * @param {string} name @param {number} [code]
+   */
   refuse(name, code) {
     const { app, log, postWarnings } = this.#router, { id } = this.#room.api;
     const problem = `refusing a caller of room ${labelOf(id, name)}, whose name selects a kind, because the room was stored without that name`;
@@ -82,7 +86,10 @@ export class RoomNaming {
     return new UnclaimedError(code);
   }
 
-  /** Releases a room that has nothing in the store, so that it loads again under its name. Its clients reconnect a little later. */
+  /**
+   * Releases a room that has nothing in the store, so that it loads again under its name. It first closes the sessions that came without a
+   * name with TRY_LATER, so that their clients reconnect a little later.
+   */
   #giveWay() {
     const room = this.#room, refusal = new CloseError(TRY_LATER, "the room is loaded again under its name");
     for (const session of [...room.sessions.byKey.values()]) {

@@ -16,7 +16,7 @@ import { steppedRooms } from "./ticker.js";
 /** @typedef {{ handler: TracedHandler, outcome: "stored" | "refused" | "hindered" }} Failure wire/check.go describes the outcomes */
 /** @typedef {(handler: Handler, error: unknown) => void} OnFailure */
 
-/** Each game loop runs the ticks of REHEARSED_MS without a pause, but at least one and at most MAX_TICKS. */
+/** In a rehearsal, each game loop runs as many ticks as fit into REHEARSED_MS, without pauses, but at least one and at most MAX_TICKS. */
 const REHEARSED_MS = 1000, MAX_TICKS = 60;
 /** The length of a copy's lease, which outlasts any rehearsal. A copy needs no real lease, because it has no external effects. */
 const LEASE_MS = 24 * 3_600_000;
@@ -38,7 +38,7 @@ class RehearsedFailures extends Failures {
   }
 }
 
-/** Returns a tunnel that supports what a real one does, and drops all frames. @param {Tunnel} tunnel */
+/** Returns a fake tunnel with the features of the given one, except tracing, which drops all frames. @param {Tunnel} tunnel */
 function deadEnd({ features, alarms, window }) {
   const drop = () => {};
   const tunnel = { features: features & ~FEATURE_TRACE, alarms, window, waiting: new Set(), send: drop, write: drop, scheduleFlush: drop };
@@ -53,7 +53,7 @@ export class Rehearsal {
   #room;
   #log;
   #loaded = false;
-  /** The first failure. @type {Failure | undefined} */
+  /** The copy's first failure: which handler has thrown, and the outcome to report. @type {Failure | undefined} */
   #failed;
 
   /** @param {Router} original @param {Tunnel} tunnel @param {bigint} id @param {RoomSnapshot} snapshot */
@@ -77,7 +77,10 @@ export class Rehearsal {
     this.#room = room;
   }
 
-  /** Resolves with the first failure, if any. */
+  /**
+   * Loads the copy, runs some ticks of each game loop, saves it and releases it. It resolves with the first failure before the release, or
+   * with undefined.
+   */
   async run() {
     const room = this.#room;
     await this.#step("load", () => this.#load());
@@ -96,7 +99,10 @@ export class Rehearsal {
     return failed;
   }
 
-  /** Runs a task of the room, and waits for it. @param {TracedHandler} handler @param {() => unknown} task */
+  /**
+   * Runs a task of the copied room, and waits until the room is idle. An exception counts as a failure of `handler`.
+   * @param {TracedHandler} handler @param {() => unknown} task
+   */
   async #step(handler, task) {
     this.#room.enqueue(async () => {
       try {

@@ -5,7 +5,10 @@ import { AsyncLocalStorage } from "node:async_hooks";
 
 /** @typedef {(error: unknown) => void} OnRejection */
 
-/** The current handler's listener, for all backends of the process. @type {AsyncLocalStorage<OnRejection | undefined>} */
+/**
+ * Holds, for the async context of each handler, the function that gets its unhandled rejections. All backends of the process share it.
+ * @type {AsyncLocalStorage<OnRejection | undefined>}
+ */
 const listeners = new AsyncLocalStorage();
 let monitoring = false;
 
@@ -29,8 +32,9 @@ export function outsideHandlers(call) {
 }
 
 /**
- * Passes a fatal rejection to its handler's listener. Node calls this function just before the listeners of "uncaughtException", and
- * ends the process if there are none.
+ * Keeps an unhandled rejection that a handler has caused from ending the process, by adding a one-time listener of "uncaughtException"
+ * that passes it to the handler's `onRejection`. Node calls this function just before those listeners, and ends the process if there are
+ * none. It does nothing if the program has its own.
  * @param {unknown} error @param {string} origin
  */
 function intercept(error, origin) {

@@ -3,7 +3,7 @@ import { ALARM, MORE_RETRIES } from "../tunnel/bodies.js";
 /** @import { Log } from "../backend.js" */
 /** @import { RoomState } from "./room.js" */
 
-/** The kinds of Alarm frames. */
+/** The kinds of Alarm frames, in which a backend and its node talk about a room's reminder. */
 export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
 /** The pauses before the backend asks again to pin a room's reminder: after no answer, and after the node's refusal. */
 const REPEAT_MS = 2000, REFUSED_MS = 30_000;
@@ -41,17 +41,20 @@ export class Reminder {
     return this.#state !== "unused";
   }
 
-  /** Whether the cluster may have a reminder. */
+  /** Whether the cluster may have a reminder for the room, because a wake has come or the backend has asked for one. */
   get exists() {
     return this.woken || this.asked;
   }
 
-  /** Whether the store has an alarm or posts for which the cluster may never load the room again. */
+  /** Whether the store has an alarm or posts while the node has not confirmed a pinned reminder, so the room may never be loaded again. */
   get missing() {
     return (this.#time > 0 || this.#room.posts.hasCommitted) && this.#state !== "pinned";
   }
 
-  /** Resolves when the room may commit a new alarm or post, and rejects if the room is evicted first. Only the commit in flight may call it. */
+  /**
+   * Asks the node to pin the room's reminder, and resolves once the node has confirmed or refused, so that the room may commit a new alarm
+   * or post. It rejects if the room is evicted first. Only the commit in flight may call it.
+   */
   async pin() {
     this.require();
     while (this.#state === "asked") {
@@ -60,7 +63,10 @@ export class Reminder {
     }
   }
 
-  /** Records the alarm that the store has, after a load or a commit. */
+  /**
+   * Takes the time of the store's alarm, or 0, after a load or a commit. If it has changed, it makes sure that a pin was requested, and
+   * reports the new time to the node.
+   */
   stored(time = 0) {
     if (time === this.#time) return;
     this.#time = time;
@@ -68,7 +74,11 @@ export class Reminder {
     this.#report();
   }
 
-  /** Handles the node's answer to a pin. @param {Required<Frame>} frame */
+  /**
+   * Applies the node's answer to a request to pin the reminder. A confirmation ends the repeats, and a first refusal is logged and slows
+   * them to REFUSED_MS. Either one lets a waiting `pin` resolve.
+   * @param {Required<Frame>} frame
+   */
   receive({ size: kind, payload }) {
     if (this.#state === "unused" || this.#state === "pinned") return;
     if (kind === REFUSED) this.#refused(String(payload));
@@ -91,15 +101,16 @@ export class Reminder {
   }
 
   /**
-   * Tells the node when the reminder must load the room again, for its committed alarm and posts. The room's release must follow directly,
-   * and the result of every commit must be known.
+   * Stops the timers, and tells the node when the reminder must load the room again, for its committed alarm and posts, or that it need not.
+   * It sends nothing if there is no reminder. The room's release must follow directly, and the result of every commit must be known.
    */
   rest() {
     const { uplink, posts, alarm, stored } = this.#room, { tunnel } = uplink;
     this.stop();
     if (!this.exists || !tunnel.alarms) return;
 
-    // Keep the time of a retry apart from the due time, because the cluster may run a retry late, and runs it early after a deploy.
+    // Send the time for retrying a failed alarm or posts in a frame of its own, apart from the due time, because the cluster may run a retry
+    // late, and runs it early after a deploy. An older node gets only the earlier of the two times.
     const alarmAt = alarm.dueAt(stored?.committed.alarm), hasAlarmFailed = alarmAt > this.#time;
     const retry = Math.min(posts.rest.retry, hasAlarmFailed ? alarmAt : Infinity);
     let due = Math.min(posts.rest.due, hasAlarmFailed ? Infinity : alarmAt);
@@ -114,7 +125,7 @@ export class Reminder {
     this.#onAnswer();
   }
 
-  /** Asks the node to pin the room's reminder, which makes it due at once. It does nothing if the room has already asked. */
+  /** Asks the node to pin the room's reminder, which makes it due at once, and repeats that until it is confirmed. Later calls do nothing. */
   require() {
     if (this.#state !== "unused") return;
     this.#state = "asked";
@@ -150,7 +161,11 @@ export class Reminder {
     }, REPORT_MS).unref();
   }
 
-  /** Sends a frame ahead of the room's queue, which may wait for a slow client. @param {number} kind @param {number} time */
+  /**
+   * Sends an Alarm frame straight to the tunnel, ahead of the room's queue, which may wait for a slow client. It sends nothing if the
+   * uplink has ended, or the node does not support alarms.
+   * @param {number} kind @param {number} time
+   */
   #send(kind, time) {
     const { ended, tunnel } = this.#room.uplink;
     if (!ended && tunnel.alarms) tunnel.send(this.#frame(kind, time));

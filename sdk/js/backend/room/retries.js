@@ -18,7 +18,7 @@ const MEMORY_MS = 3_600_000;
  * @property {number} due the end of the pause
  */
 
-/** A backend's failed work. Each key names the work of one handler in one room. */
+/** The backoff of each alarm and post whose handler has failed in this backend. Each key names the work of one handler in one room. */
 export class Retries {
   /** @type {Map<string, Retry>} */
   #byKey = new Map();
@@ -34,7 +34,10 @@ export class Retries {
     return this.#byKey.get(key)?.due ?? 0;
   }
 
-  /** Records a failure, and starts a pause that doubles up to a limit. @param {string} key */
+  /**
+   * Stores a failure under the key, starts a pause that doubles with each failure up to `limit`, and returns the new Retry.
+   * @param {string} key
+   */
   fail(key, limit = MAX_RETRY_MS) {
     const now = Date.now();
     this.#sweep(now);
@@ -51,7 +54,11 @@ export class Retries {
     this.#byKey.delete(key);
   }
 
-  /** Forgets failures that were never retried, because the work was given up or has moved to another backend. @param {number} now */
+  /**
+   * Deletes the failures whose pause ended more than MEMORY_MS ago, and does so at most once per MEMORY_MS. Their work was given up, or has
+   * moved to another backend.
+   * @param {number} now
+   */
   #sweep(now) {
     if (now - this.#sweptAt <= MEMORY_MS) return;
     this.#sweptAt = now;

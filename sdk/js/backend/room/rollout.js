@@ -1,4 +1,5 @@
-// Answers the checks of `trunkline rollout`. wire/check.go describes the frames, and sdk/checks.go is the twin of this file.
+// Answers the checks of `trunkline rollout`: a ping, a sample of the stored rooms, and the test of one room, which is saved if it runs
+// here and otherwise rehearsed on a copy. wire/check.go describes the frames, and sdk/checks.go is the twin of this file.
 
 import { randomInt } from "node:crypto";
 import { TRACE } from "../tunnel/bodies.js";
@@ -13,7 +14,7 @@ import { handlerNumber } from "../handlers.js";
 
 /** @typedef {{ code: number, user?: Buffer }} Answer the outcome and the body */
 
-/** The kinds of the Trace frames with the question and the answer. */
+/** The kinds of the Trace frames in which the node asks for a rollout's check, and the backend answers. */
 export const ASK_CHECK = 32;
 const CHECKED = 33;
 const PING = 1, SAMPLE = 2, ROOM = 3;
@@ -46,7 +47,11 @@ function encodeRoom(failed, name) {
   return Buffer.concat([handler, Buffer.from(name)]);
 }
 
-/** Saves and commits a room, in one of its tasks. @param {RoomState} room @param {Router} router @returns {Promise<Answer>} */
+/**
+ * Saves and commits a running room for a rollout's check, in one of its tasks. The answer is RUNNING, and names the handler `save` if
+ * that has failed, or it is LEAVING if the room no longer runs handlers.
+ * @param {RoomState} room @param {Router} router @returns {Promise<Answer>}
+ */
 async function saveRunning(room, router) {
   if (!room.runsHandlers) return { code: LEAVING };
 
@@ -61,7 +66,11 @@ async function saveRunning(room, router) {
   }
 }
 
-/** Chooses stored rooms at random, and some of each kind. It only reads. @param {Router} router @returns {Promise<Answer>} */
+/**
+ * Answers with the IDs of up to MAX_SAMPLE randomly chosen stored rooms, at most SAMPLES_PER_KIND of each kind, or with NOTHING if there
+ * is no store. It only reads.
+ * @param {Router} router @returns {Promise<Answer>}
+ */
 async function sampleStore({ bucket }) {
   if (!bucket) return { code: NOTHING };
 

@@ -12,7 +12,7 @@ const STALL_MS = 1000, CHECK_MS = 100;
 /** The minimum time between two log lines for one cause, and how many rooms a line names. */
 const LOG_INTERVAL_MS = 5000, MAX_LOGGED_ROOMS = 10;
 
-/** The number with which clients are told each reason why their room stands still. */
+/** The code that clients get for each reason why the SDK, not a handler, has stalled their room. */
 const REASONS = { "moving": 3, "loading": 6, "slow-store": 8, "no-lease": 9, "congested": 10 };
 
 /**
@@ -61,7 +61,7 @@ export class Stalls {
   }
 
   /**
-   * Records that a room stands still until a promise settles.
+   * Counts a room as stalled for a cause until a promise settles, and returns the promise's result.
    * @template T
    * @param {RoomState} room @param {Cause} cause @param {Promise<T>} promise
    */
@@ -76,7 +76,8 @@ export class Stalls {
   }
 
   /**
-   * Waits until the room is no longer paused for lack of a lease. A renewal that arrives too late to unpause it does not end the stall.
+   * Waits until the room is no longer paused for lack of a lease, and counts that time as one stall. A renewal that arrives too late to
+   * unpause the room does not end the stall.
    * @param {RoomState} room @param {Lease} lease
    */
   untilLease(room, lease) {
@@ -106,7 +107,10 @@ export class Stalls {
     if (stall.toldOn) tell(stall.toldOn, room);
   }
 
-  /** Reports the stalls that are long enough. It repeats while there is a stall or an unwritten line. */
+  /**
+   * Reports the stalls that have lasted STALL_MS, drops those of rooms that are gone, and writes the due log lines. It stops its timer once
+   * there is neither a stall nor an unwritten line.
+   */
   #check() {
     const now = performance.now();
     let stalled = 0;
@@ -125,7 +129,10 @@ export class Stalls {
     this.#timer = undefined;
   }
 
-  /** Reports a stall if its cause has changed, and tells the node again on a new tunnel. @param {RoomState} room @param {Stall} stall */
+  /**
+   * Reports a stall to the log and the node if its cause is new or has changed, and tells the node again on a new tunnel.
+   * @param {RoomState} room @param {Stall} stall
+   */
   #report(room, stall) {
     const cause = causeOf(stall), { tunnel } = room.uplink;
     if (cause !== stall.told) this.#log.add(cause, room.label);
@@ -144,13 +151,16 @@ function causeOf({ causes }) {
   return causes.find((cause) => cause.reason === newest.reason) ?? newest;
 }
 
-/** Sends a Stall frame, unless the node is too old. @param {Tunnel} tunnel @param {RoomState} room @param {Cause} [cause] omitted if the room goes on */
+/**
+ * Tells the node in a Stall frame why a room stands still, or that it goes on, unless the node is too old.
+ * @param {Tunnel} tunnel @param {RoomState} room @param {Cause} [cause] omitted if the room goes on
+ */
 function tell(tunnel, { id, epoch }, cause) {
   if (!(tunnel.features & FEATURE_STALLS)) return;
   tunnel.send({ type: STALL, room: id, epoch, size: cause ? REASONS[cause.reason] : 0, payload: Buffer.from(cause?.text ?? "") });
 }
 
-/** Gathers the stalls of one cause into one line. */
+/** Gathers the rooms that stall for one cause into one rate-limited warning, and logs when no room is waiting any more. */
 class StallLog {
   /** @type {Map<Cause, { count: number, rooms: string[] }>} */
   #pending = new Map();
@@ -176,7 +186,10 @@ class StallLog {
     this.#pending.set(cause, line);
   }
 
-  /** Writes the lines that are due. @param {number} stalled the number of rooms that now stand still */
+  /**
+   * Logs each cause's pending warning if the rate limit allows it. Once no room is stalled after a warning, it logs that too.
+   * @param {number} stalled the number of rooms that now stand still
+   */
   write(stalled) {
     for (const [cause, line] of this.#pending) this.#limit.write(() => this.#warn(cause, line), cause.text);
     if (!this.#warned || stalled) return;

@@ -5,10 +5,13 @@ import { TickMeter } from "./activity.js";
 /** The longest delay of a timer. */
 const MAX_INTERVAL_MS = 2 ** 31 - 1;
 
-/** The rooms whose ticks a test steps. Each has a function that takes over a new ticker. @type {WeakMap<Room, (ticker: Ticker) => void>} */
+/**
+ * The rooms whose ticks a test or a rehearsal steps, instead of a timer. Each has a function that takes over a new ticker.
+ * @type {WeakMap<Room, (ticker: Ticker) => void>}
+ */
 export const steppedRooms = new WeakMap();
 
-/** One call of `room.every`. It has at most one tick in the room's inbox. */
+/** Runs the function of one `room.every` call at a fixed rate, as tasks of the room. It queues one tick at a time, and skips missed ones. */
 export class Ticker {
   #room;
   #interval;
@@ -46,7 +49,10 @@ export class Ticker {
     return this.#room.runsHandlers && this.#room.tickers.has(this);
   }
 
-  /** Runs one tick of exactly the interval, for a test. @returns {Promise<void>} */
+  /**
+   * Queues one tick that gets exactly the interval as its elapsed time, and resolves when it has run. Tests and rehearsals use it.
+   * @returns {Promise<void>}
+   */
   step() {
     const room = this.#room;
     return new Promise((resolve) => room.enqueue(async () => {

@@ -36,7 +36,8 @@ const FIRST_MESSAGE_MS = 1875;
 const announcers = new WeakMap();
 
 /**
- * Logs a Trace frame of the kind POSTPONED, which belongs to no room's trace. It reports whether the frame had that kind.
+ * Logs a warning if a Trace frame has the kind POSTPONED, with which the node says that it holds back a call that was running in a crash.
+ * It reports whether the frame had that kind, which belongs to no room's trace.
  * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
  */
 export function logPostponement({ size: kind, room, code, index }, log, label) {
@@ -90,8 +91,9 @@ export class RoomTrace {
   }
 
   /**
-   * Announces a handler that is about to start, unless that would cost too much. It returns a promise only if it announces. A caller
-   * that awaits the result must then check that the room is still its own.
+   * Ends the previous announced call, and tells the node that a handler is about to start, unless that would cost too much. Alarms and a
+   * returning sender's first messages are announced at any cost. It returns a promise only if it announces. A caller that awaits the
+   * result must then check that the room is still its own.
    * @param {TracedHandler} handler
    * @param {Call} [call]
    * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
@@ -111,7 +113,8 @@ export class RoomTrace {
 
   /**
    * Tells the node in a Trace frame which handler is about to start, and waits until the frame has left the process. Unless the call is
-   * essential, that wait is subtracted from the time that announcements may cost.
+   * essential, that wait is subtracted from the time that announcements may cost. It then waits for a lease that was lost meanwhile, and
+   * arms the watchdog if the room has blocked a backend before.
    * @param {TracedHandler} handler @param {Call} call
    * @param {{ start: number, isPaced: boolean, isEssential: boolean }} options
    */
@@ -137,7 +140,7 @@ export class RoomTrace {
     this.#messages = undefined;
   }
 
-  /** Reports whether a message is one of its sender's first reliable ones. @param {Call} message */
+  /** Counts a reliable message for its sender, and reports whether it is one of the sender's first in this trace. @param {Call} message */
   #countMessage({ sender = "", index }) {
     if (!index || !this.#messages) return false;
     const count = (this.#messages.get(sender) ?? 0) + 1;
@@ -153,7 +156,7 @@ export class RoomTrace {
   }
 
   /**
-   * Tells the node which handler's failure is about to end the room. Later failures follow from the first one.
+   * Tells the node which handler's failure is about to end the room. It reports only the first failure, since later ones follow from it.
    * @param {TracedHandler} handler
    */
   reportFailure(handler) {
@@ -187,7 +190,11 @@ class Announcer {
     this.#tunnel = tunnel;
   }
 
-  /** Resolves when a frame has left the process, with the milliseconds for which it has waited for the socket. @param {Frame} frame */
+  /**
+   * Writes a frame once the previously announced handler has started. It resolves when the frame has left the process, with the
+   * milliseconds for which it has waited for the socket.
+   * @param {Frame} frame
+   */
   async announce(frame) {
     const before = this.#waited, written = this.#lastStart.then(() => this.#write(frame));
     this.#lastStart = written.then(() => new Promise((resolve) => process.nextTick(resolve))); // that follows all pending microtasks
