@@ -35,7 +35,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Config configures an agent.
+// Config configures an agent: the server to which it forwards, or the process that it starts for each room, how long it waits for a
+// server, what clients notice of a restart, and the tunnel.
 type Config struct {
 	// ServerURL is the ws, wss, http or https URL of the server. The agent replaces "{room}" with the room's name.
 	ServerURL string
@@ -121,8 +122,9 @@ func New(cfg Config) (*Agent, error) {
 	return a, nil
 }
 
-// chooseServers sets a.servers to one shared server, or with Config.Process to a process for each room. For processes, it also makes
-// Reconnect the default, and takes the backend's capacity and load from their limits.
+// chooseServers sets a.servers to one shared server, or with Config.Process to a process for each room. For processes, it also warns of
+// protections that the system lacks, makes Reconnect the default, sets the SDK's hooks, and takes the backend's capacity and load from the
+// processes' limits.
 func (a *Agent) chooseServers() error {
 	cfg := &a.cfg
 	if cfg.Process == nil {
@@ -149,9 +151,9 @@ func (a *Agent) chooseServers() error {
 	return nil
 }
 
-// Run relays sessions until ctx is canceled. It then lets requests finish within Backend.FinishWithin, and flushes the sessions' queues.
-// With Config.Process, it lets the rooms finish instead of the requests, and gives them up only after their processes have exited.
-// It returns an error if a node permanently rejects the tunnel.
+// Run connects the agent to a node as a backend, and relays sessions and requests until ctx is canceled. It then lets requests finish
+// within Backend.FinishWithin, and flushes the sessions' queues. With Config.Process, it lets the rooms finish instead of the requests,
+// and gives them up only after their processes have exited. It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.servers.close()
 	defer a.goroutines.Wait()
@@ -221,8 +223,8 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	return nil
 }
 
-// refuseJoin returns the result of Join for a session that is refused a process. That is the refusal, or nil if the room has been
-// released so that another agent takes it, together with the session.
+// refuseJoin ends the room's use by a session that is refused a process, and tries to release the room, so that another agent takes it
+// together with the session. It returns the result of Join: nil if the room was released, and otherwise the refusal.
 func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
 	defer useOf(room).endRefused()
 	released := a.servers.sendElsewhere(room, err)

@@ -36,7 +36,7 @@ const (
 
 var errServerMessageTooBig = &sdk.CloseError{Code: wire.CodeTooBig, Reason: "The server sent a message above the fixed limit of 15 MiB; split the message"}
 
-// serverConn is a WebSocket connection to the server. One goroutine may read, and any goroutine may write.
+// serverConn is the agent's WebSocket connection to its server for one session. One goroutine may read, and any goroutine may write.
 //
 // A *sdk.CloseError from dialServer or readMessage is a deliberate end. Any other error means a broken connection.
 type serverConn struct {
@@ -50,7 +50,8 @@ type serverConn struct {
 	unanswered  atomic.Int32 // pings of the client that await their pong
 
 	replies replyWatch // whether the server still owes a reply on this connection
-	// isClosedForGood is set by a close frame whose code does not announce a restart. The client then gets that frame's code.
+	// isClosedForGood is set when the server sends a close frame whose code does not announce a restart. The client then gets that
+	// frame's code.
 	isClosedForGood atomic.Bool
 
 	unconfirmed atomic.Bool   // a message was written after the last ping
@@ -106,7 +107,8 @@ func isTemporary(status websocket.StatusError) bool {
 	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || status == http.StatusTooEarly
 }
 
-// writeFrame writes one WebSocket frame to the server. It uses a single Write call, so that concurrent frames cannot interleave.
+// writeFrame writes one masked WebSocket frame to the server within serverTimeout. It uses a single Write call, so that concurrent
+// frames cannot interleave.
 func (c *serverConn) writeFrame(op ws.OpCode, data []byte) error {
 	_ = c.SetWriteDeadline(time.Now().Add(serverTimeout))
 	_, err := c.Write(ws.MustCompileFrame(ws.MaskFrame(ws.NewFrame(op, true, data))))
@@ -121,7 +123,8 @@ func (c *serverConn) writeKeepAlive(m message) error {
 	return c.writeFrame(m.op, m.data)
 }
 
-// writeEnd closes the connection in the same way as the client closed its own: with a close code, without one, or without a close frame.
+// writeEnd ends the connection to the server in the same way as the client ended its own. It writes a close frame with the code or
+// without one, or, if the client sent no close frame, it closes the sending half of the socket.
 func (c *serverConn) writeEnd(code wire.Code, reason string) error {
 	switch {
 	case code.Sendable():
@@ -139,7 +142,8 @@ func (c *serverConn) writeEnd(code wire.Code, reason string) error {
 // flushPing is the payload of the ping in confirmWrites. It is random, so that a client's ping cannot confirm a flush.
 var flushPing = rand.Text()
 
-// confirmWrites pings the server, and reports whether the server has read all written messages before ctx ends.
+// confirmWrites reports whether the server has read all written messages before ctx ends. To find out, it sends a ping and waits for
+// the pong, unless nothing was written since the last such ping.
 func (c *serverConn) confirmWrites(ctx context.Context) bool {
 	c.pingMu.Lock()
 	defer c.pingMu.Unlock()
@@ -157,7 +161,8 @@ func (c *serverConn) confirmWrites(ctx context.Context) bool {
 	}
 }
 
-// readMessage returns the next text or binary message, and replies to any control frames before that message.
+// readMessage returns the server's next text or binary message, and replies to any control frames before that message. It returns a
+// *sdk.CloseError for a close frame, a message that is too large, or an invalid frame.
 func (c *serverConn) readMessage() (m message, err error) {
 	header, err := c.reader.NextFrame()
 	for err == nil && header.OpCode.IsControl() {
@@ -180,7 +185,8 @@ func (c *serverConn) readMessage() (m message, err error) {
 	return m, err
 }
 
-// readContent reads, inflates and checks the message that begins with header.
+// readContent reads the message that begins with header, inflates it if it is compressed, and returns it. It fails if the message has
+// reserved bits set, is too large, or is text with invalid UTF-8.
 func (c *serverConn) readContent(header ws.Header) ([]byte, error) {
 	data, err := io.ReadAll(&c.reader)
 	if err == nil && c.deflate.IsCompressed() {
@@ -202,8 +208,9 @@ func (c *serverConn) readContent(header ws.Header) ([]byte, error) {
 	return data, nil
 }
 
-// handleControl replies to a ping or a close frame. It ignores write errors, because unread frames may still have the
-// server's close code.
+// handleControl handles a control frame of the server. It answers a ping, and passes pings and unsolicited pongs to onKeepAlive. Other
+// pongs confirm a flush or settle an earlier ping. It echoes a close frame, records whether that is final, and returns it as a
+// *sdk.CloseError. It ignores write errors, because unread frames may still have the server's close code.
 func (c *serverConn) handleControl(header ws.Header, body io.Reader) error {
 	data, err := io.ReadAll(body)
 	if err != nil {

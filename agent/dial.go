@@ -15,7 +15,9 @@ import (
 // answerTimeout limits the agent's own short tests of a server, such as the request of upstream.answers.
 const answerTimeout = time.Second
 
-// dial connects to the server, and records what the result shows about its health.
+// dial makes one attempt to open the session's WebSocket to the server, and returns the connection or the reason for the failure. It
+// tells the server's hang watch and health of the result, and logs a warning if the server cannot be reached. A failure that the
+// server's warm-up explains becomes errWarmingUp.
 func (r *relay) dial() (*serverConn, error) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	var watching sync.WaitGroup
@@ -101,7 +103,8 @@ func (r *relay) watchHandshake(ctx context.Context) {
 	}
 }
 
-// answers reports whether the server responds at a URL that no client has chosen, and not with a gateway's status.
+// answers sends a GET to the server's configured URL, which no client has chosen. It reports whether the server responds within
+// answerTimeout, and not with a gateway's status that means that the server is down.
 func (s *upstream) answers(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

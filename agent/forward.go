@@ -11,11 +11,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has what upgrades and requests have in common on their way to the server.
+// This file has what upgrades and requests have in common on their way to the server: the server's URL for a room, the headers that
+// describe the caller, and the HTTP status for each failure of the agent.
 
 var errRelativeRoom = &sdk.CloseError{Code: wire.CodeBadRoomID, Reason: "The room name is a relative path; choose a name without . or .."}
 
-// serverURL returns the server's URL for a room. It rejects a room name such as "..", which would leave the URL's path.
+// serverURL returns the server's URL with the room's name in place of {room}. It rejects a room name such as "..", which would leave the
+// URL's path.
 func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
 	name := room.Name()
 	if strings.Contains("/"+name+"/", "/../") || name == "." {
@@ -24,7 +26,8 @@ func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
 	return roomURL(a.cfg.ServerURL, name)
 }
 
-// mapPaths returns the translation between the client's and the server's URLs for req. server is the result of serverURL.
+// mapPaths returns the translation between the client's and the server's URLs for req. At an app's own host, paths map to the server's
+// root. Elsewhere, the client's X-Forwarded-Prefix maps to server, which is the result of serverURL.
 func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
 	m := &pathMap{server: server, roomParams: a.roomParams, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
 	if sdk.RequestFlags(req)&wire.RequestOwnHost != 0 {
@@ -35,8 +38,9 @@ func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
 	return m
 }
 
-// describeCaller adds the Trunkline-* headers, which tell the server the room and the user, and X-Forwarded-For if that is missing. The
-// server may trust them, because the client's node has removed any that the client has sent.
+// describeCaller adds the Trunkline-* headers, which tell the server the room, its epoch, the region, the user unless the caller is
+// anonymous, and whether the caller is a server. It also adds X-Forwarded-For if that is missing. The server may trust these headers,
+// because the client's node has removed any that the client has sent.
 func describeCaller(header http.Header, room *sdk.Room, user string, info sdk.Info, flags wire.RequestFlags) {
 	header["Trunkline-Room"] = []string{url.PathEscape(room.Name())}
 	header["Trunkline-Epoch"] = []string{strconv.FormatUint(uint64(room.Epoch()), 10)}
@@ -54,7 +58,8 @@ func describeCaller(header http.Header, room *sdk.Room, user string, info sdk.In
 	}
 }
 
-// statusOf returns the HTTP status for a failure of the agent.
+// statusOf returns the HTTP status for a failure of the agent: 400 for a bad room name, 403 for another room's token, 503 if no server
+// or process is available now, 410 for a room that has ended, and otherwise 502.
 func statusOf(failure *sdk.CloseError) int {
 	switch failure {
 	case errRelativeRoom:

@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file prevents a token for one room from reaching the server's other rooms. The client's node has the token and the app's rules,
-// but only the agent knows the URL that the server receives.
+// This file prevents a token for one room from reaching the server's other rooms, by applying the app's rules to the URL and headers
+// that the server would receive. The client's node has the token and the rules, but only the agent knows that URL.
 
 var errOtherRoom = &sdk.CloseError{
 	Code: wire.CodeBadToken, Reason: "The token is for another room than the one that the app's rules find in the server's URL or headers",

@@ -30,7 +30,8 @@ const (
 	// maxUploadSilence is how long a slow upload can explain a server's silence. It needs a limit, because the socket of a hung server
 	// accepts a slow upload too.
 	maxUploadSilence = 30 * time.Second
-	// probePath is the path that the agent requests to test a server. No server knows it, so its 404 costs little and changes nothing.
+	// probePath is the path that the agent requests to test whether a server hangs. No server knows it, so its 404 costs little and
+	// changes nothing.
 	probePath = "/.well-known/trunkline-probe"
 	// emptyFrameSize is the size of a server's ping or pong without a payload.
 	emptyFrameSize = 2
@@ -121,14 +122,16 @@ func (w *hangWatch) watch(r io.ReadCloser, conn *serverConn) *watchedReader {
 	return watched
 }
 
-// watchResponse replaces the response's body with a watchedReader.
+// watchResponse replaces the response's body with a watchedReader, so that its bytes count as signs of the server's life and its silence
+// causes a probe. A body of a known length counts as a download.
 func (w *hangWatch) watchResponse(response *http.Response) {
 	body := w.watch(response.Body, nil)
 	body.isDownload = response.ContentLength > 0
 	response.Body = body
 }
 
-// watchSocket starts to watch a WebSocket that the server has accepted at u. Call it before the first read.
+// watchSocket wraps a WebSocket that the server has accepted at u, so that its bytes count as signs of life until it is closed. It also
+// keeps u as a URL for later probes. Call it before the first read.
 func (w *hangWatch) watchSocket(u *url.URL, conn *serverConn) {
 	w.upgradeURL.Store(u)
 	watched := w.watch(io.NopCloser(conn.response.Reader), conn)
@@ -136,7 +139,7 @@ func (w *hangWatch) watchSocket(u *url.URL, conn *serverConn) {
 	conn.Conn = watchedConn{conn.Conn, watched}
 }
 
-// watchedConn ends the watch of a WebSocket when it is closed.
+// watchedConn is a WebSocket's connection to the server whose Close also removes it from the hangWatch's open connections.
 type watchedConn struct {
 	net.Conn
 	reader *watchedReader
@@ -233,9 +236,10 @@ func (w *hangWatch) needsProbe() bool {
 	return isLate && !isBusy || isSilent
 }
 
-// probeUntilAnswer probes the server until it reacts, and reports its health after each probe. After the first failure, the server keeps
-// its rooms for one more probe, in which the agents of other paused servers notice their own pauses. A server that still sends messages
-// keeps its rooms too, because it may only be full.
+// probeUntilAnswer probes the server until it reacts or answers anything else, and then reports it as healthy. After each failed probe,
+// it reports the server as failed, so that its rooms move, or only as degraded while hangLimit or a slow upload excuses the silence.
+// The first failure also only degrades it, so that the agents of other paused servers have time to notice their own pauses. A server
+// that still sends messages keeps its rooms too, because it may only be full.
 func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 	answers := w.countAnswers()
 	since := time.Now().Add(-probeAfter)
@@ -285,8 +289,9 @@ func (w *hangWatch) probeOnce(ctx context.Context) bool {
 
 var errReacted = errors.New("the server has reacted")
 
-// reacts reports whether the server answers or drops any of three requests before ctx ends. One would not do, because many servers ignore
-// unknown paths, or every request that is not an upgrade. The upgrade lacks its key, so it opens no session.
+// reacts reports whether the server answers or drops any of three requests before ctx ends. It first requests probePath, and after half
+// of probeTimeout also the server's own URL and an upgrade. One would not do, because many servers ignore unknown paths, or every
+// request that is not an upgrade. The upgrade lacks its key, so it opens no session.
 func (s *upstream) reacts(ctx context.Context) bool {
 	home, err := roomURL(s.url, "")
 	if err != nil {

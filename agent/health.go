@@ -31,8 +31,9 @@ const (
 	failureTTL = 5 * time.Second
 )
 
-// serverHealth infers from the sessions' connections whether the server is down. It probes only a closed port, because many
-// servers log each connection without a request as an error.
+// serverHealth infers from the sessions' connections whether the server is down. It combines that with hangWatch's verdict, and reports
+// the server as healthy, degraded or failed. It probes only a closed port, because many servers log each connection without a request
+// as an error.
 type serverHealth struct {
 	addr     string                      // the server's host and port; constant, like the next four
 	stopTime time.Duration               // how long requests keep the rooms of a server that refuses connections
@@ -68,7 +69,7 @@ func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
 }
 
 // meansDown reports whether err, a result of dialServer, shows that the server is down, and has not just refused one client. Of the HTTP
-// statuses, only a proxy's 502 to 504 do.
+// statuses, only a proxy's 502 to 504 do. Of the other errors, all do except a *sdk.CloseError.
 func meansDown(err error) bool {
 	if status, ok := errors.AsType[websocket.StatusError](err); ok {
 		return status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
@@ -96,7 +97,7 @@ func isUnreached(err error) bool {
 }
 
 // dialed updates the server's health from the result of dialServer: an answer makes the server healthy, and most other results mark it
-// as down. After a success, the caller must call disconnected.
+// as down and wake run to check it. A success also counts as an open connection, until the caller calls disconnected.
 func (h *serverHealth) dialed(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -126,8 +127,8 @@ func (h *serverHealth) dialed(err error) {
 	chans.Wake(h.failed)
 }
 
-// responded records that the server has answered a request, as dialed does for a successful upgrade. A server whose port refuses
-// connections stays down until a probe succeeds, because the request may have used an old connection.
+// responded marks a server that has answered a request as healthy, and counts the request as an open connection until disconnected is
+// called. A server whose port refuses connections stays down until a probe succeeds, because the request may have used an old connection.
 func (h *serverHealth) responded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -138,7 +139,7 @@ func (h *serverHealth) responded() {
 	}
 }
 
-// disconnected records the end of a connection, and lets the server keep its rooms for at least grace. If the server refuses
+// disconnected counts one open connection less, and lets the server keep its rooms for at least grace. If the server refuses
 // connections, that time counts from when it went down.
 func (h *serverHealth) disconnected(grace time.Duration) {
 	h.mu.Lock()
@@ -154,8 +155,8 @@ func (h *serverHealth) disconnected(grace time.Duration) {
 	}
 }
 
-// isRunning reports whether the server keeps an idle connection open. That distinguishes a server that rejects a client by dropping its
-// connection from one that has crashed.
+// isRunning opens a TCP connection to the server, and reports whether the server keeps it open for proxyDropTime or sends something. That
+// distinguishes a server that rejects a client by dropping its connection from one that has crashed.
 func (h *serverHealth) isRunning(ctx context.Context) bool {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", h.addr)
 	if err != nil {
@@ -174,15 +175,16 @@ func (h *serverHealth) hasAnswered(d time.Duration) bool {
 	return time.Since(h.answeredAt) < d
 }
 
-// takesNoMessages reports whether the server has failed, and has no connection on which it could still read.
+// takesNoMessages reports whether the server can no longer read messages: either hangWatch has reported it as failed, or it has failed
+// and has no open connection.
 func (h *serverHealth) takesNoMessages() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.hang == sdk.Failed || h.health == sdk.Failed && h.open == 0
 }
 
-// run checks a server that is down every probeInterval, and marks it healthy again once its port has opened or its failure has expired.
-// It returns when ctx ends.
+// run checks a server that is down every probeInterval. It marks the server healthy again once its port has opened or its failure has
+// expired, and as failed once the server may no longer keep its rooms. It returns when ctx ends.
 func (h *serverHealth) run(ctx context.Context) {
 	for chans.Wait(ctx, h.failed) {
 		for down := true; down && chans.Sleep(ctx, probeInterval); {
@@ -232,7 +234,8 @@ func (h *serverHealth) isInUse() bool {
 
 func (h *serverHealth) set(health sdk.Health) { h.update(&h.health, health) }
 
-// setHang records the hang watch's verdict on the server, and reports whether the server has just begun to hang.
+// setHang stores the hang watch's verdict, and passes any resulting change of the server's health to h.report. It returns true if the
+// server has just begun to hang.
 func (h *serverHealth) setHang(health sdk.Health) (began bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -248,7 +251,8 @@ func (h *serverHealth) hangs() bool {
 }
 
 // update stores a new value in part, which is the health that connections show (h.health) or the hang watch's verdict (h.hang). If the
-// worse of the two has changed, it reports that as the server's health. The caller holds h.mu.
+// worse of the two has changed, it reports that as the server's health, and after a recovery it wakes those who wait for one. The caller
+// holds h.mu.
 func (h *serverHealth) update(part *sdk.Health, health sdk.Health) {
 	before := max(h.health, h.hang)
 	*part = health

@@ -31,8 +31,8 @@ var (
 	errLacksTLS = errors.New("the server does not use TLS; use http or ws in the agent's URL")
 )
 
-// mismatchSearch finds out whether a server that has given no valid response speaks another protocol than the agent. It is safe for
-// concurrent use.
+// mismatchSearch finds out whether a server that has given no valid response speaks another protocol than the agent: only HTTP/2, or TLS
+// where the agent uses none, or the reverse. It caches its results, and is safe for concurrent use.
 type mismatchSearch struct {
 	server *upstream // constant
 
@@ -59,7 +59,8 @@ func (r *searchResult) get(ctx context.Context, search func(context.Context) err
 	return r.found
 }
 
-// explain returns the mismatch that has caused the failure of a request or an upgrade, or nil.
+// explain returns an error that describes the protocol mismatch behind a failed request or upgrade, or nil if there is none. Unless the
+// failure itself gives the answer, it tests the server, and caches that result.
 func (m *mismatchSearch) explain(ctx context.Context, failure error) error {
 	if _, isPlain := errors.AsType[tls.RecordHeaderError](failure); isPlain {
 		return errLacksTLS
@@ -70,8 +71,9 @@ func (m *mismatchSearch) explain(ctx context.Context, failure error) error {
 	return m.afterFailure.get(ctx, m.search)
 }
 
-// explainStatus returns the mismatch that has caused a response with this status, or nil. Node.js answers 403 to a client of HTTP/1.1 if
-// it offers only HTTP/2. Most 403 responses are the server's own decision, so this search makes only handshakes, and sends no request.
+// explainStatus returns errOffersOnlyHTTP2 if the status is 403 and the server offers only HTTP/2 over TLS, and otherwise nil. Node.js
+// answers a client of HTTP/1.1 in that way. Most 403 responses are the server's own decision, so this search makes only handshakes,
+// sends no request, and caches its result.
 func (m *mismatchSearch) explainStatus(ctx context.Context, status int) error {
 	if status != http.StatusForbidden {
 		return nil
@@ -86,8 +88,8 @@ func (m *mismatchSearch) explainStatus(ctx context.Context, status int) error {
 	})
 }
 
-// search returns the server's protocol mismatch, or nil. It tries other protocols only if HTTP/1.1 fails at probePath too, because many
-// servers reject a single request by dropping its connection.
+// search tests the server, and returns an error if it speaks only HTTP/2 or expects TLS, or else nil. It tries those protocols only if
+// HTTP/1.1 fails at probePath too, because many servers reject a single request by dropping its connection.
 func (m *mismatchSearch) search(ctx context.Context) error {
 	home, err := roomURL(m.server.url, "")
 	if err != nil {
@@ -107,7 +109,7 @@ func (m *mismatchSearch) search(ctx context.Context) error {
 	return nil
 }
 
-// refusesHTTP1 reports whether a server ends a TLS handshake that offers only HTTP/1.1.
+// refusesHTTP1 makes a TLS handshake that offers only HTTP/1.1, and reports whether the server rejects it for that protocol.
 func refusesHTTP1(ctx context.Context, addr string) bool {
 	conn, err := (&tls.Dialer{Config: &tls.Config{NextProtos: []string{"http/1.1"}}}).DialContext(ctx, "tcp", addr)
 	if err == nil {

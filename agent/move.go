@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file hands a room over to another agent.
+// This file lets a room move to another agent without loss. It holds back a join until the server has responded, delivers queued messages
+// before a move, and remembers how long the sessions of departed rooms have waited for a server.
 
 const (
 	// firstConnectionWait is how long a room's first session may wait in Join for a server that is down. That is long enough for
@@ -32,8 +33,9 @@ func (a *Agent) delayJoin(room *sdk.Room, r *relay) (stays bool) {
 	return r.roomServer.awaitStart(a.moveRequest(room), a.flushing)
 }
 
-// awaitServer blocks Join until the server has responded to the room's first session. The agent acknowledges no message
-// meanwhile, so the room can move without loss. awaitServer returns false if it has released the room for such a move.
+// awaitServer blocks Join until the server has responded to the room's first session, or the session or the agent stops, but at most for
+// firstConnectionWait. The agent acknowledges no message meanwhile, so the room can move without loss. If a move begins, awaitServer
+// releases the room and returns false.
 func (a *Agent) awaitServer(room *sdk.Room, r *relay) bool {
 	defer a.moveRequests.Delete(room)
 	select {
@@ -52,7 +54,8 @@ func (a *Agent) moveRequest(room *sdk.Room) chan struct{} {
 	return request.(chan struct{})
 }
 
-// prepareMove delivers the room's queued messages, or closes their sessions. It then stops the room's process, if it has one.
+// prepareMove is the Moving handler. It wakes a Join that waits for the server, delivers the room's queued messages, and closes the
+// sessions whose messages it cannot deliver in time. It then stops the room's process, if it has one.
 func (a *Agent) prepareMove(room *sdk.Room) {
 	defer a.moveRequests.Delete(room)
 	chans.Wake(a.moveRequest(room))
@@ -82,7 +85,8 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 	}
 }
 
-// outageTTL is how long the agent expects a room to return from another agent whose server has failed too.
+// outageTTL is how long the agent remembers a departed session's wait for a server, because its room may return from another agent whose
+// server has failed too.
 const outageTTL = 4 * failureTTL
 
 // outages remembers for how long the sessions of departed rooms have had no server. A room that every server refuses moves

@@ -39,8 +39,9 @@ func parameterName(pair string) string {
 	return name
 }
 
-// toServer returns the server's URL for a RequestHead's target. It keeps the target's bytes, except that net/http needs invalid
-// ones escaped in a path that begins with two slashes.
+// toServer returns the server's URL for the path and query that a client has requested. It appends that path to the path of the agent's
+// URL, and merges the two queries. It keeps the target's bytes, except that net/http needs invalid ones escaped in a path that begins
+// with two slashes.
 func (m *pathMap) toServer(target string) *url.URL {
 	rest, query, hasQuery := strings.Cut(target, "?")
 	path := m.server.EscapedPath()
@@ -103,7 +104,7 @@ func (m *pathMap) rewriteLocation(header http.Header) {
 	header["Location"][0] = location.String()
 }
 
-// isServer reports whether u has the server's own address.
+// isServer reports whether u has the server's own host and port. It treats localhost and the local addresses as one host.
 func (m *pathMap) isServer(u *url.URL) bool {
 	theirs := &url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host}
 	return strings.EqualFold(localAliases.Replace(websocket.Addr(theirs)), localAliases.Replace(websocket.Addr(m.server)))

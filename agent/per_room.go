@@ -81,7 +81,8 @@ func (p *perRoom) enter(room *sdk.Room, user, addr string, flags wire.RequestFla
 	return p.findOrStart(room, starterOf(user, addr, flags), nil)
 }
 
-// findOrStart returns the room's match, and starts one with data if there is none. It runs in the room's handlers.
+// findOrStart returns a visit to the room's match, and starts a match with data if none is running. If a limit or a stop forbids that, it
+// logs and returns the refusal, and tells the node if the agent is full. It runs in the room's handlers.
 func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServer, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,7 +104,8 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 	return &visit{match: m}, nil
 }
 
-// begin makes m its room's current match, and starts the goroutine that runs the match's processes. The caller holds p.mu.
+// begin makes m its room's current match, and starts the goroutine that runs the match's processes and then removes it from p.matches.
+// The caller holds p.mu.
 func (p *perRoom) begin(m *match) {
 	previous := p.matches[m.room.ID()]
 	p.matches[m.room.ID()] = m
@@ -141,8 +143,9 @@ func (p *perRoom) forget(m *match) {
 	}
 }
 
-// sendElsewhere releases a room that the stopping agent has refused, so that another agent gets it. It does so if the leader may not know
-// of the stop yet, or if the room's match here has ended. It first waits until the leader knows, and that match's process has exited.
+// sendElsewhere releases a room that the stopping agent has refused, so that another agent gets it, and reports whether it did. It does
+// so if the leader may not know of the stop yet, or if the room's match here has ended. It first waits until the leader knows, and that
+// match's process has exited.
 func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
 	if !errors.Is(err, errAgentStopping) {
 		return false
@@ -168,8 +171,8 @@ func (p *perRoom) delaysFirstJoin() bool { return false }
 func (p *perRoom) hangs() bool           { return false }
 func (p *perRoom) takesNoMessages() bool { return false }
 
-// watch reports the agent as degraded while it wants no new rooms. It ends all matches once the agent has had no lease for leaseWait,
-// because their rooms may have moved. It returns when ctx ends.
+// watch reports the agent as degraded while it is stopping or its command counts as broken, and as healthy otherwise. It ends all matches
+// once the agent has had no lease for leaseWait, because their rooms may have moved. It returns when ctx ends.
 func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
 	leasedAt := time.Now()
 	for chans.Sleep(ctx, perRoomCheckInterval) {
@@ -193,7 +196,7 @@ func (p *perRoom) isStopping() bool {
 	return !p.stoppingAt.IsZero()
 }
 
-// stopProcess ends the match of a room that an operator has closed.
+// stopProcess ends the match of a room that an operator has closed, which stops the room's process, with the cause errRoomClosed.
 func (p *perRoom) stopProcess(room wire.RoomID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -210,8 +213,8 @@ func (p *perRoom) endAll(cause error) {
 	}
 }
 
-// finish refuses new matches, and waits up to ProcessConfig.FinishWithin for the others. It must not call FinishRequests, because
-// the node would then move rooms, and a move cuts their processes' StopTimeout short.
+// finish refuses new matches, waits up to ProcessConfig.FinishWithin for the running ones to end, and then calls stopRetries. It must not
+// call FinishRequests, because the node would then move rooms, and a move cuts their processes' StopTimeout short.
 func (p *perRoom) finish(ctx context.Context, _ *sdk.Backend, stopRetries func()) {
 	defer stopRetries()
 
@@ -236,7 +239,7 @@ func (p *perRoom) finish(ctx context.Context, _ *sdk.Backend, stopRetries func()
 	chans.Sleep(ctx, closeForwardDelay)
 }
 
-// stop ends the remaining matches concurrently.
+// stop ends the remaining matches concurrently, and waits until their processes have exited.
 func (p *perRoom) stop() {
 	var stops sync.WaitGroup
 	p.mu.Lock()

@@ -16,8 +16,9 @@ const (
 	trialMargin = 2 * time.Second
 )
 
-// buildHealth decides whether the agent's command is broken. A failed start alone does not show that, because the room may be at fault.
-// The proof is that the same room then starts on another agent. The zero value is ready, and is safe for concurrent use.
+// buildHealth decides whether the agent's command is broken, and then pauses the intake of new rooms and shortens the start timeout. A
+// failed start alone is no proof, because the room may be at fault. The proof is that the same room then starts on another agent. The
+// zero value is ready, and is safe for concurrent use.
 type buildHealth struct {
 	mu          sync.Mutex    // guards all fields
 	hasWorked   bool          // a process has been ready
@@ -39,7 +40,8 @@ func (b *buildHealth) beginStart(timeout time.Duration) time.Duration {
 	return min(timeout, b.trialTime)
 }
 
-// started records that a process is ready, and reports whether the command was broken until now.
+// started marks the command as working because a process is ready, and ends any pause in which the agent takes no new rooms. It reports
+// whether the command was broken until now.
 func (b *buildHealth) started() (wasBroken bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -31,13 +31,14 @@ type ProcessConfig struct {
 	// Command is the program and its arguments, in which "{port}" stands for the port to listen on, and "{room-id}" for the room's
 	// ID as 16 hexadecimal digits. No shell reads them.
 	Command []string
-	// MaxRooms limits the processes, and replaces Backend.Capacity. It is required.
+	// MaxRooms is the most rooms that may have a process on this agent at once. It replaces Backend.Capacity, and is required.
 	MaxRooms int
 	// MaxRoomsPerUser limits the running rooms that one user, or one address without a token, has started. The default is 3, or
 	// less if that would fill the agent. Requests with the app's secret are exempt from this limit and the next two.
 	MaxRoomsPerUser int
-	// MaxRoomsPerAddress is the same for all users at one address other than loopback. The default is three quarters of MaxRooms,
-	// and at least MaxRoomsPerUser. The default does not count creates, because a matchmaker sends those of all users from one address.
+	// MaxRoomsPerAddress limits the running rooms that all users at one address other than loopback have started. The default is three
+	// quarters of MaxRooms, and at least MaxRoomsPerUser. The default does not count creates, because a matchmaker sends those of all
+	// users from one address.
 	MaxRoomsPerAddress int
 	// StartsPerMinute limits the rate at which one user or address starts rooms. The default is 30, and counts a create only
 	// against its user.
@@ -47,10 +48,10 @@ type ProcessConfig struct {
 	ReadyPath string
 	// StartTimeout is how long a process may take to become ready. The default is 30 seconds.
 	StartTimeout time.Duration
-	// Idle is how long a process runs without a session, a request or a touch of the file that TRUNKLINE_BUSY_FILE names. The
-	// default is one minute.
+	// Idle is how long a process may run without a session, a request or a touch of the file that TRUNKLINE_BUSY_FILE names, before it is
+	// stopped. The default is one minute.
 	Idle time.Duration
-	// StopTimeout is the time between SIGTERM and SIGKILL. The default is 10 seconds.
+	// StopTimeout is the time that a process has to exit after SIGTERM, before it gets SIGKILL. The default is 10 seconds.
 	StopTimeout time.Duration
 	// RoomMemory is the number of bytes above which a process is killed, as a crash. Its descendants count, but not mapped files or
 	// memory that is only reserved. It needs Linux. The default is no limit.
@@ -74,12 +75,13 @@ func Supervise() { supervisor.Main() }
 // portInURL matches a URL whose port is the placeholder.
 var portInURL = regexp.MustCompile(`^\w+://[^/?#]+:\{port\}([/?#]|$)`)
 
-// withPort returns the URL of the process that listens on port.
+// withPort returns serverURL with the given port in place of {port}, which is the URL of the process that listens there.
 func withPort(serverURL, port string) string {
 	return strings.ReplaceAll(serverURL, portPlaceholder, port)
 }
 
-// check validates c for an agent's URL and secret. It logs warnings about what is only probably a mistake.
+// check returns an error if c's limits, command or ready path or the agent's URL are invalid, if the command reveals the secret or can
+// never start, or if Supervise was not called. It logs warnings about what is only probably a mistake in the command.
 func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error {
 	switch {
 	case len(c.Command) == 0:

@@ -29,7 +29,8 @@ func (m *match) order() []byte {
 	return order
 }
 
-// takeOver starts the match of a room that another agent has failed to start. It does nothing for any other room.
+// takeOver starts the match of a room that another agent has failed to start, with that room's starter and data. If this agent's limits
+// refuse the room, the match declines it instead of starting a process. takeOver does nothing for any other room.
 func (p *perRoom) takeOver(room *sdk.Room) {
 	var order matchOrder
 	if err := json.Unmarshal(startOf(room).Data(), &order); err != nil {
@@ -58,7 +59,8 @@ func (m *match) decline() {
 	m.end(m.refusal)
 }
 
-// chooseStartTimeout sets m.startTimeout before each start. The timeout is shorter while the command is considered broken.
+// chooseStartTimeout sets m.startTimeout before each start. While the command is considered broken, the timeout is shorter, and that is
+// logged, unless the room must stay on this agent.
 func (m *match) chooseStartTimeout() {
 	full := m.env.cfg.StartTimeout
 	m.startTimeout = full
@@ -70,7 +72,8 @@ func (m *match) chooseStartTimeout() {
 	}
 }
 
-// noteStart records that a process has got ready. It tells the room's node, and the agent's command no longer counts as broken.
+// noteStart is called when a process has got ready. It keeps the time of the match's first such start, tells the room's node, and lets
+// the room try another agent after a later failure. The agent's command no longer counts as broken.
 func (m *match) noteStart(took time.Duration) {
 	m.mustStay = false
 	if m.firstReady.IsZero() {
@@ -104,8 +107,8 @@ func (m *match) startElsewhere(end wire.ProcessEnd, failure error) error {
 	return failure
 }
 
-// startedElsewhere is called when a room that failed to start here has started on another agent. It forgets the room's failures, and
-// pauses the intake of new rooms, because this agent's command must be at fault.
+// startedElsewhere is called when a room that failed to start here has started on another agent. It deletes the room's failures. Unless
+// a process has got ready here since, it also pauses the intake of new rooms and logs an error, because the command must be at fault.
 func (p *perRoom) startedElsewhere(room wire.RoomID, took time.Duration) {
 	name := p.failures.nameOf(room)
 	p.failures.forgive(room)
@@ -146,7 +149,9 @@ func (v *visit) leave(use *roomUse, ttl time.Duration) {
 	v.match.leave(use, ttl)
 }
 
-// awaitStart blocks Join until a process is ready, so that the agent acknowledges no message that another agent may have to deliver.
+// awaitStart blocks Join until a process is ready, so that the agent acknowledges no message that another agent may have to deliver. It
+// also returns when the room can no longer move, or the match or the agent stops. If a move begins, it stops the match, releases the
+// room and returns false.
 func (v *visit) awaitStart(moving, stopping <-chan struct{}) (stays bool) {
 	for startOf(v.room).CanMove() && !chans.IsClosed(stopping) {
 		server, changed := v.currentServer()

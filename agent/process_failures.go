@@ -15,7 +15,8 @@ const (
 	failureWindow = time.Minute
 )
 
-// failureHistory remembers crashes and failed starts beyond their rooms' release. It is safe for concurrent use.
+// failureHistory remembers each room's recent crashes and failed starts, also after the room's release, and bans a room that fails too
+// often. It is safe for concurrent use.
 type failureHistory struct {
 	mu     sync.Mutex // guards byRoom
 	byRoom map[wire.RoomID]roomFailures
@@ -26,7 +27,8 @@ type roomFailures struct {
 	times []time.Time // of recent failures, oldest first; never empty
 }
 
-// addFailure records a crash or a failed start.
+// addFailure adds the current time to a room's crashes and failed starts, and stores the room's name. It also drops that room's failures
+// from before failureWindow, and all rooms that have no later ones.
 func (h *failureHistory) addFailure(room wire.RoomID, name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -48,7 +50,7 @@ func (h *failureHistory) nameOf(room wire.RoomID) string {
 	return h.byRoom[room].name
 }
 
-// forgive forgets the failures of a room that was not at fault.
+// forgive deletes the recorded failures of a room that was not at fault, which also lifts its ban.
 func (h *failureHistory) forgive(room wire.RoomID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -27,7 +27,8 @@ type processFiles struct {
 	busy *busyFile
 }
 
-// newProcessFiles creates the files. After a success, the caller removes their directory.
+// newProcessFiles creates a private temporary directory with a file that holds data, and an empty busy file. After a success, the caller
+// removes that directory.
 func newProcessFiles(data []byte) (processFiles, error) {
 	dir, err := os.MkdirTemp("", "trunkline-room-")
 	if err != nil {
@@ -43,14 +44,15 @@ func newProcessFiles(data []byte) (processFiles, error) {
 	return f, err
 }
 
-// busyFile is the file that a process touches to say that it is busy.
+// busyFile is the file that a room's process touches to say that it is busy, so that the agent does not stop it as idle.
 type busyFile struct {
 	path   string
 	seen   os.FileInfo    // at the last touch, or at its creation; only for watch
 	notice rate.Sometimes // limits the log lines
 }
 
-// newBusyFile creates the file, because some functions that set a file's times need it to exist.
+// newBusyFile creates an empty busy file, and keeps its state so that later touches can be detected. Some functions that set a file's
+// times need the file to exist.
 func newBusyFile(path string) (*busyFile, error) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		return nil, err
@@ -59,7 +61,7 @@ func newBusyFile(path string) (*busyFile, error) {
 	return &busyFile{path: path, seen: seen, notice: rate.Sometimes{Interval: busyNoticeInterval}}, err
 }
 
-// watch calls onTouch soon after each touch, until ctx ends.
+// watch polls the busy file, about ten times per idle period, and calls onTouch whenever it has been touched, until ctx ends.
 func (f *busyFile) watch(ctx context.Context, idle time.Duration, onTouch func()) {
 	for chans.Sleep(ctx, min(max(idle/10, minBusyPoll), maxBusyPoll)) {
 		if f.wasTouched() {

@@ -19,7 +19,8 @@ const (
 	defaultStartsPerMinute = 30
 )
 
-// starter is the caller for whom a process starts. The zero value is a caller with the app's secret, who has no limits of its own.
+// starter has the user and the address of the caller for whom a process starts, and against whose limits it counts. The zero value is a
+// caller with the app's secret, who has no limits of its own.
 type starter struct {
 	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
 	addr netip.Addr // invalid for loopback, and for a create that has passed an older node
@@ -67,7 +68,8 @@ func creatorOf(by wire.Creator) starter {
 	return s
 }
 
-// roomLimits decides who may start a room. It is safe for concurrent use.
+// roomLimits decides who may start a room's process. It limits the running rooms of the agent, of each user and of each address, and the
+// rates of starts, and it computes the load that the agent reports. It is safe for concurrent use.
 type roomLimits struct {
 	cfg        ProcessConfig              // with its defaults; constant
 	userStarts *ratelimit.Buckets[string] // the rate of starts, by starter.user
@@ -122,7 +124,8 @@ func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	return nil
 }
 
-// checkStart applies the limits that reserve nothing for s: the agent's capacity and the rates of starts. The caller holds l.mu.
+// checkStart returns an error if the agent is full, or if s's user or address starts rooms too fast. Otherwise the start counts against
+// those rates. A refusal by a full agent is remembered for load, until that caller gets a start. The caller holds l.mu.
 func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	now := time.Now()
 	key := s.user

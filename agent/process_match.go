@@ -98,8 +98,9 @@ func newMatch(env *matchEnv, room *sdk.Room, p starter, data []byte) *match {
 	return m
 }
 
-// end cancels the match with a cause, which stops the room's process. The process's connections stay open until it exits. end first
-// takes the room out of the agent's limits, because a client that learns of the end may return at once.
+// end cancels the match with a cause, which stops the room's process, and shortens the unused room's stay to rejectedRoomTTL. The
+// process's connections stay open until it exits. end first takes the room out of the agent's limits, because a client that learns of
+// the end may return at once.
 func (m *match) end(cause error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -140,7 +141,8 @@ func (m *match) endUse() {
 	}
 }
 
-// run starts processes until the match ends. It first waits for the room's previous process to end, because that may still be saving.
+// run runs the room's process, reports each exit to the node, and restarts the process until the match ends. It first waits for a free
+// slot, and for the room's previous process to end, because that may still be saving. A match with a refusal only declines its room.
 func (m *match) run(previous *match) {
 	defer close(m.done)
 	defer m.end(nil)
@@ -172,7 +174,8 @@ func (m *match) run(previous *match) {
 	}
 }
 
-// failureReasons are what clients are told when a failure of a process ends its match.
+// failureReasons holds the close errors that clients get when their match ends because its process has failed to start, keeps failing,
+// or has crashed.
 type failureReasons struct{ startFailed, keepsFailing, crashed error }
 
 var (
@@ -180,7 +183,9 @@ var (
 	memoryReasons = failureReasons{startFailed: errStaysOutOfMemory, keepsFailing: errStaysOutOfMemory, crashed: errOutOfMemory}
 )
 
-// handleExit logs the end of a process, and returns the reason to end the match, or nil for a restart.
+// handleExit logs the end of a process, and returns the reason to end the match, or nil if it restarts or has already ended. A failure
+// counts towards the room's ban. After a failed start, the room tries another agent. After a crash, the process restarts unless the room
+// is banned or nobody needs it.
 func (m *match) handleExit(wasReady bool, err error, output string) error {
 	failures := &m.env.failures
 	id := m.room.ID()
@@ -216,8 +221,8 @@ func (m *match) handleExit(wasReady bool, err error, output string) error {
 	return nil
 }
 
-// expectsClients reports whether the room's first clients may still be on their way, and need the body of its create, which ends with
-// the match. A restart does not extend that time.
+// expectsClients reports whether the room was created with a body, and its first process got ready less than ProcessConfig.Idle ago. The
+// first clients may then still be on their way, and need that body, which ends with the match. A restart does not extend that time.
 func (m *match) expectsClients() bool {
 	return len(m.data) > 0 && time.Since(m.firstReady) < m.env.cfg.Idle
 }
@@ -246,7 +251,8 @@ func (m *match) currentServer() (server *upstream, changed <-chan struct{}) {
 	return m.listening, m.changed.Next()
 }
 
-// find returns the process as soon as it listens, or the reason for the end of the match or of ctx.
+// find waits until the room's process listens, and returns it and whether it differs from last. It fails when the match or ctx ends. If
+// wasRead says that last may have read the caller's request, find does not wait, and fails unless last is still the process.
 func (m *match) find(ctx context.Context, last *upstream, wasRead bool) (server *upstream, isNew bool, err error) {
 	server, err = m.awaitThat(ctx, func(server *upstream) bool { return server != nil || wasRead })
 	if err == nil && wasRead && server != last {

@@ -9,15 +9,17 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file tells operators and clients about a process's memory. Its supervisor.Tree measures it, and enforces the limit.
+// This file validates --room-memory, and gives clients a close reason that says when their room's process ran out of memory. The
+// process's supervisor.Tree measures the memory, and enforces the limit.
 
 // minRoomMemory is the smallest valid --room-memory. No server runs in less, so a smaller value must lack its unit.
 const minRoomMemory = 1 << 20
 
 var (
-	// errOutOfMemory replaces errServerRestarted for the clients of a process that ran out of memory.
+	// errOutOfMemory tells the clients of a process that ran out of memory to reconnect. It replaces errServerRestarted.
 	errOutOfMemory = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process ran out of memory; reconnect"}
-	// errStaysOutOfMemory replaces errStartFailed and errKeepsFailing if the room's process ran out of memory.
+	// errStaysOutOfMemory tells clients to try again later. It replaces errStartFailed and errKeepsFailing if the room's process ran out
+	// of memory.
 	errStaysOutOfMemory = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process ran out of memory; try again later"}
 )
 
@@ -45,7 +47,8 @@ func (m *match) markOutOfMemory() {
 	}
 }
 
-// restartReason returns the close error for a client whose connection to s has broken.
+// restartReason returns the close error for a client whose connection to s has broken: errOutOfMemory if the process ran out of memory,
+// and otherwise errServerRestarted.
 func (s *upstream) restartReason() *sdk.CloseError {
 	if s.isOutOfMemory.Load() {
 		return errOutOfMemory

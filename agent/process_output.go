@@ -33,7 +33,8 @@ var (
 		`thread '.* panicked |[\w.$]*(Error|Exception)\b)`)
 )
 
-// processOutput logs the lines that one process writes, and keeps the last ones. It is not safe for concurrent use.
+// processOutput logs the lines that one process writes, at a limited rate, and keeps the last ones for the report of a failure. It is not
+// safe for concurrent use.
 type processOutput struct {
 	log     *slog.Logger
 	limit   *rate.Limiter // of the lines in the log
@@ -81,7 +82,8 @@ func (o *processOutput) logSkipped() {
 	}
 }
 
-// finish logs what remains, and returns the last lines. Call it after the last Write.
+// finish logs an unfinished last line and the number of skipped lines, and returns the process's last lines as one text. Call it after
+// the last Write.
 func (o *processOutput) finish() string {
 	o.endLine()
 	o.logSkipped()

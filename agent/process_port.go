@@ -35,7 +35,8 @@ type portReservation struct {
 	lock io.Closer // on Linux, an abstract socket that excludes the machine's other agents
 }
 
-// reservePort finds a port that is free on host.
+// reservePort picks random ports until one is free on host, and reserves it against other rooms and agents until release is called. It
+// fails after maxPortTries.
 func reservePort(host string) (r *portReservation, err error) {
 	for range maxPortTries {
 		r = &portReservation{port: strconv.Itoa(firstPort + rand.N(portCount))}
@@ -86,7 +87,7 @@ func (r *portReservation) release() {
 	reservedPorts.Delete(r.port)
 }
 
-// awaitPort reports whether probe has succeeded before ctx has ended.
+// awaitPort calls probe every listenPoll until it succeeds, which shows that the port is open. It returns false if ctx ends first.
 func awaitPort(ctx context.Context, probe func(context.Context) error) bool {
 	for chans.Sleep(ctx, listenPoll) {
 		if probe(ctx) == nil {

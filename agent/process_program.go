@@ -27,7 +27,8 @@ func revealsSecret(text, secret string) bool {
 	return isEmbedded || strings.TrimSpace(text) == secret
 }
 
-// inheritedEnvironment returns environ without the agent's settings and secrets, and without what each process gets anew.
+// inheritedEnvironment returns the variables of environ that a room's process may inherit. It leaves out PORT, all TRUNKLINE_ variables,
+// systemd's credentials and sockets, proxies with a login, and any value that reveals the app's secret.
 func inheritedEnvironment(environ []string, secret string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(pair string) bool {
 		name, value, _ := strings.Cut(pair, "=")
@@ -45,8 +46,8 @@ type programTemplate struct {
 	stdinOpen bool
 }
 
-// fill returns the program for one start of a room's process. It replaces the command's placeholders, and adds the port, the room and the
-// paths of its files to the environment.
+// fill returns the program for one start of a room's process. It looks up the executable, replaces the command's placeholders, and adds
+// the port, the room's name, ID and epoch, and the paths of its files to the environment.
 func (t programTemplate) fill(room *sdk.Room, port string, files processFiles) (p supervisor.Program, err error) {
 	p.Path, err = exec.LookPath(t.command[0])
 	if err != nil {

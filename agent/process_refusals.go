@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the errors that a caller gets when the agent has no capacity for its room.
+// This file has the errors that a caller gets when the agent is full, or when a user or address starts too many rooms or starts them too
+// often. It converts them to the close code of a create, and to a request's Retry-After.
 
 var (
 	errAgentFull     = tryLater("The agent runs as many rooms as it may (--max-rooms); try again later")
@@ -25,7 +26,7 @@ func tryLater(reason string) *sdk.CloseError {
 	return &sdk.CloseError{Code: wire.CodeTryLater, Reason: reason}
 }
 
-// rateError is a refusal by a rate limit, which expires after some time.
+// rateError is the close error of a refusal by a rate limit, together with the longest wait until the caller may start a room.
 type rateError struct {
 	*sdk.CloseError
 	wait time.Duration // at most, until the caller may start a room
@@ -58,7 +59,7 @@ func refusalOfCreate(err error) error {
 	return &sdk.CloseError{Code: code, Reason: wire.FormatRefusal(seconds, refusal.Reason)}
 }
 
-// setRetryAfter tells a refused request when to try again, if that is known.
+// setRetryAfter sets the header Retry-After to the seconds to wait, if a rate limit has refused the request.
 func setRetryAfter(header http.Header, err error) {
 	if rate, ok := errors.AsType[rateError](err); ok {
 		header.Set("Retry-After", strconv.Itoa(int(math.Ceil(rate.wait.Seconds()))))

@@ -17,7 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file tells the agent's node about the rooms' processes. Reports contain only numbers, unless ProcessConfig.ReportOutput is set.
+// This file tells the agent's node about the start, readiness, memory and end of the rooms' processes, and about rooms that a full agent
+// has refused. Reports contain only numbers, unless ProcessConfig.ReportOutput is set.
 
 const (
 	// The time between two reports of a process's memory doubles from firstReportDelay to reportInterval.
@@ -61,7 +62,8 @@ type processReports struct {
 	unsent []unsentReport  // oldest first; empty while there is a tunnel
 }
 
-// setTunnel implements agenthooks.Hooks.SetTunnel. It sends the queued reports on a new tunnel. With nil, later reports are queued.
+// setTunnel implements agenthooks.Hooks.SetTunnel. It makes send the destination of all reports, and first sends the queued ones. With
+// nil, later reports are queued.
 func (r *processReports) setTunnel(send agenthooks.Send) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,7 +89,8 @@ func (r *processReports) publish(news wire.ProcessNews, s processState) {
 	}
 }
 
-// write sends one report, and after the end of a process also its output. The caller holds r.mu, and r.send is not nil.
+// write sends the node one report with the process's state and age, and after the end of a process also one frame for each line of its
+// output. The caller holds r.mu, and r.send is not nil.
 func (r *processReports) write(news wire.ProcessNews, s processState) {
 	frame := agenthooks.Report{News: news, Room: s.room, Epoch: s.epoch, Process: s.id}
 	if news != wire.NewsFull {
@@ -123,7 +126,7 @@ type processReport struct {
 	restarts uint64        // the processes that have ended
 }
 
-// started reports a new process.
+// started creates the state of the room's new process, and reports it to the node with its PID.
 func (r *processReport) started(pid int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,7 +135,8 @@ func (r *processReport) started(pid int) {
 	r.all.publish(wire.NewsStatus, *r.current)
 }
 
-// begin creates the state of a new process, unless there is a current one. The caller holds r.mu.
+// begin creates the state of a new process, with a random ID, the start time and the number of restarts, unless there is a current one.
+// The caller holds r.mu.
 func (r *processReport) begin() {
 	if r.current == nil {
 		r.current = &processState{room: r.room, epoch: r.epoch, id: rand.Uint64(), startedAt: time.Now()}
@@ -140,7 +144,7 @@ func (r *processReport) begin() {
 	}
 }
 
-// ready reports that the process is ready. Call it after started.
+// ready marks the room's current process as ready, and reports that to the node. Call it after started.
 func (r *processReport) ready() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,7 +152,8 @@ func (r *processReport) ready() {
 	r.all.publish(wire.NewsReady, *r.current)
 }
 
-// measured reports the process's memory, between started and ended. A process that is gone measures 0, and keeps its last figure.
+// measured stores the process's memory and reports it to the node. A process that is gone measures 0, and keeps its last figure. Call it
+// between started and ended.
 func (r *processReport) measured(bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,8 +169,9 @@ func (r *processReport) repeat(ctx context.Context, memory func() int64) {
 	}
 }
 
-// ended reports the end of a process, which need not have started. err is its failure, and stop is the reason for which its match has
-// ended. Either may be nil.
+// ended reports the end of a process to the node, with its cause, running time, exit status and, if allowed, a failure's output. It then
+// counts a restart for the next process. The process need not have started. err is its failure, and stop is the reason for which its
+// match has ended. Either may be nil.
 func (r *processReport) ended(err, stop error, output string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -210,7 +216,7 @@ func endOf(err, stop error) wire.ProcessEnd {
 	return wire.ProcessNotRun
 }
 
-// reportedLines cuts each line to the size of a frame, and removes its colours.
+// reportedLines splits a process's output into lines for a report. It removes the colour codes, and cuts each line to the size of a frame.
 func reportedLines(output string) (lines []string) {
 	for line := range strings.Lines(colours.ReplaceAllString(output, "")) {
 		line = strings.TrimSuffix(line, "\n")

@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// processRun is one process of a match, from its start to its end. The fields are constant, or safe for concurrent use.
+// processRun holds what belongs to one process of a match, from its start to its end: its process tree, port and files, and the
+// goroutines that watch it. The fields are constant, or safe for concurrent use.
 type processRun struct {
 	match *match
 	tree  *supervisor.Tree
@@ -77,8 +78,8 @@ func (r *processRun) startWatches() {
 	r.watches.Go(func() { r.match.report.repeat(r.ctx, r.tree.Memory) })
 }
 
-// serve waits until the process is ready, offers it to the clients, and watches its health until r.ctx ends. If the process does not
-// get ready, serve gives it up and returns false.
+// serve waits until the process is ready, reports that to the node, offers the process to the clients, and watches its health until
+// r.ctx ends. If the process does not get ready, serve gives it up and returns false.
 func (r *processRun) serve() (wasReady bool) {
 	m := r.match
 	server := r.newUpstream()
@@ -110,8 +111,8 @@ func (r *processRun) newUpstream() *upstream {
 	return server
 }
 
-// awaitReady waits until the process listens, and answers at the ready path if there is one. The wait counts as a use of the room, so
-// that the idle time of a created room begins when its process is ready.
+// awaitReady waits until the process listens, and answers at the ready path if there is one. It returns an error after the match's start
+// timeout. The wait counts as a use of the room, so that the idle time of a created room begins when its process is ready.
 func (r *processRun) awaitReady(server *upstream) error {
 	m := r.match
 	m.use.begin()
@@ -133,8 +134,8 @@ func (r *processRun) awaitReady(server *upstream) error {
 	return nil
 }
 
-// watchBusyFile restarts the room's idle time whenever the process touches its busy file. A touch is no lasting use of the room, so a busy
-// process that crashes is restarted only if it has clients.
+// watchBusyFile restarts the room's idle time whenever the process touches its busy file, and now and then logs that a process without
+// clients keeps running. A touch is no lasting use of the room, so a busy process that crashes is restarted only if it has clients.
 func (r *processRun) watchBusyFile() {
 	m := r.match
 	r.files.busy.watch(r.ctx, m.env.cfg.Idle, func() {
@@ -147,7 +148,7 @@ func (r *processRun) watchBusyFile() {
 }
 
 // stop ends the process if it still runs after r.ctx has ended: within StopTimeout if the match is over, and at once if the process was
-// given up. It returns the process's failure, or nil after a clean exit or the end of the match.
+// given up. It returns the process's failure, or nil after the end of the match or the clean exit of a process that was ready.
 func (r *processRun) stop(wasReady bool) error {
 	cause := context.Cause(r.ctx)
 	switch {

@@ -12,7 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 )
 
-// This file adapts the agent to containers and sandboxes.
+// This file adapts the agent to containers and sandboxes. It reaps orphans if the agent has PID 1, and warns of the protections for the
+// rooms' processes that the system lacks.
 
 // ReapOrphans does the job of init for a program that is the first process of a container: it reaps the processes that have lost their
 // parent, until ctx ends. It returns at once unless the PID is 1. It leaves the agent's own children alone, but would take the exit

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// Limits of the messages that wait to be written to the server, in bytes.
+// These limit the bytes of the messages that wait to be written to the server, for one session and for all sessions together.
 const (
 	maxQueuedPerSession = 1 << 20 // an empty queue also accepts one larger message
 	maxQueuedTotal      = 256 << 20
@@ -26,7 +26,8 @@ type message struct {
 func (m message) totalCost() int64   { return int64(len(m.data) + messageOverhead) }
 func (m message) sessionCost() int64 { return min(m.totalCost(), maxQueuedPerSession) }
 
-// queue keeps a session's messages until they are written to the server. It has one producer, and the relay takes them out.
+// queue keeps a session's messages until they are written to the server, within a budget of bytes for the session and one for the whole
+// agent. It has one producer, and the relay takes the messages out.
 type queue struct {
 	sessionBudget, totalBudget *semaphore.Weighted // each queued message has its cost in both
 	pushed                     chan struct{}       // wakes the relay
@@ -39,7 +40,8 @@ func newQueue(totalBudget *semaphore.Weighted) *queue {
 	return &queue{sessionBudget: semaphore.NewWeighted(maxQueuedPerSession), totalBudget: totalBudget, pushed: make(chan struct{}, 1)}
 }
 
-// push waits for space and appends a copy of m. It fails only if ctx ends.
+// push waits for space in the session's budget and in the agent's, appends a copy of m to the queue, and wakes the relay. It fails only
+// if ctx ends.
 func (q *queue) push(ctx context.Context, m message) error {
 	if err := q.sessionBudget.Acquire(ctx, m.sessionCost()); err != nil {
 		return err
@@ -88,7 +90,7 @@ func (q *queue) waitEmpty(ctx context.Context) bool {
 	return true
 }
 
-// discard drops all messages. The caller must first cancel the producer's context.
+// discard drops all queued messages, and returns their bytes to the budgets. The caller must first cancel the producer's context.
 func (q *queue) discard() {
 	for _, ok := q.peek(); ok; _, ok = q.peek() {
 		q.pop()

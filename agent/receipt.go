@@ -18,7 +18,8 @@ import (
 
 var errProcessCrashed = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process crashed before it answered; see the agent's log"}
 
-// crashReason returns the close error for a client whose request s read before it crashed.
+// crashReason returns the close error for a client whose request s read before it ended. The error says that the process hung, ran out
+// of memory, or else crashed.
 func (s *upstream) crashReason() *sdk.CloseError {
 	switch {
 	case s.hang.gaveUp.Load():
@@ -34,8 +35,9 @@ func isUpgradeLeftOpen(err error) bool {
 	return !isAnswer(err) && !isUnreached(err) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE)
 }
 
-// roundTripWithReceipt is like upstream.roundTrip, but sets x.wasRead after a failure. The error alone does not show whether the request
-// was read: if a reused connection breaks, the transport tries another one, and reports only that the port is closed.
+// roundTripWithReceipt sends a request like upstream.roundTrip. After a failure, it sets x.wasRead if the process may have read the
+// request on any of the connections that were tried. The error alone does not show that: if a reused connection breaks, the transport
+// tries another one, and reports only that the port is closed.
 func (x *exchange) roundTripWithReceipt(req *http.Request) (*http.Response, error) {
 	var conns []*httpConn
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { // for HTTP/1, it runs in this goroutine

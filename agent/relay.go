@@ -30,12 +30,13 @@ const (
 	resumeDelay = maxRetryDelay
 	// recoverySpread is the time over which the waiting sessions reconnect to a server that has recovered.
 	recoverySpread = 200 * time.Millisecond
-	// silenceWait is how long a restarted server may send nothing to a kept client before the agent warns.
+	// silenceWait is how long a restarted server may send nothing to a client that has stayed connected, before the agent logs a warning.
 	silenceWait = 3 * time.Second
 	// stableAfter is the age at which a connection counts as a recovery. A server that drops each connection earlier counts
 	// as unreachable.
 	stableAfter = time.Second
-	// fullQueueWait is how long a session's full queue may delay the other sessions of its room.
+	// fullQueueWait is how long a message waits for space in its session's full queue, which delays the room's other sessions. The
+	// session is then closed.
 	fullQueueWait = 5 * time.Second
 )
 
@@ -48,7 +49,8 @@ var (
 	errRoomMoved         = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved to another server; reconnect"}
 )
 
-// relay copies the messages of one session to and from the server.
+// relay copies the messages of one session to and from the server, over a WebSocket of its own. It queues the client's messages, and
+// after a broken connection it either reconnects to the server or closes the client.
 type relay struct {
 	// The session, and the settings for its connections to the server, are constant once run has begun.
 	agent       *Agent
@@ -106,8 +108,8 @@ func (r *relay) enqueue(data []byte) {
 	}
 }
 
-// handleControl handles a client's control frame. A close frame ends the connection to the server with the client's code, and a ping or
-// pong is handed to the goroutine that writes to the server.
+// handleControl handles a client's control frame. A close frame ends the connection to the server with the client's code. A ping or pong
+// is handed to the goroutine that writes to the server, or dropped if another one is still waiting.
 func (r *relay) handleControl(kind wire.AgentControl, payload []byte) {
 	if kind == wire.AgentClose {
 		r.awaitsReply.Store(true)
@@ -117,7 +119,8 @@ func (r *relay) handleControl(kind wire.AgentControl, payload []byte) {
 	chans.TrySend(r.keepAlives, message{ws.OpCode(kind), slices.Clone(payload)})
 }
 
-// leave ends the connection to the server after the queued messages. It runs in the room's handlers, and only its first call counts.
+// leave marks the client as gone and keeps its close code and reason, with which the relay ends the connection to the server after the
+// queued messages. It runs in the room's handlers, and only its first call counts.
 func (r *relay) leave(code wire.Code, reason string) {
 	if !chans.IsClosed(r.left) {
 		r.ending = sdk.CloseError{Code: code, Reason: reason}
@@ -126,7 +129,7 @@ func (r *relay) leave(code wire.Code, reason string) {
 	}
 }
 
-// warnOfSize logs a close with the code 1009 (too big), because many clients silently reconnect and send the message again.
+// warnOfSize logs a warning if a close has the code 1009 (too big), because many clients silently reconnect and send the message again.
 func (r *relay) warnOfSize(end *sdk.CloseError) {
 	if end.Code == wire.CodeTooBig {
 		r.agent.warnings.Warn("a WebSocket was closed because of a size limit", "reason", end.Reason)
@@ -177,8 +180,9 @@ func (r *relay) closeSession(cause *sdk.CloseError) {
 	}
 }
 
-// roomTTL returns how long the room stays loaded after this session has ended. The time is shorter if the server never accepted the
-// client, or if an anonymous client's session ended within loginTime, because many servers check a login only after the upgrade.
+// roomTTL returns how long the room stays loaded after this session has ended, which is normally emptyRoomTTL. It is rejectedRoomTTL if
+// the server never accepted the client. An anonymous session that ended within loginTime gets that time too if it was kicked, and
+// otherwise doubtfulRoomTTL, because many servers check a login only after the upgrade.
 func (r *relay) roomTTL(kicked bool) time.Duration {
 	switch {
 	case r.connectedAt.IsZero():
@@ -191,7 +195,8 @@ func (r *relay) roomTTL(kicked bool) time.Duration {
 	return doubtfulRoomTTL
 }
 
-// sendHello tells the client's node whether the client stays connected or must reconnect when its server or agent changes.
+// sendHello tells the client's node whether the client stays connected or must reconnect when its server or agent changes. It sends
+// nothing to a node that does not understand control messages.
 func (r *relay) sendHello() {
 	mode := wire.AgentKeeps
 	if r.reconnects || r.engineIO != "" { // no other agent can continue a Socket.IO session
@@ -202,7 +207,8 @@ func (r *relay) sendHello() {
 	}
 }
 
-// awaitRetry waits for a random time from half of delay up to delay, or until shortly after the server has recovered.
+// awaitRetry waits for a random time from half of delay up to delay. It returns earlier if ctx ends, or shortly after the server has
+// recovered.
 func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct{}) {
 	select {
 	case <-time.After(delay/2 + rand.N(delay/2)):
@@ -212,7 +218,9 @@ func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct
 	}
 }
 
-// connectLoop keeps the session connected to the server. It returns a *sdk.CloseError if the client must be disconnected.
+// connectLoop dials the server and relays the session's messages, and redials with backoff after each failure that is not final. It
+// returns nil when the client has left or the relay is stopped. It returns a *sdk.CloseError if the client must be disconnected, for
+// example once the server has been unreachable for Config.ServerWait.
 func (r *relay) connectLoop() error {
 	client := clientKey{r.session.User(), r.session.ClientID()}
 	downSince := r.agent.outages.resume(client)
@@ -308,8 +316,9 @@ func (r *relay) explainEnd(err error) error {
 	return r.server.restartReason()
 }
 
-// serve relays messages in both directions until conn ends, and returns the reason. isRejoin states that the client has talked
-// to an earlier connection.
+// serve passes the server's response to a waiting client, joins a Socket.IO client's namespaces again, and then relays messages in both
+// directions until conn ends. It returns the reason for that end. Queued messages first wait for writeDelay. isRejoin states that the
+// client has talked to an earlier connection.
 func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool) error {
 	grace := restartGrace
 	if r.upgrade.paths != nil {
@@ -359,7 +368,8 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	return readErr
 }
 
-// copyToServer writes queued messages to conn. After a failed write, the message stays queued for the next connection.
+// copyToServer writes the client's queued messages, pings and pongs to conn, until the reader has ended. Once the client has left and the
+// queue is empty, it closes conn as the client closed its own. After a failed write, the message stays queued for the next connection.
 func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 	for !r.finished() {
 		if m, ok := r.queue.peek(); ok {

@@ -10,7 +10,7 @@ const (
 	replyTime = 30 * time.Second
 	// quietTime is the pause after which a server that has replied counts as finished.
 	quietTime = 2 * time.Second
-	// maxUnanswered limits the memory of a replyWatch.
+	// maxUnanswered is the most unanswered messages whose times a replyWatch keeps. Beyond it, the oldest is dropped.
 	maxUnanswered = 64
 )
 
@@ -24,7 +24,8 @@ type replyWatch struct {
 	lastHeard  time.Time   // of the last message from it, or zero
 }
 
-// asked records a message to the server. Call it before the write, because the reply may be faster than the writer.
+// asked counts a message to the server as unanswered and keeps its time, and drops the oldest such message beyond maxUnanswered. Call it
+// before the write, because the reply may be faster than the writer.
 func (w *replyWatch) asked() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -35,7 +36,7 @@ func (w *replyWatch) asked() {
 	w.unanswered = append(w.unanswered, w.lastAsked)
 }
 
-// heard records a message from the server.
+// heard keeps the time of a message from the server, and counts that message as the reply to the client's newest unanswered one.
 func (w *replyWatch) heard() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,7 +44,7 @@ func (w *replyWatch) heard() {
 	w.unanswered = w.unanswered[:max(len(w.unanswered)-1, 0)]
 }
 
-// isOwed reports whether a recent message has had no reply.
+// isOwed reports whether a message that went to the server within replyTime has had no reply.
 func (w *replyWatch) isOwed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -57,7 +58,8 @@ func (w *replyWatch) askedWithin(age time.Duration) bool {
 	return time.Since(w.lastAsked) < age
 }
 
-// isReplying reports whether the server may be in the middle of a reply of several messages.
+// isReplying reports whether the server may be in the middle of a reply of several messages: it has got a message within replyTime, and
+// has sent one within quietTime.
 func (w *replyWatch) isReplying() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

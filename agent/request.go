@@ -26,7 +26,7 @@ const (
 	hungServerWait = 2 * probeTimeout
 )
 
-// quietLog discards the reverse proxy's log, which has a line for each response that breaks off.
+// quietLog is a logger that discards everything. The reverse proxy gets it, because it logs a line for each response that breaks off.
 var quietLog = log.New(io.Discard, "", 0)
 
 // copyBuffers is the httputil.BufferPool of reusable buffers through which the reverse proxy copies response bodies.
@@ -43,7 +43,8 @@ func (b *copyBuffers) Get() []byte {
 	return make([]byte, copyBufferSize)
 }
 
-// exchange passes one HTTP request to the server, outside the room's order. The request's goroutine owns it.
+// exchange passes one HTTP request to the server through a reverse proxy, with retries while the server is down. It runs concurrently
+// with the room's handlers, and the request's goroutine owns it.
 type exchange struct {
 	agent      *Agent
 	room       *sdk.Room
@@ -86,7 +87,8 @@ func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request
 	sdk.Detach(req, x)
 }
 
-// refuseRequest answers a request that gets no process.
+// refuseRequest answers a request that gets no process with an HTTP error, and ends its use of the room. If the room can be released to
+// another agent instead, it leaves the request unhandled, so that it follows the room.
 func (a *Agent) refuseRequest(room *sdk.Room, w http.ResponseWriter, req *http.Request, err error) {
 	defer useOf(room).endRefused()
 	released := a.servers.sendElsewhere(room, err)
@@ -174,8 +176,9 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	describeCaller(header, x.room, x.caller.User, x.caller.Info, sdk.RequestFlags(r.In))
 }
 
-// RoundTrip sends the request, and waits for a server that is down or warms up. It repeats only a request that has not reached the
-// server, or a GET or HEAD without a streamed body. A request that a room's process has read never goes to the next process.
+// RoundTrip sends the request and returns the server's response, and retries with backoff while the server is down or warms up. It
+// repeats only a request that has not reached the server, or a GET or HEAD without a streamed body. A request that a room's process has
+// read never goes to the next process. If the room moves or the agent stops during a wait, it returns sdk.ErrUnhandled.
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	start := time.Now()
@@ -255,8 +258,8 @@ func (x *exchange) handleFailure(req *http.Request, err error, start time.Time) 
 	return nil
 }
 
-// findServer sets x.server, and reports whether that is a process which is new to the exchange. It may wait for one to listen, and
-// points req, which is the proxy's own copy, at it.
+// findServer sets x.server to the room's current server, and may wait for a process to listen. If that process is new to the exchange, it
+// points req, which is the proxy's own copy, at the process, and returns true. It returns sdk.ErrUnhandled if the room leaves meanwhile.
 func (x *exchange) findServer(req *http.Request) (isNew bool, err error) {
 	server, isNew, err := x.roomServer.find(req.Context(), x.server, x.wasRead)
 	if err != nil && x.room.Context().Err() != nil || errors.Is(err, errRoomLeaves) {
@@ -329,8 +332,8 @@ func (s *upstream) roundTrip(req *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// leavesSoon waits a short time for the room to move or the agent to stop, and reports whether either has begun. Waiting is better than
-// sending, because a request that has reached a hung server could not be repeated.
+// leavesSoon waits up to hungServerWait for the room to move or the agent to stop, and reports whether either has begun. It returns false
+// earlier if the server recovers. Waiting is better than sending, because a request that has reached a hung server could not be repeated.
 func (x *exchange) leavesSoon(ctx context.Context, recovery <-chan struct{}) bool {
 	select {
 	case <-x.leaving:
@@ -344,7 +347,8 @@ func (x *exchange) leavesSoon(ctx context.Context, recovery <-chan struct{}) boo
 	return false
 }
 
-// withoutResponse returns a form of err that is safe to log. The HTTP parser's errors quote the response, which may contain cookies.
+// withoutResponse returns a form of err that is safe to log. It keeps network and TLS errors and errServerHung, and replaces all others
+// with errServerDropped, because the HTTP parser's errors quote the response, which may contain cookies.
 func withoutResponse(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op
@@ -358,8 +362,9 @@ func withoutResponse(err error) error {
 	return errServerDropped
 }
 
-// roomTTLAfter returns how long the room stays after a response with this status. An anonymous request that has changed nothing keeps it
-// only briefly, because many servers show anyone a page, or redirect to their login.
+// roomTTLAfter returns how long the room stays after a response with this status: rejectedRoomTTL from 400 on, and otherwise
+// emptyRoomTTL. An anonymous request that has changed nothing gets only doubtfulRoomTTL, because many servers show anyone a page, or
+// redirect to their login.
 func (x *exchange) roomTTLAfter(req *http.Request, status int) time.Duration {
 	isUnsafeMethod := !isReadOnly(req) && req.Method != http.MethodOptions
 	hasSucceeded := status < http.StatusMultipleChoices || status == http.StatusSeeOther

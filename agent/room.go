@@ -12,10 +12,10 @@ import (
 // Each session and request keeps its room for one of these times after its end. Clients that return earlier reach the same server.
 const (
 	emptyRoomTTL = 10 * time.Minute
-	// doubtfulRoomTTL applies after an anonymous client that the server has neither clearly accepted nor rejected.
+	// doubtfulRoomTTL is how long a room stays after an anonymous client that the server has neither clearly accepted nor rejected.
 	doubtfulRoomTTL = 30 * time.Second
-	// rejectedRoomTTL applies after a rejected client. It is just long enough for the rejection to reach the client's node, which drops the
-	// frames of a released room.
+	// rejectedRoomTTL is how long a room stays after a rejected client. It is just long enough for the rejection to reach the client's
+	// node, which drops the frames of a released room.
 	rejectedRoomTTL = time.Second
 )
 
@@ -43,8 +43,8 @@ func newRoomUse(room *sdk.Room) *roomUse {
 
 func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
 
-// releaseIfIdle releases a room that nobody needs. It first stops the room's process, so that the process has saved before another agent
-// can start the next one.
+// releaseIfIdle releases a room that nobody needs, and tries again later if that fails. If the room's process still runs, it only stops
+// that process and checks again later, so that the process has saved before another agent can start the next one.
 func releaseIfIdle(room *sdk.Room) {
 	use := useOf(room)
 	if !use.isIdle() {
@@ -98,7 +98,8 @@ func (u *roomUse) endRefused() {
 	}
 }
 
-// shorten keeps the room only for ttl from now, even if earlier clients would have kept it for longer.
+// shorten resets the time for which the room is kept to ttl from now, even if earlier clients would have kept it for longer. The room is
+// then released if it is unused.
 func (u *roomUse) shorten(ttl time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -11,8 +11,9 @@ import (
 // servers gives each room its server. With shared, all rooms have the same server, which the agent does not run. With perRoom, each room
 // has a process of its own. All methods are safe for concurrent use.
 type servers interface {
-	// create returns the server for a room that a user creates with data. enter does the same for a session or a request. Both run
-	// in the room's handlers, after roomUse.begin. After a success, the caller must call roomServer.leave.
+	// create returns the server for a room that a user creates with data, and enter the server for a session or a request. Both may start
+	// the room's process, or return a refusal. They run in the room's handlers, after roomUse.begin. After a success, the caller must call
+	// roomServer.leave.
 	create(room *sdk.Room, data []byte) (roomServer, error)
 	enter(room *sdk.Room, user, addr string, flags wire.RequestFlags) (roomServer, error)
 	// takeOver is called in the handler of each room that is loaded. It starts a server for one that another agent has failed to start.
@@ -28,17 +29,17 @@ type servers interface {
 	// takesNoMessages reports whether the server of all rooms has failed, so that a move need not wait for their queues.
 	takesNoMessages() bool
 
-	// watch tells backend the agent's health until ctx ends.
+	// watch keeps the backend's health up to date until ctx ends. With perRoom, it also ends the processes of an agent without a lease.
 	watch(ctx context.Context, backend *sdk.Backend)
 
 	// The agent stops by calling finish, stop and close, in this order.
 
-	// finish waits for the work that may delay a stop, at most until ctx ends. It calls stopRetries once, when requests should no
-	// longer wait for their server.
+	// finish waits for the work that may delay a stop, which is the open requests or the running rooms, at most until ctx ends. It calls
+	// stopRetries once, when requests should no longer wait for their server.
 	finish(ctx context.Context, backend *sdk.Backend, stopRetries func())
 	// stop ends the servers that the agent has started. The sessions' queues are flushed by then, and the tunnel is still open.
 	stop()
-	// close frees what remains after the last session and request.
+	// close runs after the last session and request. It closes the shared server's idle connections, or waits for all matches to end.
 	close()
 }
 
@@ -53,7 +54,7 @@ type roomServer interface {
 	awaitStart(moving, stopping <-chan struct{}) (stays bool)
 	// explainBreak returns the close error for a client whose connection to server has broken, or nil if the break is not final.
 	explainBreak(ctx context.Context, server *upstream) *sdk.CloseError
-	// leave records that a session or request has stopped using the room. ttl is how long to keep the room afterwards, which depends on
-	// how the server treated the client.
+	// leave ends a session's or request's use of the room, which is released once it is unused. ttl is how long to keep the room
+	// afterwards, which depends on how the server treated the client. A match chooses that time itself.
 	leave(use *roomUse, ttl time.Duration)
 }

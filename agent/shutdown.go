@@ -21,7 +21,7 @@ const (
 	closeReplyTimeout = 2 * time.Second
 	// closeForwardDelay lets close codes reach the clients' nodes, which discard a backend's frames once the backend is gone.
 	closeForwardDelay = 2 * time.Second
-	// replyCheckInterval is how often awaitReplies looks at a connection.
+	// replyCheckInterval is how often awaitReplies checks whether the server has finished its replies on a connection.
 	replyCheckInterval = 50 * time.Millisecond
 )
 
@@ -33,8 +33,9 @@ var (
 	errUnanswered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room left its server, which may not have finished replying; reconnect"}
 )
 
-// flushAll stops taking messages, and delivers those that it has acknowledged. The nodes resend the others to the next agent.
-// It must run before the tunnel closes, because acknowledgements and close codes travel through the tunnel.
+// flushAll stops taking messages, and gives all sessions flushTimeout to deliver the acknowledged ones to the server and get its replies.
+// It closes the sessions that fail, and waits until those closes have reached the nodes. The nodes resend all other messages to the next
+// agent. It must run before the tunnel closes, because acknowledgements and close codes travel through the tunnel.
 func (a *Agent) flushAll() {
 	a.backend.StopMessages()
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
@@ -118,7 +119,8 @@ func (r *relay) awaitReplies(ctx context.Context, conn *serverConn) bool {
 	return isSDK || conn.isClosedForGood.Load() || !conn.replies.isOwed()
 }
 
-// disconnect ends conn with the closing handshake, because a TCP reset could discard flushed messages.
+// disconnect sends the server a close frame with the code 1001, and closes conn after closeReplyTimeout. It uses the closing handshake
+// because a TCP reset could discard flushed messages.
 func (r *relay) disconnect(conn *serverConn) {
 	time.AfterFunc(closeReplyTimeout, func() { _ = conn.Close() })
 	_ = conn.writeFrame(ws.OpClose, ws.NewCloseFrameBody(ws.StatusGoingAway, ""))

@@ -13,14 +13,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Prefixes of the Socket.IO packets that join and leave a namespace.
+// These are the prefixes of the Socket.IO packets that join a namespace, leave it, and refuse a join.
 const (
 	packetConnect      = "40"
 	packetDisconnect   = "41"
 	packetConnectError = "44"
 )
 
-// These limits bound what the agent tracks of one session. A session beyond them is closed with 1012 when its server restarts.
+// These limit the namespaces, CONNECT packets and pending acknowledgements that the agent tracks for one Socket.IO session. A session
+// beyond them is closed with 1012 when its server restarts.
 const (
 	maxNamespaces    = 16
 	maxConnectPacket = 8 << 10
@@ -28,7 +29,8 @@ const (
 	maxAckKey        = 256 // bytes of a namespace and an ID
 )
 
-// These patterns capture the namespace and the acknowledgement ID of a packet, such as `/chat,7` in `451-/chat,7[]`.
+// These patterns match a Socket.IO event that asks for an acknowledgement, and such an acknowledgement. They capture its namespace and
+// ID, such as `/chat,7` in `451-/chat,7[]`.
 var (
 	eventWithAckID = regexp.MustCompile(`^4(?:2|5\d+-)((?:/[^,]*,)?\d+)`)
 	ackWithID      = regexp.MustCompile(`^4(?:3|6\d+-)((?:/[^,]*,)?\d+)`)
@@ -36,8 +38,8 @@ var (
 
 var errReconnectSocketIO = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The agent cannot restore the Socket.IO session; reconnect"}
 
-// namespaces records the CONNECT packets of a Socket.IO client. A client sends them only once per connection, so the agent
-// resends them to a restarted server.
+// namespaces keeps the CONNECT packets of a Socket.IO client. A client sends them only once per connection, so the agent resends them to
+// a restarted server. It also tracks what would make that impossible, such as unanswered acknowledgements or an unknown parser.
 type namespaces struct {
 	mu             sync.Mutex        // guards all fields
 	connectPackets map[string][]byte // by namespace
@@ -49,7 +51,8 @@ type namespaces struct {
 	rejoined       chan struct{}     // closed when pendingReplies reaches zero
 }
 
-// parsePacket returns the prefix and the namespace of a packet such as `40/chat,{}`. The main namespace is empty.
+// parsePacket returns the two-character type and the namespace of a Socket.IO packet such as `40/chat,{}`. The main namespace is empty,
+// and both results are empty for a binary message.
 func parsePacket(m message) (prefix string, namespace []byte) {
 	if m.op != ws.OpText || len(m.data) < 2 {
 		return "", nil
@@ -129,7 +132,8 @@ func (n *namespaces) observeServer(m message) {
 	}
 }
 
-// expectAck records an event that the client must answer. The caller holds n.mu.
+// expectAck adds a server's event, by its namespace and ID, to those that the client must acknowledge. If the key is too long or too many
+// are pending, it marks the session as impossible to restore instead. The caller holds n.mu.
 func (n *namespaces) expectAck(key []byte) {
 	switch {
 	case len(key) > maxAckKey || len(n.pendingAcks) == maxPendingAcks:
@@ -141,8 +145,9 @@ func (n *namespaces) expectAck(key []byte) {
 	}
 }
 
-// beginRejoin returns the packets to send first on a new connection. The caller must then wait until rejoined is closed,
-// because Socket.IO disconnects a client that sends an event before the server has replied.
+// beginRejoin returns the client's CONNECT packets, to send first on a new connection. The caller must then wait until rejoined is closed
+// by the server's replies, because Socket.IO disconnects a client that sends an event earlier. beginRejoin returns errReconnectSocketIO
+// if the session has exceeded a limit, or the client still owes an acknowledgement.
 func (n *namespaces) beginRejoin() (packets [][]byte, rejoined <-chan struct{}, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

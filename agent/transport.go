@@ -17,14 +17,15 @@ import (
 
 const (
 	maxIdleConns = 256
-	// idleConnTimeout is shorter than the idle timeouts of servers, such as Gunicorn's 2 s. Otherwise a request could fail because the
-	// server closes its connection at that moment.
+	// idleConnTimeout is how long the agent keeps an idle HTTP connection to the server. It is shorter than the idle timeouts of servers,
+	// such as Gunicorn's 2 s. Otherwise a request could fail because the server closes its connection at that moment.
 	idleConnTimeout = 1500 * time.Millisecond
 	// bodyBatchSize is the largest write of a request's body.
 	bodyBatchSize = wire.RequestWindow / 4
 )
 
-// newTransport returns a transport that uses no proxy, and adds no header.
+// newTransport returns the HTTP transport for requests to the server. It dials httpConns, limits idle connections and the size of
+// response headers, uses no proxy, and does not ask for compression.
 func newTransport() *http.Transport {
 	return &http.Transport{
 		DialContext: dialHTTP, TLSHandshakeTimeout: serverTimeout, DisableCompression: true,
@@ -52,7 +53,7 @@ func dialHTTP(ctx context.Context, network, addr string) (net.Conn, error) {
 	return c, nil
 }
 
-// httpConnOf unwraps a connection that the transport reports.
+// httpConnOf returns the httpConn behind a connection that the transport reports, and removes its TLS layer if it has one.
 func httpConnOf(conn net.Conn) *httpConn {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
@@ -60,8 +61,9 @@ func httpConnOf(conn net.Conn) *httpConn {
 	return conn.(*httpConn)
 }
 
-// Write writes to the server, but reports success even if the connection has broken, and leaves that error to Read. A server that refuses
-// a body responds and closes, and after a failed write the transport would discard that response.
+// Write writes to the server, and sets hasDelivered to whether that has worked. Unless the agent itself has closed the connection, it
+// reports success even after a failure, and leaves that error to Read. A server that refuses a body responds and closes, and after a
+// failed write the transport would discard that response.
 func (c *httpConn) Write(p []byte) (int, error) {
 	c.hasDelivered.Store(true)
 	n, err := c.Conn.Write(p)
@@ -82,7 +84,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// ReadFrom copies a body of known length for the transport.
+// ReadFrom writes a request's body to the server in batches of bodyBatchSize. The transport calls it for a body of known length.
 func (c *httpConn) ReadFrom(body io.Reader) (int64, error) { return copyBody(c, body) }
 
 func (c *httpConn) Close() error {
@@ -92,7 +94,7 @@ func (c *httpConn) Close() error {
 
 var bodyBatches = sync.Pool{New: func() any { return new([bodyBatchSize]byte) }}
 
-// copyBody is like io.Copy with larger writes. It calls neither ReadFrom nor WriteTo.
+// copyBody copies body to w like io.Copy, but through a larger, pooled buffer of bodyBatchSize. It calls neither ReadFrom nor WriteTo.
 func copyBody(w io.Writer, body io.Reader) (int64, error) {
 	batch := bodyBatches.Get().(*[bodyBatchSize]byte)
 	defer bodyBatches.Put(batch)

@@ -15,7 +15,8 @@ import (
 
 const protocolHeader = "Sec-Websocket-Protocol"
 
-// connectionHeaders describe one connection, so they pass between the client's upgrade and the agent's in neither direction.
+// connectionHeaders lists the headers that describe one connection, such as Upgrade and Sec-Websocket-Key. They are not copied between
+// the client's upgrade and the agent's, in either direction.
 var connectionHeaders = []string{
 	"Connection", "Keep-Alive", "Upgrade", "Content-Length", "Transfer-Encoding", "Trailer",
 	"Sec-Websocket-Key", "Sec-Websocket-Accept", "Sec-Websocket-Extensions", protocolHeader,
@@ -67,11 +68,12 @@ func (r *relay) forwardUpgrade(req *http.Request) {
 	}
 }
 
-// passesRefusal reports whether the client receives a refusal as an HTTP response, and not as a close code.
+// passesRefusal reports whether the client receives a refusal as an HTTP response, and not as a close code. That is so while its upgrade
+// is unanswered, unless it is at /agent/.
 func (u *upgrade) passesRefusal() bool { return u.isPending && u.paths != nil }
 
-// explainDial returns errRefusedUpgrade if the client is to get the server's refusal as its response, and otherwise err. A gateway's 502
-// or 504 is no refusal, but means that the server is down.
+// explainDial keeps the server's refusal in u.refusal and returns errRefusedUpgrade, if the client is to get that refusal as its
+// response. Otherwise it returns err. A gateway's 502 or 504 also returns err, because it means that the server is down.
 func (u *upgrade) explainDial(err error) error {
 	if !u.passesRefusal() {
 		return err
@@ -83,7 +85,8 @@ func (u *upgrade) explainDial(err error) error {
 	return errRefusedUpgrade
 }
 
-// acceptUpgrade passes the server's response to a waiting client, or checks that a later connection has the same subprotocol.
+// acceptUpgrade answers a waiting client with status 101 and the server's subprotocol and headers. For a client that has its answer
+// already, it returns errOtherProtocol if the server has now chosen another subprotocol.
 func (r *relay) acceptUpgrade(conn *websocket.Conn) error {
 	u := &r.upgrade
 	if !u.isPending {
@@ -97,7 +100,8 @@ func (r *relay) acceptUpgrade(conn *websocket.Conn) error {
 	if u.paths != nil {
 		header = conn.Header
 	}
-	// The chosen subprotocol moves to the front. The other offers stay, because some clients send a token among them.
+	// Move the chosen subprotocol to the front of the offers for later dials. The other offers stay, because some clients send a token
+	// among them.
 	if i := slices.Index(u.offered, conn.Protocol); i > 0 {
 		u.offered = slices.Concat(u.offered[i:i+1], u.offered[:i], u.offered[i+1:])
 	}
@@ -127,7 +131,8 @@ func (r *relay) refuseUpgrade(failure *sdk.CloseError) {
 	_ = r.respond(statusOf(failure), http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, "", []byte(failure.Reason+"\n"))
 }
 
-// respond sends the session's ResponseHead, without the headers that are invalid. It fails if the others are too long.
+// respond answers the client's pending upgrade with a status, headers and a body, and before status 101 it also sends the agent's hello.
+// It leaves out the headers that are invalid or describe the connection, and fails if the others are too long.
 func (r *relay) respond(status int, header http.Header, protocol string, body []byte) error {
 	head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: uint16(status)}
 	if protocol != "" {

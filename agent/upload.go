@@ -27,7 +27,8 @@ type upload struct {
 // isUpload reports whether a request has a body that is not in memory.
 func isUpload(req *http.Request) bool { return req.ContentLength != 0 && req.GetBody == nil }
 
-// roundTrip sends req with the upload as its body. It can be repeated after a failed dial. Call end afterwards.
+// roundTrip sends req with the upload as its body, and returns the response. It registers the upload with the hang watch, for which the
+// response and its bytes count as answers. It can be repeated after a failed dial. Call end afterwards.
 func (u *upload) roundTrip(transport *http.Transport, req *http.Request) (*http.Response, error) {
 	req = req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: u.bind}))
 	req.Body = u
@@ -56,7 +57,8 @@ func (u *upload) bind(info httptrace.GotConnInfo) {
 	u.unbind = context.AfterFunc(httpConnOf(info.Conn).ctx, func() { u.body.Close() })
 }
 
-// setWatch sets the hang watch for the next roundTrip. The watch changes if a room's process has restarted since a failed dial.
+// setWatch sets the hang watch for the next roundTrip, and removes the upload from the previous watch. The watch changes if a room's
+// process has restarted since a failed dial.
 func (u *upload) setWatch(watch *hangWatch) {
 	if u.watch == watch {
 		return
@@ -90,13 +92,14 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteTo copies a chunked body for the transport.
+// WriteTo writes the upload's body to w in batches of bodyBatchSize. The transport calls it for a chunked body.
 func (u *upload) WriteTo(w io.Writer) (int64, error) { return copyBody(w, u) }
 
 // Close does nothing, so that the body stays open for the next attempt. The SDK closes the body when its request ends.
 func (u *upload) Close() error { return nil }
 
-// isOverdue reports whether the upload has waited too long for a silent server.
+// isOverdue reports whether the upload is not waiting for its client, and the server has neither taken more of it nor sent anything for
+// probeAfter.
 func (u *upload) isOverdue() bool {
 	w := u.watch
 	return !u.awaitsClient.Load() && min(w.age(&u.readAt), w.age(&w.heardAt)) >= probeAfter

@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// upstream is one server with what the agent knows of it: the server of all rooms, or one run of a room's process.
+// upstream is one server, with its URL, its HTTP transport and the watches of its health. It is the server of all rooms, or one run of a
+// room's process.
 type upstream struct {
 	url       string          // like Config.ServerURL
 	host      string          // of url, with its port if it has one
@@ -24,8 +25,8 @@ type upstream struct {
 	isOutOfMemory atomic.Bool // set when a room's process has ended for that reason
 }
 
-// newUpstream returns the upstream for a URL, which it takes both as text and parsed. onHealth gets each change of the health, and onHang
-// each result of the hang watch.
+// newUpstream returns the upstream for a URL, which it takes both as text and parsed, with a new transport and watches that do not run
+// yet. onHealth gets each change of the health, and onHang each result of the hang watch.
 func newUpstream(text string, u *url.URL, onHealth, onHang func(sdk.Health)) *upstream {
 	addr := websocket.Addr(&url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host})
 	s := &upstream{url: text, host: u.Host, health: newServerHealth(addr, onHealth), transport: newTransport()}

@@ -11,11 +11,12 @@ import (
 
 const roomPlaceholder = "{room}"
 
-// otherPlaceholder matches a name in braces or angle brackets, a path segment that starts with a colon or a dollar sign, and
-// other spellings of the room's placeholder. JSON in a query does not match.
+// otherPlaceholder matches text in a URL that looks like a mistaken placeholder: a name in braces or angle brackets, a path segment that
+// starts with a colon or a dollar sign, and other spellings of {room}. JSON in a query does not match.
 var otherPlaceholder = regexp.MustCompile(`(?i)\{[\w .$-]*\}|<[\w-]+>|/[:$][a-z_]\w*|(?:[{\[$]|=:|%7B)room\w*(?:\]|%7D)?|room\w*\}`)
 
-// parseServerURL validates Config.ServerURL. An unknown placeholder is an error, because it would send all rooms to one path.
+// parseServerURL parses Config.ServerURL. It returns an error unless that is an HTTP or WebSocket URL with a host, without a login, and
+// without {room} in its fragment. An unknown placeholder is an error too, because it would send all rooms to one path.
 func parseServerURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || webSocketScheme(u.Scheme) == "" {
@@ -34,7 +35,7 @@ func parseServerURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// webSocketScheme returns ws or wss, or "" for a scheme that is neither HTTP nor WebSocket.
+// webSocketScheme maps http and ws to ws, and https and wss to wss. It returns "" for any other scheme.
 func webSocketScheme(scheme string) string {
 	switch scheme {
 	case "ws", "http":
@@ -45,7 +46,7 @@ func webSocketScheme(scheme string) string {
 	return ""
 }
 
-// roomURL returns the server's URL for a room, with the scheme ws or wss.
+// roomURL returns serverURL with the escaped name of a room in place of {room}, and with the scheme ws or wss.
 func roomURL(serverURL, room string) (*url.URL, error) {
 	escapedRoom := strings.ReplaceAll(url.QueryEscape(room), "+", "%20")
 	u, err := url.Parse(strings.ReplaceAll(serverURL, roomPlaceholder, escapedRoom))

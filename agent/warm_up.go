@@ -29,8 +29,8 @@ type warmUp struct {
 // after another client's success has ended the warm-up.
 func (w *warmUp) lasts() bool { return !w.hasServed.Load() && time.Now().Before(w.deadline) }
 
-// holds reports whether the client should wait and try again, which is so for status 503. Any other status ends the warm-up. Call it only
-// for an attempt that began during the warm-up.
+// holds reports whether the client should wait and try again, which is so for status 503, and logs the first such wait. Any other status
+// ends the warm-up. Call it only for an attempt that began during the warm-up.
 func (w *warmUp) holds(status int) bool {
 	if status != http.StatusServiceUnavailable {
 		w.hasServed.Store(true)
@@ -58,8 +58,9 @@ func (w *warmUp) logWait() {
 	})
 }
 
-// attemptWhileWarming is like attempt, but returns errWarmingUp in place of a 503. A request that could take effect twice, or whose
-// body is gone after one attempt, is never repeated. It is sent only when a GET at the server's own URL no longer gets 503.
+// attemptWhileWarming sends a request once to a process that may still be loading, and returns errWarmingUp in place of a 503. A request
+// that could take effect twice, or whose body is gone after one attempt, is never repeated. It is sent only when a GET at the server's
+// own URL no longer gets 503, and it then gets whatever the server answers.
 func (x *exchange) attemptWhileWarming(req *http.Request) (*http.Response, error) {
 	warmUp := &x.server.warmUp
 	isRepeatable := isReadOnly(req) && x.upload == nil

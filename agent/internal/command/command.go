@@ -16,7 +16,8 @@ import (
 	"syscall"
 )
 
-// Check returns an error if the command can never start, and warnings about what is probably a mistake. args is not empty.
+// Check inspects a command's program, interpreters and placeholders without running it. It returns an error if the command can never
+// start, and warnings about what is probably a mistake. args is not empty.
 func Check(args []string) (warnings []string, err error) {
 	path, err := find(args[0])
 	if err != nil {
@@ -43,7 +44,7 @@ func Check(args []string) (warnings []string, err error) {
 	return append(warnings, found.text), nil
 }
 
-// find is like exec.LookPath, but its errors tell the user how to fix the problem.
+// find returns the path of the named program, as exec.LookPath does, but its errors tell the user how to fix the problem.
 func find(name string) (path string, err error) {
 	path, err = exec.LookPath(name)
 	if err == nil {

@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// This file reads a program as the kernel would.
+// This file reads a program's shebang line or ELF header as the kernel would, to find out why the program might not start.
 
 const (
 	headSize = 4 << 10
@@ -26,7 +26,7 @@ const (
 // shells lists the interpreters that treat a carriage return as part of a word.
 var shells = []string{"sh", "ash", "bash", "dash", "ksh", "zsh"}
 
-// machines has the ELF machine for each GOARCH that is released.
+// machines maps each GOARCH for which Trunkline is released to its processor type in an ELF header.
 var machines = map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
 
 type certainty int
@@ -46,7 +46,8 @@ func newFinding(c certainty, format string, args ...any) *finding {
 	return &finding{c, fmt.Sprintf(format, args...)}
 }
 
-// readHead returns the first bytes of a regular file. A failure is no error, because a program can be executable but not readable.
+// readHead returns up to headSize bytes from the start of a regular file, or false if it cannot read them. That is no error, because a
+// program can be executable but not readable.
 func readHead(path string) (head []byte, ok bool) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, false
@@ -61,7 +62,8 @@ func readHead(path string) (head []byte, ok bool) {
 	return head, err == nil
 }
 
-// inspect returns what is wrong with an executable file or with its interpreters, or nil.
+// inspect returns what is wrong with an executable file, judged by its first bytes, or nil. It finds an empty file, a byte order mark, a
+// missing shebang or a foreign binary, and follows a script's chain of interpreters to the given depth.
 func inspect(path string, interpreters int) *finding {
 	head, ok := readHead(path)
 	begins := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
@@ -130,7 +132,7 @@ func envWords(argument string) []string {
 
 func isShell(program string) bool { return slices.Contains(shells, filepath.Base(program)) }
 
-// checkShellArgument warns if the command passes a script with CRLF line ends to a shell.
+// checkShellArgument returns a warning if the program is a shell, and its first argument besides options is a script with CRLF line ends.
 func checkShellArgument(program string, args []string) (warnings []string) {
 	i := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
 	if i < 0 || !isShell(program) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The placeholders that the agent replaces in the arguments.
+// These are the placeholders in a command's arguments, which the agent replaces with the process's port and the room's ID.
 const (
 	Port   = "{port}"
 	RoomID = "{room-id}"
@@ -15,11 +15,12 @@ const (
 const knownNames = ` ?(?:port|room(?:[-_. ]?(?:id|name))?) ?`
 
 var (
-	// nearMiss matches the placeholders in any spelling, and any other name in braces that is a whole value. JSON does not match.
+	// nearMiss matches text that looks like a placeholder: a name for the port or the room in braces or angle brackets, in any spelling,
+	// and any other name in braces that is a whole value. JSON does not match.
 	nearMiss = regexp.MustCompile(`(?i)\{\{` + knownNames + `\}\}|\$?\{` + knownNames + `\}|<` + knownNames + `>|(?:^|=)\{[a-z][\w-]*\}$`)
-	// variable matches the process's variables as a shell, Windows or Kubernetes would replace them.
+	// variable matches a reference to PORT or a TRUNKLINE_ variable, in the syntax of a shell, Windows or Kubernetes.
 	variable = regexp.MustCompile(`\$[{(]?(?:PORT|TRUNKLINE_[A-Z_]+)\b[})]?|%(?:PORT|TRUNKLINE_[A-Z_]+)%`)
-	// scriptFlag matches the option after which a shell expects its script.
+	// scriptFlag matches the option after which a shell expects its script, such as -c, /c or --command.
 	scriptFlag = regexp.MustCompile(`(?i)^(?:-[a-z]{0,3}c[eux]*|/c|--?command)$`)
 )
 

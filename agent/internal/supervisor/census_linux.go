@@ -27,7 +27,7 @@ type processStat struct {
 	resident             int64 // pages, including shared ones and mapped files
 }
 
-// readStat reads /proc/PID/stat. It returns false if the process has ended.
+// readStat returns a process's parent, session, zombie state, page faults and resident size from /proc, or false if it has ended.
 func readStat(pid int) (s processStat, ok bool) {
 	var buf [1024]byte
 	fd, err := unix.Open(procPath(pid, "stat"), unix.O_RDONLY|unix.O_CLOEXEC, 0) // os.ReadFile takes three times as many system calls
@@ -93,7 +93,8 @@ type census struct {
 // machine is the census that all process trees share.
 var machine census
 
-// descendants returns all processes that run below a supervisor.
+// descendants returns the PIDs of all processes below a supervisor, including orphans that are still in its session. It first updates
+// the census if that is older than listingAge.
 func (c *census) descendants(supervisor int) []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,7 +112,7 @@ func (c *census) descendants(supervisor int) []int {
 	return slices.Collect(maps.Keys(found))
 }
 
-// forget makes the next call of descendants read all processes.
+// forget marks the census as outdated, so that the next call of descendants lists /proc and reads all processes again.
 func (c *census) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// child is a supervisor process, as its parent sees it.
+// child is the parent's handle on a supervisor process: its command, the pipe that keeps it alive, and the pipe with its reports.
 type child struct {
 	cmd *exec.Cmd
 	// lifeline is the supervisor's standard input. The supervisor kills the tree when it closes, as it does at the parent's death.
@@ -63,8 +63,9 @@ func (c *child) terminate() { _ = c.cmd.Process.Signal(syscall.SIGTERM) } // fai
 
 func (c *child) kill() { _ = c.lifeline.Close() }
 
-// wait returns the program's Exit. It also kills what remains of the supervisor's session, in case the supervisor was itself killed. It
-// reaps the supervisor only afterwards, because that frees its ID for an unrelated session.
+// wait blocks until the supervisor has exited, and returns the program's Exit as the supervisor has reported it, or else the supervisor's
+// own. It also kills what remains of the supervisor's session, in case the supervisor was itself killed. It reaps the supervisor only
+// afterwards, because that frees its ID for an unrelated session.
 func (c *child) wait() (exit Exit) {
 	defer c.reports.Close()
 	isReported := c.decoder.Decode(&exit) == nil

@@ -8,7 +8,8 @@ import (
 
 const mebibyte = 1 << 20
 
-// Exit says how a program has ended. Its error message contains no text that the program controls.
+// Exit says how a program has ended: its exit status or signal, and whether it was killed for its use of memory. It is also an error,
+// whose message contains no text that the program controls.
 type Exit struct {
 	Status int    // 0 if Signal is set
 	Signal string // such as "SIGSEGV", or empty if the program has exited
@@ -18,7 +19,7 @@ type Exit struct {
 	IsOOMKill bool
 }
 
-// IsOutOfMemory reports whether the program has exceeded its own limit, or was killed by the kernel.
+// IsOutOfMemory reports whether the program was killed for exceeding its memory limit, or by the kernel for lack of memory.
 func (e Exit) IsOutOfMemory() bool { return e.MemoryLimit > 0 || e.IsOOMKill }
 
 // isKill reports whether SIGKILL ended the program. That includes the exit status with which a shell reports its child's SIGKILL.

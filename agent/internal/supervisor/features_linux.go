@@ -9,7 +9,8 @@ import (
 	"sync"
 )
 
-// This file detects the features that are missing in a sandbox such as gVisor, on an old kernel or in a container.
+// This file detects which Linux features for supervising a program, such as /proc, a subreaper or the OOM score, are missing in a sandbox
+// such as gVisor, on an old kernel or in a container.
 
 // hasProc reports whether /proc is mounted for this PID namespace. The IDs in another namespace's /proc mean other processes.
 var hasProc = sync.OnceValue(func() bool {
@@ -26,10 +27,11 @@ func ownExecutable() (string, error) {
 	return exec.LookPath(os.Args[0])
 }
 
-// CanMeasure reports whether Tree.Memory and Program.MemoryLimit work.
+// CanMeasure reports whether Tree.Memory and Program.MemoryLimit work, which they do if /proc is mounted for this PID namespace.
 func CanMeasure() bool { return hasProc() }
 
-// Shortcomings returns a sentence for each feature that this system lacks, with the consequence. It requires IsReady.
+// Shortcomings returns a sentence for each feature that this system lacks for ending a program's descendants or containing its memory,
+// with the consequence. limitsMemory says whether programs get a memory limit. It requires IsReady.
 func Shortcomings(limitsMemory bool) (lost []string) {
 	if !hasProc() {
 		return []string{"/proc is not mounted for this PID namespace, so memory is not measured, " +
@@ -54,8 +56,9 @@ func Shortcomings(limitsMemory bool) (lost []string) {
 	return lost
 }
 
-// trySupervisor runs a supervisor without a program, and returns its report. The calling process cannot test the features on itself,
-// because gVisor lets only PID 1 be a subreaper.
+// trySupervisor runs a supervisor without a program, once. It returns the supervisor's report of whether it can be a subreaper and set
+// the OOM score, and whether the trial has succeeded. The calling process cannot test the features on itself, because gVisor lets only
+// PID 1 be a subreaper.
 var trySupervisor = sync.OnceValues(func() (startReport, bool) {
 	c, err := startChild(Program{}, &exec.Cmd{Stderr: io.Discard})
 	if err != nil {

@@ -31,7 +31,8 @@ type memoryWatch struct {
 	last       map[int]processStat // of the last check
 }
 
-// awaitExcess returns the tree's memory once that exceeds limit, or 0 when ctx ends.
+// awaitExcess checks the process tree's memory at intervals, more often as it nears limit. It returns the measured bytes once they exceed
+// limit, or 0 when ctx ends.
 func (c *child) awaitExcess(ctx context.Context, limit int64) int64 {
 	w := memoryWatch{supervisor: c.cmd.Process.Pid, limit: limit}
 
@@ -74,8 +75,8 @@ func (w *memoryWatch) addGrowth(pids []int) (resident int64) {
 	return resident
 }
 
-// measure returns the tree's memory, and confirms a result above the limit with a second measurement. The processes are read one after
-// another, so a fork or an exit in between can make pages count twice.
+// measure returns the tree's memory. If the result is above the limit, it lists the processes again after confirmDelay, and returns a
+// second measurement instead. The processes are read one after another, so a fork or an exit in between can make pages count twice.
 func (w *memoryWatch) measure(ctx context.Context, pids []int) int64 {
 	first := measure(pids)
 	if first <= w.limit {

@@ -11,9 +11,11 @@ import (
 // This file measures the memory that the kernel cannot take back from a tree: anonymous and shared memory, resident or swapped.
 // Reservations, mapped files and the page cache do not count, and a page that several processes share counts once.
 
-// measure returns the bytes that the processes use. Its time grows with their memory, because the kernel walks the page tables.
+// measure returns the bytes of anonymous, shared and swapped memory that the processes use together, with each shared page counted once.
+// Its time grows with their memory, because the kernel walks the page tables.
 func measure(pids []int) int64 {
-	// Processes without a proportional share (PSS) may all use the same pages, so only the largest of them counts.
+	// Add up the proportional shares (PSS) of the processes. Those without such a share may all use the same pages, so only the largest of
+	// them is measured, and it is the result if it exceeds that sum.
 	var shares, largestWhole int64
 	for _, pid := range pids {
 		if s, ok := readStat(pid); !ok || usesMemoryOf(pid, s.parent) {
@@ -45,7 +47,8 @@ func usesMemoryOf(pid, parent int) bool {
 	return errno == 0 && order == 0
 }
 
-// readSizes adds up the lines of the form "Name: 12 kB" by their names, in bytes. A file that cannot be read has none.
+// readSizes reads a file of /proc, and adds up its lines of the form "Name: 12 kB" by their names, in bytes. It returns an empty map for a
+// file that cannot be read.
 func readSizes(path string) map[string]int64 {
 	text, _ := os.ReadFile(path)
 	sizes := map[string]int64{}

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// This file deals with the kernel's OOM killer.
+// This file makes the kernel's OOM killer prefer a room's program to the agent, and detects whether that killer has struck.
 
 const (
 	oomScoreFile = "/proc/self/oom_score_adj"
@@ -24,8 +24,8 @@ const (
 	oomSampleInterval = 5 * time.Second
 )
 
-// raiseOOMScore raises the OOM score of this process, so that a child inherits the score from its first instruction on. Neither raising
-// nor undoing needs a privilege.
+// raiseOOMScore raises the OOM score of this process, so that a child inherits the score from its first instruction on. It returns a
+// function that restores the old score. Neither raising nor undoing needs a privilege.
 func raiseOOMScore() (undo func(), err error) {
 	old, err := os.ReadFile(oomScoreFile)
 	if err != nil {
@@ -36,7 +36,8 @@ func raiseOOMScore() (undo func(), err error) {
 	return func() { _ = os.WriteFile(oomScoreFile, old, 0) }, err
 }
 
-// cgroupFile returns the path of a file of this process's control group. The controller is empty for version 2.
+// cgroupFile returns the path of the named file in this process's control group for a controller, or "" if there is no such group. The
+// controller is empty for version 2.
 func cgroupFile(controller, name string) string {
 	groups, _ := os.ReadFile("/proc/self/cgroup")
 	for line := range strings.Lines(string(groups)) {
@@ -68,8 +69,9 @@ func readOOMKills(file string) (count int, ok bool) {
 	return 0, false
 }
 
-// watchOOMKills returns a function that waits until ctx ends, and reports whether the kernel has killed a process shortly before.
-// It cannot tell which process. Only the kernel's log says that, and reading the log needs a privilege.
+// watchOOMKills returns a function that samples the kernel's count of OOM kills until ctx ends, and then reports whether the count has
+// risen in the last two samples' time. It cannot tell which process was killed. Only the kernel's log says that, and reading the log
+// needs a privilege.
 func watchOOMKills() func(ctx context.Context) bool {
 	file := oomCounter()
 	latest, canCount := readOOMKills(file)

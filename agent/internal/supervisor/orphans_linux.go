@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownChildren lists the child processes whose exit status os/exec will collect. It is safe for concurrent use.
+// ownChildren lists the child processes whose exit status os/exec will collect, so that ReapOrphans leaves them alone. It is safe for
+// concurrent use.
 type ownChildren struct {
 	starting sync.RWMutex // read-locked while a child may exist that is not listed yet
 	byPID    sync.Map     // of *exec.Cmd
@@ -35,8 +36,8 @@ func (o *ownChildren) wait(cmd *exec.Cmd) error {
 	return cmd.Wait()
 }
 
-// reapOthers reaps the exited children that are not listed. It returns false at an exited child that is listed, because the kernel shows
-// no further child until os/exec has reaped that one.
+// reapOthers reaps the exited children that ownChildren does not list, and returns true once no exited child is left. It returns false
+// if a reap fails, or at a listed child, because the kernel shows no further child until os/exec has reaped that one.
 func (o *ownChildren) reapOthers() (isDone bool) {
 	o.starting.Lock()
 	defer o.starting.Unlock()

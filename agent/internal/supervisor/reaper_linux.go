@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file runs in the supervisor process.
+// This file runs in the supervisor process. It starts the program, adopts and reaps its descendants, passes stop signals on, and kills
+// them all when the program exits or the caller dies.
 
 const (
 	// processName is the supervisor's only argument.
@@ -50,7 +51,8 @@ func takeOver() {
 	syscall.Exit(status) // os.Exit would run the hooks of the race detector and of coverage
 }
 
-// supervise runs the program that standard input describes, and returns once no descendant is left.
+// supervise runs the program that standard input describes, and reports its start to the caller. When the program ends or standard input
+// closes, it kills all remaining descendants, and reports the program's Exit. In the second case, it also removes Program.TempDir.
 func supervise() (err error) {
 	unix.CloseOnExec(reportsFD)
 	reports := gob.NewEncoder(os.NewFile(reportsFD, "reports")) // it fails only if the caller has died
@@ -166,7 +168,8 @@ func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	}
 }
 
-// reap collects the children that have exited, and reports whether any remain that this process can find.
+// reap collects the children that have exited, and stores the program's Exit if the program is among them. It reports whether any
+// children remain that this process can find.
 func (r *reaper) reap() bool {
 	for {
 		var status unix.WaitStatus
@@ -203,8 +206,9 @@ func (r *reaper) terminateAdopted() {
 	}
 }
 
-// killAll sends SIGKILL to the supervisor's children and reaps them, until no descendant remains. It takes one generation after another,
-// because the children of a killed process become the supervisor's own.
+// killAll sends SIGKILL to the program's group and the supervisor's children, and reaps them, until no descendant remains. It takes one
+// generation after another, because the children of a killed process become the supervisor's own. A supervisor that cannot adopt
+// orphans also kills the members of its session.
 func (r *reaper) killAll() {
 	if !r.hasExited || !r.adopts { // once the program is reaped, the group's ID may be reused unless a member remains
 		_ = unix.Kill(-r.program, unix.SIGKILL)
@@ -238,7 +242,7 @@ func children() (pids []int) {
 	return pids
 }
 
-// sessionMembers returns the other running processes of this one's session.
+// sessionMembers returns the PIDs of the other processes in this process's session, except for zombies.
 func sessionMembers() (pids []int) {
 	self := os.Getpid()
 	for _, pid := range allProcesses() {

@@ -25,7 +25,8 @@ const outputWait = time.Second
 
 var hasMain atomic.Bool
 
-// Main runs the supervisor and exits, in a process that Start has launched as a supervisor. In any other process, it returns at once.
+// Main runs the supervisor and exits, in a process that Start has launched as a supervisor. In any other process, it only makes IsReady
+// true, and returns at once.
 func Main() {
 	takeOver()
 	hasMain.Store(true)
@@ -34,7 +35,7 @@ func Main() {
 // IsReady reports whether Main has been called. Otherwise Start would run the caller's own main function a second time.
 func IsReady() bool { return hasMain.Load() }
 
-// Program describes what to run.
+// Program describes what Start runs: the executable with its arguments, environment and input, its temporary directory and memory limit.
 type Program struct {
 	Path string   // the executable file
 	Args []string // including the program's name
@@ -47,7 +48,7 @@ type Program struct {
 	MemoryLimit int64
 }
 
-// Tree is a running program with its descendants.
+// Tree is a handle on a running program with its descendants, through which the caller measures, stops and waits for them.
 type Tree struct {
 	child    *child
 	done     chan struct{}
@@ -55,7 +56,8 @@ type Tree struct {
 	isKilled atomic.Bool // by Stop
 }
 
-// Start runs p, and copies its standard output and error to output. It requires IsReady.
+// Start runs p, on Linux under a supervisor, and copies its standard output and error to output. It returns the running Tree, which is
+// killed if it exceeds p.MemoryLimit. It requires IsReady.
 func Start(p Program, output io.Writer) (*Tree, error) {
 	awaitOOMKill := watchOOMKills()
 	c, err := startChild(p, &exec.Cmd{Env: p.Env, Stdout: output, Stderr: output, WaitDelay: outputWait})
@@ -71,7 +73,8 @@ func Start(p Program, output io.Writer) (*Tree, error) {
 	return t, nil
 }
 
-// watch enforces the memory limit until the tree has ended, and returns how the program ended.
+// watch waits until the tree has ended, and kills it if it exceeds the memory limit. It returns how the program ended, including whether
+// that limit or the kernel's OOM killer was the cause.
 func (t *Tree) watch(limit int64, awaitOOMKill func(context.Context) bool) Exit {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watchers sync.WaitGroup
@@ -99,7 +102,7 @@ func (t *Tree) watch(limit int64, awaitOOMKill func(context.Context) bool) Exit 
 	return exit
 }
 
-// Done is closed when the program and its descendants have ended.
+// Done returns a channel that is closed when the program and its descendants have ended.
 func (t *Tree) Done() <-chan struct{} { return t.done }
 
 // PID returns the program's own process ID, or 0 if it could not be run.
@@ -125,7 +128,7 @@ func (t *Tree) Err() error {
 	return t.exit
 }
 
-// Stop sends SIGTERM, kills what remains after grace, and waits for Done.
+// Stop sends the program SIGTERM, kills whatever remains of the tree after grace, and waits until the tree has ended.
 func (t *Tree) Stop(grace time.Duration) {
 	if chans.IsClosed(t.done) {
 		return
