@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// hostHandler serves the routes that give host names to apps.
+// hostHandler serves the admin endpoints that list, set and delete routes, each of which gives a host name to an app.
 type hostHandler struct {
 	cluster     *cluster.Node
 	own         hosts.OwnNames
@@ -106,7 +106,8 @@ func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequ
 	return route, nil
 }
 
-// checkFrameAncestors refuses a route that would let a room's host frame the rooms of another route, whichever of the two is set first.
+// checkFrameAncestors compares a new route with each other route in the table. It fails if a frame ancestor of either one is the host of
+// a room at the other, because no room's page may embed another room.
 func (h *hostHandler) checkFrameAncestors(route placement.Route) error {
 	for _, other := range h.cluster.Table().Routes().All {
 		if other.Host == route.Host {
@@ -119,7 +120,8 @@ func (h *hostHandler) checkFrameAncestors(route placement.Route) error {
 	return nil
 }
 
-// checkNoRoomFrames fails if the host of a room at one route is among the frame ancestors of another.
+// checkNoRoomFrames fails if the route rooms has a wildcard host that covers one of the frame ancestors of the route framed. That origin
+// would be a room's host, and no room's page may embed another room.
 func checkNoRoomFrames(rooms, framed placement.Route) error {
 	_, isWildcard := hostroute.CutWildcard(rooms.Host)
 	for _, origin := range hostroute.SpecOfRules(framed.Rules).FrameAncestors {
@@ -168,7 +170,8 @@ func (h *hostHandler) set(r *http.Request, app wire.AppID, req admin.RouteReques
 	return h.describe(route), nil
 }
 
-// checkRouteLevel refuses a route that a node of an earlier release would ignore, while the cluster may have such a node.
+// checkRouteLevel fails if the cluster's feature level is too low for routes at all, or for this route's exclusiveness, wildcard host or
+// frame ancestors. The cluster may then have a node of an earlier release, which would ignore the route.
 func checkRouteLevel(route placement.Route, level uint16) error {
 	spec := hostroute.SpecOfRules(route.Rules)
 	_, isWildcard := hostroute.CutWildcard(route.Host)

@@ -63,7 +63,8 @@ func (h *clusterHandler) addKey(r *http.Request, req admin.AddKeyRequest) (any, 
 
 var keyIDPattern = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
 
-// withKey wraps an endpoint that takes the ID of a cluster secret. The wrapper reads and validates the {id} path parameter.
+// withKey wraps an endpoint that takes the ID of a cluster secret. The wrapper reads the {id} path parameter, converts it to lower case,
+// refuses an invalid one as a bad request, and passes it on.
 func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		id := strings.ToLower(r.PathValue("id"))

@@ -20,7 +20,7 @@ const MembershipTimeout = 30 * time.Second
 // drainStepTimeout limits the call for one step of a node's drain. It exceeds the step's own timeouts, apart from its wait for requests.
 const drainStepTimeout = 15 * time.Second
 
-// NodeName matches the valid names of nodes.
+// NodeName matches the valid names of nodes: 1 to 64 lower-case letters, digits, dots and hyphens, with a letter or digit at each end.
 var NodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
 
 func (h *clusterHandler) listMembers(*http.Request) (any, error) {
@@ -53,12 +53,13 @@ func (h *clusterHandler) invite(r *http.Request, req admin.InviteRequest) (any, 
 }
 
 func (h *clusterHandler) leave(r *http.Request) (any, error) {
-	// Finish leaving the cluster even if the operator disconnects.
+	// Detach the context from the request, so that the node finishes leaving the cluster even if the operator disconnects.
 	ctx := context.WithoutCancel(r.Context())
 	return admin.RemovedNode{NodeID: h.node}, apiError(h.leaveCluster(ctx))
 }
 
-// removeNode returns an endpoint that calls remove with the {node} path parameter.
+// removeNode returns an endpoint that validates the node's name in the {node} path parameter, calls remove with it within
+// MembershipTimeout, and answers with that name.
 func removeNode(remove func(ctx context.Context, node string) error) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		name := strings.ToLower(r.PathValue("node"))
@@ -71,7 +72,8 @@ func removeNode(remove func(ctx context.Context, node string) error) admin.Endpo
 	}
 }
 
-// drainNode passes one step of a drain to the named node.
+// drainNode sends one step of a drain by RPC to the node in the {node} path parameter, and returns that node's report on the drain. It
+// fails if the node is unknown or unreachable, or refuses the step.
 func (h *clusterHandler) drainNode(r *http.Request, req admin.NodeDrainRequest) (any, error) {
 	name := strings.ToLower(r.PathValue("node"))
 	lease, err := leaseOf(h.cluster.Nodes(), name)

@@ -114,7 +114,8 @@ func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row pla
 	return to, err
 }
 
-// findBackend returns the live backend with the given ID, or else the only one with the given name.
+// findBackend returns the live backend in list whose ID is text, or else the only one with that name. It fails if none or several have
+// the name.
 func findBackend(list []placement.Backend, text string) (placement.Backend, error) {
 	var named []placement.Backend
 	for _, b := range list {

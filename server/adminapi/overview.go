@@ -21,10 +21,10 @@ import (
 
 var methodLive = rpc.Method[liveRequest, liveReport]{Name: "live", Bulk: true}
 
-// maxScannedRows limits the search for rooms without sessions, which runs every second.
+// maxScannedRows is the most rows of the table that the console's overview scans, once a second, to list rooms without sessions.
 const maxScannedRows = 5000
 
-// overview collects the state of all nodes for the console's stream.
+// overview collects the nodes, links, backends, rooms and traffic counters of the whole cluster for the console's live stream.
 type overview struct {
 	describer
 	processes  *processes.Registry
@@ -33,7 +33,8 @@ type overview struct {
 	localNodes int            // the number of nodes in this process
 }
 
-// liveRequest asks a node for its part of the console's overview.
+// liveRequest asks a node for its part of the console's overview. It selects an app or all apps, names the backends and rooms to report
+// on, and may ask for totals only.
 type liveRequest struct {
 	App        *wire.AppID      `json:"app"`      // nil for all apps
 	Backends   []wire.BackendID `json:"backends"` // the backends to report on
@@ -41,7 +42,9 @@ type liveRequest struct {
 	TotalsOnly bool             `json:"totalsOnly"`
 }
 
-// liveReport is the response to a liveRequest. It counts only the sessions of the responding node.
+// liveReport is one node's part of the console's overview, in response to a liveRequest: its traffic counters, sessions and links, its
+// fullest rooms with their waits and notes, figures for each backend, and the problems of rooms' processes. It counts only the sessions
+// of the responding node.
 type liveReport struct {
 	Node            string                     `json:"node"`
 	Counters        live.Counters              `json:"counters"`
@@ -114,8 +117,9 @@ func fullestRooms(rooms []edge.OccupiedRoom) []edge.OccupiedRoom {
 	return rooms[:min(len(rooms), admin.MaxLiveRooms)]
 }
 
-// observe collects the state of an app or the cluster for the console, as a [live.Observer]. Without a viewer, it queries other nodes
-// only if they run in this process.
+// observe collects the state of an app or the cluster for the console, as a [live.Observer]. It asks all nodes for reports, and merges
+// them into totals, nodes and links, and if someone is watching, also backends, rooms and process problems. Without a viewer, it asks
+// the nodes only if all run in this process.
 func (h *overview) observe(ctx context.Context, app string, watched bool) (state live.State) {
 	table := h.cluster.Table()
 	req := liveRequest{TotalsOnly: !watched}
@@ -177,7 +181,9 @@ func liveProcessProblems(reports map[string]liveReport) []admin.ProcessProblem {
 	return processes.MergeProblems(all)
 }
 
-// liveNodes describes the members for the console. If reports is nil, it relies on gossip to detect silent nodes.
+// liveNodes returns the console's entry for each member, sorted by name: its region, sessions and position, whether it leads, and whether
+// it is live, draining, silent or gone. It omits revoked and removed members. If reports is nil, it relies on gossip to detect silent
+// nodes.
 func (h *overview) liveNodes(members []cluster.Member, reports map[string]liveReport) []admin.LiveNode {
 	leader, _ := h.cluster.Leader()
 	nodes := make(map[string]admin.LiveNode) // a restarted node briefly has two leases, and the newer lease comes last
@@ -213,7 +219,8 @@ func (h *overview) positionOf(m cluster.Member) *admin.Position {
 	return live.GuessPosition(m.Region, m.Node)
 }
 
-// liveLinks merges the nodes' reports of their links. A link counts as down if either end reports it as down.
+// liveLinks merges the nodes' reports of their links into a sorted list with one entry for each pair of nodes. A link counts as down if
+// either end reports it as down.
 func liveLinks(reports map[string]liveReport) []admin.LiveLink {
 	down := make(map[admin.LiveLink]bool)
 	for node, report := range reports {
@@ -245,7 +252,8 @@ func (h *overview) liveBackends(backends []placement.Backend, reports map[string
 	return out
 }
 
-// firstRooms returns some of the table's rooms, which fill the console's list if few rooms have sessions.
+// firstRooms returns up to admin.MaxLiveRooms rooms of an app, or of all apps, from the table's first maxScannedRows rows. They fill the
+// console's list if few rooms have sessions.
 func (h *overview) firstRooms(app *wire.AppID) (rooms []edge.OccupiedRoom) {
 	scanned := 0
 	for row := range h.cluster.Table().All() {
@@ -260,7 +268,8 @@ func (h *overview) firstRooms(app *wire.AppID) (rooms []edge.OccupiedRoom) {
 	return rooms
 }
 
-// liveRooms returns the fullest rooms. It sorts them by ID, so that a room keeps its place on the page.
+// liveRooms merges the rooms in the nodes' reports with firstRooms, adds up their sessions, and describes the fullest ones for the console,
+// with their names, failures and waits. It sorts them by app and ID, so that a room keeps its place on the page.
 func (h *overview) liveRooms(firstRooms []edge.OccupiedRoom, reports map[string]liveReport) []admin.Room {
 	type roomKey struct {
 		app wire.AppID

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// parseHexID parses an app ID or a secret's fingerprint. The error does not quote the input, in case the operator passed a
-// secret by mistake.
+// parseHexID parses an app ID or a secret's fingerprint from 64 hex digits, or else returns a bad-request error. The error does not quote
+// the input, in case the operator passed a secret by mistake.
 func parseHexID(kind, text string) (wire.AppID, error) {
 	id, err := wire.ParseAppID(usertext.Trim(text))
 	if err != nil {
@@ -71,7 +71,8 @@ func roomID(app wire.AppID, text string) wire.RoomID {
 	return id
 }
 
-// sessionFilter selects sessions or disconnects on each node. An empty App, Room or User matches everything.
+// sessionFilter selects sessions or disconnects on each node by app, room and user, and limits the number of results. An empty App, Room
+// or User matches everything.
 type sessionFilter struct {
 	App   wire.AppID
 	Room  string // room name or ID
@@ -85,7 +86,8 @@ func (f sessionFilter) matches(s entrance.SessionInfo) bool {
 		(f.Room == "" || s.Room != "" && roomID(s.App, f.Room) == roomID(s.App, s.Room))
 }
 
-// minGeneratedRoomID is the length of all but 1 in 180,000 random room IDs.
+// minGeneratedRoomID is the least length at which requestedRoom may take a text in upper case for a room's ID instead of a name. All but
+// 1 in 180,000 random room IDs are at least that long.
 const minGeneratedRoomID = 10
 
 // selectedApps returns the app ID from the ?app= parameter. If the parameter is missing, it returns all app IDs in sorted
@@ -155,7 +157,8 @@ func (h *roomHandler) parseSessionFilter(r *http.Request) (f sessionFilter, err 
 	return f, err
 }
 
-// withRoom wraps an endpoint for one existing room. Without an ?app= parameter, it selects the only app that has the room.
+// withRoom wraps an endpoint for one existing room. It parses the request's parameters into a sessionFilter for the endpoint, and fails if
+// the room is not in the table. Without an ?app= parameter, it selects the only app that has the room, and fails if several have it.
 func (h *roomHandler) withRoom(endpoint func(*http.Request, sessionFilter) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		f, filterErr := h.parseSessionFilter(r)

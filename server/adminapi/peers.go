@@ -41,7 +41,8 @@ func leaseOf(nodes *peers.Set, name string) (wire.LeaseID, error) {
 	return lease.ID, nil
 }
 
-// forward passes a read request to the node that its ?node= parameter names.
+// forward passes the path of an admin read request by RPC to the named node, which comes from the request's ?node= parameter, and returns
+// that node's HTTP status and body. It fails if the node is unknown, or does not answer within callTimeout.
 func (h *clusterHandler) forward(ctx context.Context, node, path string) (status int, body []byte, err error) {
 	lease, err := leaseOf(h.cluster.Nodes(), node)
 	if err != nil {
@@ -56,8 +57,9 @@ func (h *clusterHandler) forward(ctx context.Context, node, path string) (status
 	return int(binary.BigEndian.Uint16(response)), response[2:], nil
 }
 
-// ForwardHandler serves the requests that other nodes forward, even before the join. port is a function because the cluster needs
-// the handler before the admin port exists.
+// ForwardHandler returns the RPC handler that serves the admin read requests which other nodes forward, even before the join. It runs each
+// on this node's admin port, and answers with the status and body. port is a function because the cluster needs the handler before the
+// admin port exists.
 func ForwardHandler(port func() *admin.Server) rpc.Handler {
 	return methodForward.Answer(func(ctx context.Context, path []byte) []byte {
 		status, body := port().ServeForwarded(ctx, string(path))
@@ -71,7 +73,8 @@ type partialList[T any] struct {
 	Total int
 }
 
-// truncateForRPC sorts items and keeps at most limit of them. It keeps fewer if their JSON would exceed the size of an RPC.
+// truncateForRPC sorts items, and returns the first ones with the total count. It keeps at most limit of them, and fewer if their JSON
+// would exceed the size of an RPC.
 func truncateForRPC[T any](items []T, limit int, compare func(a, b T) int) partialList[T] {
 	const envelopeBytes = 1 << 10
 	slices.SortFunc(items, compare)

@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file explains why a room is in its region.
+// This file explains to an operator why a room runs in its region or where it would wake, whether it will return to its home region, and
+// what round trip its place adds for its players.
 
 var homeSources = map[placement.HomeSource]admin.HomeSource{
 	placement.HomeOfPlayers: admin.HomeOfPlayers, placement.HomeNamed: admin.HomeNamed, placement.HomeOfOperator: admin.HomeOfOperator,
@@ -50,7 +51,9 @@ func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.R
 	return admin.RoomHome{Region: home.Region, Source: homeSources[home.Source]}
 }
 
-// explainPlace says why a room is in its region. It returns nil if there is nothing to say, as in a cluster with one region.
+// explainPlace returns sentences on a room's home region and on where the room runs or would wake. For a room away from home, it adds the
+// obstacle and how the room returns, and for any running room, the added round trips of its players by region. It returns nil if there is
+// nothing to say, as in a cluster with one region.
 func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, reports map[string]roomReport) *admin.RoomPlace {
 	home := e.Room.Home
 	isRunning := e.Room.NodeID != ""
@@ -85,7 +88,8 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 	return place
 }
 
-// explainNextPlace predicts where a room without a backend would wake, by making the same choice as the leader.
+// explainNextPlace predicts the region in which a room without a backend would wake, by making the same choice as the leader. It stores
+// that region in place, and appends a sentence that explains it.
 func (h *roomHandler) explainNextPlace(r placement.Room, place *admin.RoomPlace) {
 	table := h.cluster.Table()
 	loads := h.cluster.Loads
@@ -136,8 +140,8 @@ func (h *roomHandler) regionOfNode(node string) string {
 	return info.Region
 }
 
-// explainAbsence says why a room runs outside its home. The table keeps no reason for a past choice, so the explanation is based on
-// the current state.
+// explainAbsence returns a sentence that says in which region a room runs, and why that is not its home. The table keeps no reason for a
+// past choice, so the explanation is based on the current state.
 func (h *roomHandler) explainAbsence(r placement.Room, e *admin.RoomExplanation, obstacle admin.Obstacle) string {
 	region, home := e.Room.Region, e.Room.Home
 	switch {
@@ -224,7 +228,7 @@ func (h *roomHandler) playerCosts(e *admin.RoomExplanation, reports map[string]r
 }
 
 // addedMillis returns the round-trip time that crossing regions adds between a client's node and a room's backend. It counts the link to
-// the owner node and the tunnel, each only if its ends are in different regions.
+// the owner node and the tunnel, each only if its ends are in different regions. It also reports whether all counted parts are measured.
 func (h *roomHandler) addedMillis(node string, room admin.Room, reports map[string]roomReport) (added float64, isMeasured bool) {
 	path := pathOf(admin.Session{NodeID: node}, room, reports)
 	ownerRegion := h.regionOfNode(room.NodeID)

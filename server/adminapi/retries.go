@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file shows and gives up a room's stuck posts. Only the room knows its posts, so each request queries the room.
+// This file shows a room's stuck posts and failed alarm, and lets an operator give such posts up. Only the room knows them, so each
+// request queries the room.
 
 const (
 	// retriesTimeout limits the query for a room's failed posts and alarm. It leaves time to load the room, which may then wait two
@@ -26,7 +27,7 @@ const (
 
 var errOldSDK = errors.New("its backend's SDK is too old to tell; upgrade it")
 
-// describeReminder returns the times of a room's reminder.
+// describeReminder converts a room's reminder in the table to the API's form, with the time of its alarm and the time of its next retry.
 func describeReminder(reminder placement.Reminder) *admin.RoomAlarm {
 	return &admin.RoomAlarm{Time: timeOrZero(reminder.Alarm), Retry: timeOrZero(reminder.Retry), Reminder: true}
 }
@@ -38,8 +39,9 @@ func timeOrZero(unixMillis int64) time.Time {
 	return time.UnixMilli(unixMillis).UTC()
 }
 
-// explainRetries asks a room for its failed posts and its failed alarm. It returns nil unless the caller has requested retries and the
-// room may have some. It does not load a room that only has an alarm.
+// explainRetries asks a room for its stuck posts and its failed alarm, and returns them or the query's error. It returns nil unless the
+// request has ?retries=true, its caller is not read-only, and the room's reminder shows that it may have some. It does not load a room
+// that only has an alarm.
 func (h *roomHandler) explainRetries(r *http.Request, app wire.AppID, id wire.RoomID) *admin.RoomRetries {
 	if r.URL.Query().Get("retries") != "true" || admin.CallerOf(r).ReadOnly { // a share link loads no room, and shows no game data
 		return nil
@@ -62,8 +64,9 @@ func (h *roomHandler) explainRetries(r *http.Request, app wire.AppID, id wire.Ro
 	return &retries
 }
 
-// giveUpPosts makes a room abandon its stuck posts to one target. It first asks the room for the numbers of these posts, so that a
-// repeated request to the room abandons no additional post.
+// giveUpPosts makes a room abandon its first stuck post to one target, or all of them if the request says so, and returns their count and
+// what the room still retries. It first asks the room for the numbers of these posts, so that a repeated request to the room abandons no
+// additional post.
 func (h *roomHandler) giveUpPosts(r *http.Request) (any, error) {
 	f, err := h.findRoomWithHistory(r)
 	if err != nil {
@@ -148,7 +151,8 @@ func describeWaiting(waiting wire.Waiting) admin.RoomRetries {
 	return out
 }
 
-// pastTime clamps a time from a backend to the range from 1970 to now, because JSON cannot represent every year.
+// pastTime converts Unix milliseconds from a backend to a time that is at most now, because JSON cannot represent every year. It returns
+// the zero time for 0 or less.
 func pastTime(unixMillis int64) time.Time {
 	return timeOrZero(min(max(unixMillis, 0), time.Now().UnixMilli()))
 }

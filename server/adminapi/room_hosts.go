@@ -9,13 +9,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// roomHosts describes an app's per-room hosts. At these hosts, a client needs a token that is limited to one room.
+// roomHosts holds the wildcard hosts under which each room of an app has its own host, and the routes of all apps. At these hosts, a
+// client needs a token that is limited to one room.
 type roomHosts struct {
 	wildcards []string
 	routes    []placement.Route // of all apps
 }
 
-// roomHostsOf finds an app's wildcard hosts among the routes. devWildcard is an additional wildcard host, or empty.
+// roomHostsOf returns the roomHosts of an app: devWildcard unless it is empty, and the app's wildcard hosts among the routes, except those
+// where the app's server does the login.
 func roomHostsOf(routes []placement.Route, app wire.AppID, devWildcard string) roomHosts {
 	h := roomHosts{routes: routes}
 	if devWildcard != "" {

@@ -16,14 +16,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file collects what only some nodes know of a room: its name, and whether it fails.
+// This file asks all nodes for what only some of them know of a room: its name, its failure, and what it waits for. It adds the answers to
+// the API's rooms and events.
 
 var methodRoomNotes = rpc.Method[[]roomRef, []roomNote]{Name: "room-notes", Bulk: true}
 
-// maxNotesPerCall keeps a response within rpc.MaxBody, even if every character of every text needs an escape.
+// maxNotesPerCall is the most rooms whose notes one RPC asks for. It keeps the response within rpc.MaxBody, even if every character of
+// every text needs an escape.
 const maxNotesPerCall = 400
 
-// roomRef has the IDs of a room as the API writes them.
+// roomRef identifies a room by its app's ID and its own ID, both as the strings that the API uses.
 type roomRef struct {
 	App  string `json:"app"`
 	Room string `json:"room"`
@@ -39,7 +41,8 @@ type roomNote struct {
 	Waiting *admin.RoomWait    `json:"waiting,omitempty"`
 }
 
-// localNotes returns this node's notes about the given rooms. It omits the rooms of which the node knows nothing.
+// localNotes returns this node's notes about the given rooms: the name, failure and wait of each. It omits invalid IDs, and the rooms of
+// which the node knows nothing.
 func (h *describer) localNotes(_ context.Context, rooms []roomRef) (notes []roomNote) {
 	for _, ref := range rooms {
 		app, appErr := wire.ParseAppID(ref.App)
@@ -61,8 +64,8 @@ func (h *describer) localNote(app wire.AppID, id wire.RoomID) roomNote {
 	return roomNote{Name: h.router.RoomName(app, id), Failing: h.describeFault(app, id), Waiting: h.describeWait(app, id)}
 }
 
-// describeFault returns a room's failure to load or commit. It returns nil unless the backend that failed is attached to this node,
-// and the room has not since recovered on another backend.
+// describeFault returns the time of a room's failure, and its step: the load, the first save or a commit. It returns nil unless the
+// backend that failed is attached to this node, and the room has not since recovered on another backend.
 func (h *describer) describeFault(app wire.AppID, id wire.RoomID) *admin.RoomFailure {
 	fault, ok := h.router.Owner().Faults.Of(room.Key{App: app, ID: id})
 	if !ok {
@@ -117,7 +120,8 @@ func (all roomNotes) name(ref roomRef) (name string) {
 	return name
 }
 
-// askForNotes returns the notes of the nodes that respond. An older node has none.
+// askForNotes asks all nodes, in parallel batches, for the names, failures and waits of the given rooms. It returns the notes that arrive
+// within queryTimeout, grouped by room. A node of an older release has none.
 func (h *describer) askForNotes(ctx context.Context, rooms []roomRef) roomNotes {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -154,7 +158,8 @@ func (h *roomHandler) completeRooms(ctx context.Context, rooms []*admin.Room, ba
 	}
 }
 
-// nameEvents names the rooms of the events whose node did not know the name. The leader records each assignment, but may never see a client.
+// nameEvents fills in the room names that events lack, from other events in the list or else by asking all nodes, and rewrites the text of
+// those events. A name may be missing because the leader records each assignment, but may never see a client.
 func (h *describer) nameEvents(ctx context.Context, list []admin.Event) {
 	names := map[roomRef]string{}
 	for _, e := range list {

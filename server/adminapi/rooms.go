@@ -24,7 +24,8 @@ import (
 
 var methodCountSessions = rpc.Method[sessionsRequest, sessionCounts]{Name: "sessions", Bulk: true}
 
-// roomHandler serves the backends and rooms, with their sessions on all nodes, their moves and their past.
+// roomHandler serves the admin endpoints for backends and rooms. It lists and explains them, lists and closes their sessions on all nodes,
+// moves rooms, drains and checks backends, and reads past events and usage.
 type roomHandler struct {
 	describer
 	moves       *moves.Dispatcher
@@ -173,7 +174,8 @@ type sessionsRequest struct {
 	Backends []wire.BackendID    `json:"backends"`
 }
 
-// sessionCounts is the response to a sessionsRequest. Each count has the same index as its room or backend in the request.
+// sessionCounts holds one node's number of sessions for each room and backend of a sessionsRequest. Each count has the same index as its
+// room or backend in the request.
 type sessionCounts struct {
 	Rooms    map[string][]int `json:"rooms"`
 	Backends []int            `json:"backends"`
@@ -198,7 +200,7 @@ func (h *roomHandler) countLocalSessions(_ context.Context, q sessionsRequest) s
 	return out
 }
 
-// countSessions sets the Sessions field of each room and backend to the sum over all responsive nodes.
+// countSessions asks all nodes for their sessions in the given rooms and backends, and adds the answers to the Sessions field of each.
 func (h *roomHandler) countSessions(ctx context.Context, rooms []*admin.Room, backends []*admin.Backend) {
 	q := sessionsRequest{Rooms: make(map[string][]string)}
 	for _, s := range rooms {

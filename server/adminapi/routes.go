@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/oldjson"
 )
 
-// access says which credentials open a route.
+// access says who may call a route of the admin API: only an operator, or also the app that the request is about.
 type access int
 
 const (
@@ -32,7 +32,8 @@ type route struct {
 	endpoint admin.Endpoint
 }
 
-// routes lists the admin API. The client side is [admin.Client].
+// routes lists all routes of the admin API, each with its URL pattern, who may call it, whether it works before the join, and its endpoint.
+// The client side is [admin.Client].
 func (a *API) routes() []route {
 	withRoom := a.rooms.withRoom
 	faults := anytime
@@ -102,7 +103,7 @@ func (a *API) routes() []route {
 	}...)
 }
 
-// clusterRoutes lists the routes for the cluster's members and keys.
+// clusterRoutes lists the admin routes for the cluster's status, profile, leader region, Raft peers, members, invites and secrets.
 func (a *API) clusterRoutes() []route {
 	return []route{
 		{"GET /v1/cluster", operator, anytime, withOldFields(a.cluster.status)},
@@ -123,7 +124,8 @@ func (a *API) clusterRoutes() []route {
 	}
 }
 
-// endpoints converts the routes to the form that [admin.Config] takes.
+// endpoints returns the routes in the form that [admin.Config] takes: the endpoints by pattern, and the patterns that an app's credentials
+// may call. It wraps each endpoint, so that one marked afterJoin fails until the node has joined.
 func (a *API) endpoints() (endpoints map[string]admin.Endpoint, openToApps []string) {
 	endpoints = map[string]admin.Endpoint{}
 	for _, row := range a.routes() {

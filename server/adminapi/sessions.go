@@ -103,8 +103,8 @@ func (h *roomHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
 	return result, nil
 }
 
-// disconnectAll closes a room's sessions, and leaves its process running. It has its own route because a node of version 0.5.0 would
-// ignore a parameter of closeRoom, and stop the process.
+// disconnectAll closes a room's sessions on all nodes, leaves its process running, and returns how many it has closed. It has its own
+// route because a node of version 0.5.0 would ignore a parameter of closeRoom, and stop the process.
 func (h *roomHandler) disconnectAll(r *http.Request, f sessionFilter) (any, error) {
 	return h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}), nil
 }

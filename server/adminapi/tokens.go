@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// mintToken issues a user token for tests and tools.
+// mintToken issues a token of an app for tests and tools, for the requested user or else a new anonymous one, and optionally for one room
+// only. It returns the token with its user and expiry, and with a link that logs a browser in if that room has its own host.
 func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenRequest) (_ any, err error) {
 	if !h.policy.Allowed(app) {
 		return nil, admin.NotFound.Errorf("app %s not found; create it with 'trunkline apps create'", app)

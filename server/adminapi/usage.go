@@ -9,10 +9,11 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// ErrUsageOff is the response of a node without a usage recorder.
+// ErrUsageOff is the error with which a node that runs with --usage off answers a request for usage or events.
 var ErrUsageOff = errors.New("this node runs with --usage off, so it has no usage and no events; restart it with --usage on")
 
-// withRange wraps an endpoint that reads the usage file, and parses the parameters that all such endpoints share.
+// withRange wraps an endpoint that reads recorded usage or events. It parses the request's app, room, user and limit, and the times in
+// ?from= and ?to=, and passes them on. It fails if the node runs with --usage off.
 func (h *roomHandler) withRange(endpoint func(r *http.Request, f sessionFilter, from, to time.Time) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		if h.usage == nil {

@@ -26,7 +26,8 @@ import (
 
 var methodForgetUser = rpc.Method[forgetRequest, forgetResponse]{Name: "forget-user", Bulk: true}
 
-// Each deletion writes to the disk of every node, so a node limits the deletions of each app.
+// These constants are the rate and the burst at which a node lets each app delete users. They are limited because each deletion writes to
+// the disk of every node.
 const (
 	deletionsPerSecond = 2
 	deletionBurst      = 100
@@ -73,8 +74,8 @@ func (h *userHandler) getOrFind(r *http.Request, app wire.AppID) (any, error) {
 	return h.find(r.Context(), app, name)
 }
 
-// find searches the sessions, disconnects and events for users with the text as their ID or display name. It also
-// searches the logins and bans for the ID.
+// find returns the IDs and names of an app's users who have the text as their ID or display name, sorted by ID. It searches the events,
+// and the sessions and disconnects of all nodes. It also searches the logins and bans for the ID.
 func (h *userHandler) find(ctx context.Context, app wire.AppID, text string) (admin.UserList, error) {
 	names := map[string]string{}
 	add := func(user, name string) { names[user] = cmp.Or(name, names[user]) }
@@ -178,7 +179,8 @@ type forgetResponse struct {
 	Error        string
 }
 
-// forget removes the user's disconnects from this node's memory.
+// forget does this node's part of deleting a user. It removes the user's disconnects from memory, deletes the usage data if the request
+// says so, and returns how many sessions the user still has open on this node, along with any error.
 func (h *userHandler) forget(_ context.Context, req forgetRequest) (response forgetResponse) {
 	h.disconnects.Forget(req.App, req.User)
 	if req.Usage && h.usage != nil {
