@@ -7,7 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 
-// collectMetrics emits the metrics of all components.
+// collectMetrics emits the metrics of all components, first the node's own and then those per app. Before the node has joined its cluster,
+// it emits only those of the cluster, logins, certificates, the node's state, its data directory and OTLP.
 func (n *node) collectMetrics(emit admin.Emit) {
 	n.cluster.Collect(emit)
 	n.logins.Collect(emit)

@@ -65,7 +65,8 @@ type node struct {
 	awaitsApp atomic.Bool // set while the start has yet to create the app of --declare-app
 }
 
-// checkReady returns nil if the node accepts new clients and backends, and the reason otherwise.
+// checkReady returns nil if the node accepts new clients and backends, and the reason otherwise, such as that it is draining, is still
+// starting, has no lease or has a wrong clock.
 func (n *node) checkReady() error {
 	if err := n.mark.Reason(); err != nil {
 		return err
@@ -88,7 +89,8 @@ func (n *node) checkReady() error {
 	return err
 }
 
-// start joins the cluster and starts the components in dependency order.
+// start starts the admin port, waits until the node has joined its cluster, and then creates and starts the other components in dependency
+// order. Before the node accepts clients, start publishes its signing key, creates the app of --declare-app and loads the certificates.
 func (n *node) start(ctx context.Context) error {
 	run := n.components
 	run.start(ctx, "cluster", n.cluster.Run)
@@ -143,7 +145,8 @@ func (n *node) start(ctx context.Context) error {
 	return nil
 }
 
-// startDataPlane starts the components of the data plane. It calls freeClientPort just before it needs the client port.
+// startDataPlane starts the router and its background services, and then the listeners for tunnels, clients and DNS. It calls
+// freeClientPort just before it needs the client port.
 func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort func()) {
 	run := n.components
 	tcp, udp := n.sockets.tcp, n.sockets.udp
@@ -178,7 +181,8 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	startEach(ctx, run, "dns", tcp["dns"], p.dns.ServeStreams)
 }
 
-// leaveCluster removes the node from its cluster, and then stops it.
+// leaveCluster sends the clients and backends of a ready node elsewhere, removes the node from its cluster, and then signals it to stop.
+// If the node could not leave, leaveCluster cancels that drain, and returns the error.
 func (n *node) leaveCluster(ctx context.Context) error {
 	cancelDrain := func() {}
 	if err := n.checkReady(); err == nil || errors.Is(err, errWrongClock) {
@@ -196,8 +200,9 @@ func (n *node) leaveCluster(ctx context.Context) error {
 	return err
 }
 
-// shutdown stops the node gracefully. If drainCtx is canceled, shutdown stops waiting for clients to move to other
-// nodes.
+// shutdown stops the node gracefully: it marks the node as stopping and tells the other nodes, sends its clients and backends elsewhere,
+// hands over any leadership, stops the components, and closes the sockets and the login store. If drainCtx is canceled, shutdown stops
+// waiting for clients to move to other nodes.
 func (n *node) shutdown(ctx, drainCtx context.Context) error {
 	// Fail the readiness check first, so that load balancers and DNS send new clients elsewhere.
 	n.mark.SetStopping()

@@ -12,8 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/server/hosts"
 )
 
-// ownNames returns the cluster's host names, which no route may take. Certificate files may also cover the hosts of apps, so only their
-// first name counts as the cluster's, and only if no flag names the cluster.
+// ownNames collects the cluster's host names, which no route may take, from the flags and certificate files, and picks the one that clients
+// should prefer. Certificate files may also cover the hosts of apps, so only their first name counts as the cluster's, and only if no flag
+// names the cluster.
 func (s *Config) ownNames(files certs.Files) hosts.OwnNames {
 	own := hosts.OwnNames{Hosts: map[string]string{}, Zone: s.zone()}
 	add := func(name, origin string) {

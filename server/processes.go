@@ -5,7 +5,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// newProcessRegistry creates the registry of the rooms' processes. An app's records are dropped together with the app.
+// newProcessRegistry creates the registry of what agents report about their rooms' processes, which publishes its events on the node's
+// stream. It arranges that an app's records are dropped when the app leaves the table.
 func (n *node) newProcessRegistry() *processes.Registry {
 	table := n.cluster.Table()
 	registry := processes.New(processes.Config{

@@ -36,7 +36,7 @@ func (c routerCalls) probeBackend(ctx context.Context, at wire.LeaseID, backend 
 	return peers.Call(ctx, c.nodes, at, methodProbe, probeRequest{backend, gen})
 }
 
-// peerLobbies returns the lobbies that were created on other nodes.
+// peerLobbies asks all other nodes for their lobbies that match q, and returns those that arrive within lobbiesTimeout. It ignores errors.
 func (c routerCalls) peerLobbies(q api.LobbyQuery) []api.Lobby {
 	ctx, cancel := context.WithTimeout(context.Background(), lobbiesTimeout)
 	defer cancel()
@@ -55,7 +55,8 @@ func routerHandlers(router *edge.Router) []rpc.Handler {
 	}
 }
 
-// serveLink passes an inbound link connection to the router, and blocks until the connection is closed or ctx is done.
+// serveLink passes an inbound link connection to the router, and blocks until the connection is closed or ctx is done. Before the node has
+// joined its cluster, it returns at once.
 func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) {
 	p := n.joined.Load()
 	if p == nil {
@@ -66,7 +67,7 @@ func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) 
 	<-open.Done()
 }
 
-// notifyingConn lets serveLink wait until the router closes the connection.
+// notifyingConn is a connection that calls onClose when it is closed, so that serveLink can wait until the router closes it.
 type notifyingConn struct {
 	net.Conn
 	onClose func()

@@ -50,7 +50,7 @@ type peer struct {
 	polled bool
 }
 
-// otherNodes returns the peers, sorted by name.
+// otherNodes returns a peer for each other node that has a lease, sorted by name. Those below pushLevel are marked as polled.
 func otherNodes(c *cluster.Node) (list []peer) {
 	self := c.Lease().Node
 	for name, lease := range c.Nodes().Leases() {
@@ -119,7 +119,8 @@ func Replicate(ctx context.Context, c *cluster.Node, topics *spread.Node, store 
 	return nil
 }
 
-// watchLeases calls changed at once, and after each change of the node leases, until ctx ends.
+// watchLeases calls changed at once, and again whenever the table's nodes or their leases may have changed, until ctx ends. It looks at the
+// table at most every 100 ms.
 func watchLeases(ctx context.Context, table *placement.Table, changed func()) {
 	const pause = 100 * time.Millisecond // bounds the wake-ups in a busy cluster
 	var changes []placement.Change

@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// awayRooms knows which rooms of one node's backends run outside their named home. It follows the table's changes, and searches the
-// whole table only when a backend has brought rooms to the node. One goroutine at a time may use it.
+// awayRooms knows which rooms of one node's backends run outside their named home region. It follows the table's changes, and searches the
+// whole table only when it has missed some, or a backend has brought rooms to the node. One goroutine at a time may use it.
 type awayRooms struct {
 	table *placement.Table  // constant
 	index uint64            // of the last entry whose changes are known; 0 before the first update

@@ -19,7 +19,7 @@ const (
 	handoverTimeout = 3 * time.Second
 )
 
-// unfitTarget lists the failures after which a move to another backend may succeed.
+// unfitTarget maps RPC codes to the errors after which a move to another backend may succeed: the target has another store, or is silent.
 var unfitTarget = map[rpc.Code]error{"other-store": owner.ErrOtherStore, "target-silent": owner.ErrTargetSilent}
 
 var (
@@ -29,7 +29,8 @@ var (
 	methodSettle   = rpc.Method[settleRequest, struct{}]{Name: "settle", Bulk: true, Failures: unfitTarget}
 )
 
-// settleRequest tells the owner node of a target about a room that an evacuation has moved there.
+// settleRequest tells the owner node of a target about a room that an evacuation has moved there: the move, and which backends the room
+// must now avoid for how long.
 type settleRequest struct {
 	Move owner.MoveRequest // has assigned the room to the target
 	Stay stay              // begins with this request
@@ -54,7 +55,8 @@ func (c ownerCalls) HandOver(ctx context.Context, q owner.Handover) error {
 	return peers.CallOwner(ctx, c.cluster.Nodes(), q.To, methodHandover, q)
 }
 
-// AwaitArrival waits until the target of a finished Move has loaded the room.
+// AwaitArrival asks the owner node of a finished Move's target to wait until the target has loaded the room, and returns the result. If
+// that node is too old to know the call, AwaitArrival returns nil at once.
 func (c ownerCalls) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
 	err := peers.CallOwner(ctx, c.cluster.Nodes(), q.To, methodArrival, q)
 	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell

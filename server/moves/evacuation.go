@@ -34,7 +34,7 @@ const (
 	maxPause    = 2 * time.Minute
 )
 
-// These are the reasons for which an evacuation stops.
+// These errors say why an evacuation stops moving rooms off a failed backend, or why one of the rooms has not moved.
 var (
 	errEmptied     = errors.New("no room is left to move")
 	errRecovered   = errors.New("the backend no longer reports that it has failed")
@@ -79,14 +79,14 @@ type evacuation struct {
 	loggedReason string // that line's reason
 }
 
-// pause excludes a target for a while, because the target has failed to load rooms.
+// pause says until when and why an evacuation sends no rooms to a target that has failed to load rooms, and how long that pause is.
 type pause struct {
 	length time.Duration // from firstPause to maxPause
 	until  time.Time     // the target gets no room earlier
 	cause  error         // wraps errNoBetter and the last room's error
 }
 
-// outcome is the result of one room's move.
+// outcome is the result of one room's move: the room, its target, whether it has moved, how long its load took, and any error.
 type outcome struct {
 	room     wire.RoomID
 	to       wire.BackendID // the target
@@ -190,7 +190,8 @@ func (e *evacuation) excludedTargets() (targets []wire.BackendID, obstacle error
 	return targets, obstacle
 }
 
-// moveRoom moves one room, and waits until the target has loaded it. It runs on its own goroutine.
+// moveRoom moves one room, waits until the target has loaded it, and returns the outcome, with the time of the load and any error. It runs
+// on its own goroutine.
 func (e *evacuation) moveRoom(ctx context.Context, id wire.RoomID, to wire.BackendID, isAlone bool) outcome {
 	awaitLoad, err := e.source.move(ctx, id, to)
 	if err != nil {
@@ -256,7 +257,7 @@ func (e *evacuation) narrow(o outcome) {
 	e.window = 1 // for another target
 }
 
-// roomError is why one room has not moved.
+// roomError pairs a room's ID with the error that its move or its load on the target has failed with.
 type roomError struct {
 	room wire.RoomID
 	err  error

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// evacuator runs an evacuation for each backend of this node that has failed.
+// evacuator watches the backends of this node, and runs an evacuation for each that reports a failure, which moves its rooms to others.
 type evacuator struct {
 	localNode
 	log *slog.Logger // never nil
@@ -25,7 +25,8 @@ type evacuator struct {
 	workers sync.WaitGroup                  // one for each backend in running
 }
 
-// run starts an evacuation whenever a backend of this node reports a failure. It returns when ctx and all evacuations have ended.
+// run starts an evacuation whenever a backend of this node reports a failure, which it checks at each evacuateInterval. It then also drops
+// the old records of which backends a room must avoid. It returns when ctx and all evacuations have ended.
 func (e *evacuator) run(ctx context.Context) {
 	defer e.workers.Wait()
 	for tick := time.Tick(evacuateInterval); chans.Wait(ctx, tick); {
@@ -157,7 +158,8 @@ func (b failedBackend) move(ctx context.Context, id wire.RoomID, to wire.Backend
 	return func() error { return b.calls.settle(ctx, settleRequest{Move: q, Stay: b.stays.next(q.Key, b.id)}) }, nil
 }
 
-// handOver hands a room over to its target. It wraps errUnfitTarget around an error after which the room can try another target.
+// handOver passes a moving room to the owner node of its target. If the probe of the target fails, it wraps errUnfitTarget around the
+// error, so that the room can try another target.
 func (b failedBackend) handOver(ctx context.Context, q owner.Handover) error {
 	err := b.calls.HandOver(ctx, q)
 	if err != nil && q.Probe {

@@ -30,7 +30,7 @@ const (
 // errNotNow marks an attempt to move a room home that was abandoned before the room paused. The next one follows after busyDelay.
 var errNotNow = errors.New("the room has not moved yet")
 
-// awayRoom is a room that runs outside its named home.
+// awayRoom is a room that runs outside its named home region, with its epoch and that region.
 type awayRoom struct {
 	room.Key
 	epoch wire.Epoch // of its row when it was found, so that a return fails if the room has moved since
@@ -51,7 +51,8 @@ type homecomingNode interface {
 	move(ctx context.Context, r awayRoom, to wire.BackendID) (awaitLoad func() error, err error)
 }
 
-// A homecoming returns the rooms of one node's backends to their named homes.
+// A homecoming moves the rooms of one node's backends that run outside their named home region back there, once that region's backends
+// have stayed healthy for a while. It limits the moves in flight, and delays a room's next attempt after each one.
 type homecoming struct {
 	node    homecomingNode // constant, like log
 	log     *slog.Logger   // never nil
@@ -118,7 +119,8 @@ func (h *homecoming) step(ctx context.Context) {
 	}
 }
 
-// watchRegions notes which backends are healthy in each region that is the home of an away room, or was so recently.
+// watchRegions keeps a regionTrial for each region that is the home of an away room, or was so recently, and drops the other trials. It
+// gives each trial the region's healthy backends, so that the trial can tell which have been healthy long enough to get rooms back.
 func (h *homecoming) watchRegions(away []awayRoom) {
 	for _, r := range away {
 		if h.regions[r.region()] == nil {
@@ -133,7 +135,9 @@ func (h *homecoming) watchRegions(away []awayRoom) {
 	}
 }
 
-// bringHome moves one room to its home, and records the result. It runs on its own goroutine.
+// bringHome moves one room to a backend in its home region, and waits until that has loaded it. It tells the region's trial about the load,
+// and sets when the room may try again: after busyDelay if it has not paused, and otherwise after a delay that doubles each time. In the
+// second case, it also logs the result. It runs on its own goroutine.
 func (h *homecoming) bringHome(ctx context.Context, r awayRoom, to wire.BackendID) {
 	awaitLoad, err := h.node.move(ctx, r, to)
 	hasMoved := err == nil

@@ -33,7 +33,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Dispatcher chooses the targets of moves, and has the owner nodes run them. It is safe for concurrent use.
+// Dispatcher chooses the backends to which rooms move, and has the owner nodes run the moves. It also serves the other nodes' calls for the
+// steps of a move, evacuates this node's failed backends, and returns rooms to their homes. It is safe for concurrent use.
 type Dispatcher struct {
 	ownerCalls // provides Move, HandOver and AwaitArrival
 	targets    // provides ChooseTarget, HealthyTarget and HomeTargets
@@ -62,7 +63,8 @@ func (d *Dispatcher) SetOwner(o *owner.Owner) {
 	d.homecoming = newHomecoming(&localRooms{localNode: node, away: awayRooms{table: d.cluster.Table()}}, d.log)
 }
 
-// localNode is what the evacuator and the homecoming use of their node. Its fields are constant, and safe for concurrent use.
+// localNode is what the evacuator and the homecoming use of their node: the cluster, its own backends, the calls to other owner nodes, the
+// choice of targets, and the backends that rooms must avoid. Its fields are constant, and safe for concurrent use.
 type localNode struct {
 	cluster *cluster.Node // has the table and the loads
 	owner   *owner.Owner  // has the backends whose rooms move
@@ -101,7 +103,8 @@ func (d *Dispatcher) Handlers() []rpc.Handler {
 	}
 }
 
-// Follow moves a room from a backend of this node to the region of its users.
+// Follow moves a room from a backend of this node to one in the region of its users, or fails with owner.ErrNoTarget if none there fits.
+// If an operator has set the room's home, that region also becomes its new home.
 func (d *Dispatcher) Follow(ctx context.Context, q owner.FollowRequest) error {
 	to := d.followTarget(q)
 	if to == 0 {

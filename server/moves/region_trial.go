@@ -83,8 +83,9 @@ func (r *regionTrial) observe(healthy []backendTunnel) {
 	}
 }
 
-// noteArrival lets more rooms return at once after a backend has loaded a returned room, and fewer after it has failed to. A failure may
-// be the room's own fault, so the returns to the region stop only if successful loads do not make up for the failures.
+// noteArrival lets more rooms return at once after a backend has loaded a returned room, and then also stores the time of that load. After
+// a failed load it allows one room fewer, and stops the returns to the region only when that leaves none, because a single failure may be
+// the room's own fault.
 func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 	if loadErr == nil {
 		r.lastArrival[to] = time.Now()
@@ -101,7 +102,8 @@ func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 	}
 }
 
-// setBack stops the returns to the region until its backends have been healthy again, for a longer time than before.
+// setBack stops the returns to the region until its backends have been healthy again, for a longer time than before. It resets the number
+// of rooms that may return at once to firstReturns, and logs a warning with the reason.
 func (r *regionTrial) setBack(reason string) {
 	r.wait.SetBack()
 	r.window = firstReturns

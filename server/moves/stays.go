@@ -28,7 +28,8 @@ type stay struct {
 	Length time.Duration    // from minStay to maxStay
 }
 
-// afterLoad lengthens the stay of a room that was slow to load, to stayPerLoad times the load's duration but at most maxStay.
+// afterLoad returns the stay, lengthened to stayPerLoad times the duration of the room's load if that is longer, but at most to maxStay. A
+// room that is slow to load thus avoids its former backends for longer.
 func (s stay) afterLoad(took time.Duration) stay {
 	s.Length = max(s.Length, min(stayPerLoad*took, maxStay))
 	return s
@@ -60,7 +61,7 @@ func (s *stays) last(key room.Key) begunStay {
 	return s.rooms[key]
 }
 
-// barred returns the backends to which a room must not return yet.
+// barred returns the backends that an evacuated room has left and must not return to yet, or nil once its stay has ended.
 func (s *stays) barred(key room.Key) []wire.BackendID {
 	if last := s.last(key); time.Now().Before(last.end) {
 		return last.Left
@@ -77,7 +78,7 @@ func (s *stays) next(key room.Key, from wire.BackendID) stay {
 	}
 }
 
-// sweep forgets the stays that ended more than maxStay ago.
+// sweep deletes the record of which backends a room had to avoid, for each room whose stay ended more than maxStay ago.
 func (s *stays) sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

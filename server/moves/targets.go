@@ -16,7 +16,8 @@ import (
 // targets chooses the backend to which a room moves. It only reads the table and the loads, and never blocks.
 type targets struct{ cluster *cluster.Node }
 
-// ChooseTarget chooses the next backend for the room with the given row. It prefers the room's home, and then the region nearest to it.
+// ChooseTarget chooses the next backend for the room with the given row, other than from and those in except. It prefers the room's home,
+// and then the region nearest to it, and keeps to a required version. It returns an error if no such backend can take rooms.
 func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
 	home := t.cluster.Table().Home(from.App, id)
 	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: t.cluster.Loads.Distances(), Taint: row.Taint}
@@ -39,8 +40,8 @@ func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placem
 	}
 }
 
-// HealthyTarget returns another healthy native backend for a room, or 0. It prefers the version that the room has, because its clients
-// may be about to require it.
+// HealthyTarget returns another healthy native backend for a room, not one of except, or 0. It prefers the version that the room has,
+// because its clients may be about to require it.
 func (t targets) HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
 	table := t.cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)

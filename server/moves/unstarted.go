@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file implements owner.StartTargets. A node of version 0.4.0 lacks both RPC methods, so its backends get no room whose start has
+// This file implements owner.StartTargets: it finds other backends for a room whose process has failed to start, and passes the notes and
+// proofs about such a room between owner nodes. A node of version 0.4.0 lacks both RPC methods, so its backends get no room whose start has
 // failed elsewhere.
 
 var (

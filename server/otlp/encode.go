@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// Values of OTLP's enumerations.
+// These are OTLP's numbers for the cumulative temporality of a metric, and for the severity "info" of a log record.
 const (
 	temporalityCumulative = 2
 	severityInfo          = 9
@@ -118,7 +118,8 @@ func encodeValue(m *dto.Metric) object {
 	return object{"asDouble": value}
 }
 
-// encodeEvent converts an event to a log record, whose attributes have the names of the event's JSON fields.
+// encodeEvent converts an event to an OTLP log record named "trunkline.KIND", with the event's text as its body. The event's other strings
+// and numbers become attributes, under the names of their JSON fields.
 func encodeEvent(e admin.Event) logRecord {
 	record := logRecord{Time: nanos(e.Time), Severity: severityInfo, EventName: "trunkline." + e.Kind, Body: anyValue{String: new(e.Text)}}
 

@@ -38,7 +38,7 @@ const (
 	maxQueuedPerApp = 2_500
 )
 
-// Config configures an Exporter.
+// Config gives an Exporter the receiver's URL and headers, the node's identity, and the source of the metrics.
 type Config struct {
 	Endpoint *url.URL // the base of /v1/metrics and /v1/logs
 	Header   http.Header
@@ -52,7 +52,7 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// Exporter pushes one node's metrics and events to the receiver. It is safe for concurrent use.
+// Exporter regularly pushes one node's metrics and queued events to an OpenTelemetry receiver. It is safe for concurrent use.
 type Exporter struct {
 	cfg     Config
 	client  *http.Client
@@ -68,7 +68,7 @@ type Exporter struct {
 
 var headerLine = regexp.MustCompile(`^([\w.-]+):[ \t]*([ -~]+)$`)
 
-// ParseHeader parses lines of the form "Name: value". Its error does not quote the text.
+// ParseHeader parses lines of the form "Name: value" into HTTP headers, and skips empty lines. Its error does not quote the text.
 func ParseHeader(text string) (http.Header, error) {
 	header := http.Header{}
 	for i, line := range strings.Split(text, "\n") {
@@ -91,7 +91,8 @@ func New(cfg Config) *Exporter {
 	return &Exporter{cfg: cfg, client: client, started: time.Now(), perApp: map[string]int{}, warnings: loglimit.New(cfg.Log, time.Hour)}
 }
 
-// Run exports until ctx is canceled. A last export then takes at most two seconds.
+// Run pushes the metrics at each metricsInterval, and the queued events at each eventsInterval, until ctx is canceled. A last export of
+// both then takes at most two seconds.
 func (x *Exporter) Run(ctx context.Context) error {
 	defer x.client.CloseIdleConnections()
 	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
@@ -107,8 +108,8 @@ func (x *Exporter) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// repeat exports at once, at each interval, and once more after stop is closed. After a retryable failure, it waits as long
-// as the receiver has asked, and at least for its own backoff. It logs failures at most once a minute.
+// repeat calls export at once, at each interval, and once more after stop is closed. After a retryable failure, it waits as long
+// as the receiver has asked, and at least for its own backoff. It counts the failures, and logs them at most once a minute.
 func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval time.Duration, export func(context.Context) error) {
 	log := loglimit.New(x.cfg.Log, time.Minute)
 	pause := firstBackoff
@@ -138,7 +139,8 @@ func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval ti
 	}
 }
 
-// Enqueue queues an event as a log record. It never blocks.
+// Enqueue queues an event for export as a log record. It never blocks: it drops and counts the event if the queue or its app's share is
+// full. The second half of the queue is reserved for listed apps.
 func (x *Exporter) Enqueue(e admin.Event) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -177,7 +179,7 @@ func (x *Exporter) requeue(failed []admin.Event) {
 	}
 }
 
-// Collect emits the exporter's own metrics.
+// Collect emits the exporter's own metrics, which count its failed exports and dropped events.
 func (x *Exporter) Collect(emit metrics.Emit) { metrics.Collect(emit, &x.stats) }
 
 func (x *Exporter) exportMetrics(ctx context.Context) error {

@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These rate limits apply to the events for failures and restarts, so that such events do not push the others out of the app's log.
+// These rate limits, for one app and for one room, apply to the events about failed and restarted processes, so that such events do not
+// push the others out of the app's log.
 const (
 	appEventBurst, appEventsPerMinute   = 60, 6
 	roomEventBurst, roomEventsPerMinute = 10, 1
@@ -26,7 +27,8 @@ const (
 	failedRooms               // one of the room's kept processes has failed
 )
 
-// app holds what agents have reported about the processes of one app's rooms. Registry.mu guards it.
+// app holds what agents have reported about the processes of one app's rooms: a record for each room, the totals for metrics, the recent
+// problems, and the rate limit for the app's events. Registry.mu guards it.
 type app struct {
 	isListed   bool
 	rooms      recent.Rooms[room]
@@ -43,7 +45,7 @@ func newApp() *app {
 }
 
 // receive records an agent's report about one of the app's rooms: a process's state or output, a refusal by a full agent, or a start on
-// another agent. It returns the event to publish for a process that has started or ended, or nil.
+// another agent. It returns the event to publish for a process that has started or ended, or nil, also if a rate limit suppresses it.
 func (a *app) receive(report edge.ProcessReport, now time.Time) *admin.Event {
 	if report.StartedElsewhere {
 		a.receiveProof(report, now)

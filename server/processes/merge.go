@@ -14,7 +14,8 @@ type Record struct {
 }
 
 // Merge combines what several nodes know about a room's processes, and stores the last processes and any refusal by a full agent in the
-// room's explanation. The explanation must already have its room and assignments. Merge takes ownership of records.
+// room's explanation. It marks the processes whose end nobody will report as unknown, and adds to each assignment that an agent has given
+// up why it did. The explanation must already have its room and assignments. Merge takes ownership of records.
 func Merge(e *admin.RoomExplanation, records []Record) {
 	for _, record := range records {
 		for _, p := range record.Processes {
@@ -62,7 +63,8 @@ func mergeProcess(known []admin.RoomProcess, p admin.RoomProcess) []admin.RoomPr
 	return known
 }
 
-// countRestarts corrects the restart counts, so that they include the failures that other nodes have seen.
+// countRestarts raises the restart count of each process that follows a failed one to at least one more than that one's, so that the
+// counts include the failures that other nodes have seen.
 func countRestarts(sorted []admin.RoomProcess) {
 	for i := 1; i < len(sorted); i++ {
 		if before := sorted[i-1]; hasFailed(before) {
@@ -73,7 +75,8 @@ func countRestarts(sorted []admin.RoomProcess) {
 
 func hasFailed(p admin.RoomProcess) bool { return p.End != nil && p.End.Failure != "" }
 
-// markLost sets the state ProcessUnknown on the processes whose end nobody will report, as after the death of their agent.
+// markLost sets the state ProcessUnknown on each process that has no reported end, and is not the room's current process. Nobody will
+// report that end, as after the death of the agent.
 func markLost(e *admin.RoomExplanation) {
 	for i, p := range e.Processes {
 		isCurrent := i == len(e.Processes)-1 && p.Epoch == e.Room.Epoch && e.Room.Status != "free"

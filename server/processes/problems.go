@@ -16,7 +16,8 @@ const (
 	maxReasons = 5
 )
 
-// problems counts an app's recent failures and refusals, least recently seen first. Registry.mu guards it.
+// problems counts an app's failed processes and refusals by full agents, per minute of the last recentMinutes. It has one entry for each
+// kind and reason, least recently seen first. Registry.mu guards it.
 type problems []*problem
 
 type problem struct {
@@ -92,7 +93,8 @@ func (r *Registry) Problems(only *wire.AppID) []admin.ProcessProblem {
 	return MergeProblems(all)
 }
 
-// MergeProblems adds up the problems of several nodes. It returns the latest admin.MaxLiveFailures, in a stable order.
+// MergeProblems adds up the counts of several nodes' problems that have the same app, kind and reason. It returns at most the latest
+// admin.MaxLiveFailures of them, sorted by app, kind and reason.
 func MergeProblems(all []admin.ProcessProblem) []admin.ProcessProblem {
 	compare := func(a, b admin.ProcessProblem) int {
 		return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Reason, b.Reason))
@@ -111,7 +113,8 @@ func MergeProblems(all []admin.ProcessProblem) []admin.ProcessProblem {
 	return merged
 }
 
-// Collect emits the metrics of each app. Listed apps come first, so that the limit on series omits the others.
+// Collect emits each app's metrics of room processes: the starts, crashes, failed starts and refusals. Listed apps come first, so that the
+// limit on series omits the others.
 func (r *Registry) Collect(emit admin.Emit) {
 	for _, isListed := range []bool{true, false} {
 		for id, set := range r.measure(isListed) {

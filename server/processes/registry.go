@@ -22,7 +22,7 @@ const (
 	maxApps    = 1000 // listed apps may exceed it
 )
 
-// Config has the dependencies of a Registry. All are required.
+// Config gives a Registry the node's name and region, and the functions that look up an app and publish an event. All are required.
 type Config struct {
 	NodeID, Region string
 	// LookUpApp reports whether the table has an app, and whether an operator has added it.
@@ -44,7 +44,7 @@ type Registry struct {
 func New(cfg Config) *Registry { return &Registry{cfg: cfg, apps: map[wire.AppID]*app{}} }
 
 // Receive records an agent's report about a process, and publishes any event that results. It ignores a report that it does not
-// understand. The router calls it as [edge.Deps.OnProcess].
+// understand, or whose app is not in the table. The router calls it as [edge.Deps.OnProcess].
 func (r *Registry) Receive(report edge.ProcessReport) {
 	exists, isListed := r.cfg.LookUpApp(report.App)
 	if !exists {
@@ -107,7 +107,7 @@ func (r *Registry) largest(size func(*app) int) (found *app) {
 	return found
 }
 
-// DropApp forgets an app that has left the table.
+// DropApp deletes all records of an app that has left the table, and subtracts them from the counts of rooms and kept outputs.
 func (r *Registry) DropApp(id wire.AppID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,7 +118,8 @@ func (r *Registry) DropApp(id wire.AppID) {
 	}
 }
 
-// Room returns what this node knows about a room's processes.
+// Room returns a room's last processes as this node knows them, with the output of the latest failed one, and any refusal by a full agent.
+// For an unknown room, the Record is empty.
 func (r *Registry) Room(app wire.AppID, id wire.RoomID) Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()

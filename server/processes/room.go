@@ -18,7 +18,8 @@ const (
 	maxAge = 20 * 365 * 24 * time.Hour
 )
 
-// room has the last processes of one room. Registry.mu guards it.
+// room has the last processes of one room, the output of the latest failed one, the last refusal by a full agent, and the rate limit for
+// the room's events. Registry.mu guards it.
 type room struct {
 	processes  []*process          // at most maxProcesses, oldest first
 	output     []string            // of lastFailure, as the agent has sent it; nil unless the room is in app.withOutput
@@ -56,7 +57,8 @@ func (r *room) update(report edge.ProcessReport, state wire.Process, now time.Ti
 	return p
 }
 
-// add appends a new process, which counts as a restart if its predecessor has failed.
+// add appends a new process to the room's list, and drops the oldest beyond maxProcesses. If its predecessor has failed, the new process's
+// restart count is one more than the predecessor's.
 func (r *room) add(p *process) {
 	if n := len(r.processes); n > 0 && r.processes[n-1].End.IsFailure() {
 		p.Restarts = r.processes[n-1].Restarts + 1
