@@ -32,7 +32,7 @@ type Stream struct {
 	// PongInRead, if set before the first Read, makes Read itself answer each ping. It must be false below a pipe.Reader.
 	PongInRead bool
 
-	// The reading goroutine owns these fields.
+	// These fields hold the input and the progress of parsing its frames. The reading goroutine owns them.
 	r       io.Reader
 	state   ws.State  // side, and whether a message is unfinished
 	head    []byte    // the received part of the next header
@@ -115,7 +115,7 @@ func (c *Stream) decode(b []byte) (n int) {
 	return n
 }
 
-// beginFrame makes the complete header in c.head the current frame.
+// beginFrame parses and checks the complete header in c.head, and makes it the current frame, of which nothing has been read yet.
 func (c *Stream) beginFrame() error {
 	h, err := c.checkedHeader()
 	if err != nil {
@@ -170,8 +170,8 @@ func (c *Stream) handleControl() error {
 	return nil
 }
 
-// pongLater answers the latest ping from another goroutine. A failed write closes the socket, which waits for the callback of a
-// pipe.Reader, so such a reader must not write.
+// pongLater sends the pong for a ping from another goroutine. If several pings arrive before it writes, it answers only the latest.
+// A failed write closes the socket, which waits for the callback of a pipe.Reader, so such a reader must not write itself.
 func (c *Stream) pongLater(payload []byte) {
 	unanswered := c.ping.Swap(&payload)
 	if unanswered != nil {
@@ -194,7 +194,7 @@ func (c *Stream) WriteFrame(op ws.OpCode, payload []byte) error {
 	return c.send(b)
 }
 
-// Write sends p with one write to the connection.
+// Write wraps p in binary frames of at most maxFrame bytes, and sends them all with one write to the connection.
 func (c *Stream) Write(p []byte) (int, error) {
 	b := memory.TakeBuffer(len(p) + (len(p)/maxFrame+1)*ws.MaxHeaderSize)
 	for part := range slices.Chunk(p, maxFrame) {
@@ -209,7 +209,7 @@ func (c *Stream) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// CloseWrite sends a close frame, and shuts down TLS.
+// CloseWrite sends a close frame for a normal closure, after which all writes fail. On TLS, it also shuts down the sending side.
 func (c *Stream) CloseWrite() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -230,7 +230,7 @@ func (c *Stream) appendFrame(b []byte, op ws.OpCode, payload []byte) []byte {
 	return AppendMasked(b, op, payload, mask)
 }
 
-// send writes frames and recycles their buffer. The caller holds c.mu.
+// send writes encoded frames to the connection and recycles their buffer. It fails after CloseWrite. The caller holds c.mu.
 func (c *Stream) send(frames []byte) (err error) {
 	defer memory.ReturnBuffer(frames)
 	switch base := pipe.Base(c.Conn); {

@@ -13,7 +13,8 @@ import (
 // Hooks are the functions of the agent that its backend calls. All must be set, and none may block. A backend with Hooks releases no
 // room by itself, because the agent must first stop the room's process.
 type Hooks struct {
-	// SetTunnel is called when the backend has a new tunnel to a node with wire.FeatureProcesses, and with nil when that has ended.
+	// SetTunnel gives the agent the function that sends its reports, whenever the backend has a new tunnel to a node with
+	// wire.FeatureProcesses. It is called with nil when that tunnel has ended.
 	SetTunnel func(Send)
 	// StopProcess is called when an operator has closed a room.
 	StopProcess func(wire.RoomID)

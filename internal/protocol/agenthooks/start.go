@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Start is the start of a room's process, which outlasts NewRoom or Load. If it fails, the room tries another backend while its clients
-// wait. Except for Creator, it is safe for concurrent use.
+// Start lets an agent report how the start of a room's process went, which outlasts NewRoom or Load. If the start fails, the room tries
+// another backend while its clients wait. Except for Creator, it is safe for concurrent use.
 type Start interface {
 	// Creator returns what the node knows about the caller of a create. Call it only in Handlers.NewRoom. It returns the zero value for
 	// a room that is loaded, and only the user if an older node has taken part in the create.
@@ -29,7 +29,7 @@ type Start interface {
 
 type startKey struct{}
 
-// WithStart returns the context of a room whose backend has Hooks.
+// WithStart returns a copy of ctx that carries start, for StartOf. It becomes the context of a room whose backend has Hooks.
 func WithStart(ctx context.Context, start Start) context.Context {
 	return context.WithValue(ctx, startKey{}, start)
 }

@@ -20,7 +20,8 @@ const (
 	lastRank = math.MaxUint16
 )
 
-// A Case is a room's crash Record with this node's own times. The owner node reads from it which calls must wait or are refused.
+// A Case is a room's crash Record, with when this node learned of the last crash and how long the room must be traced. The owner node
+// reads from it which calls must wait or are refused.
 type Case struct {
 	Record
 	// CrashedAt is when this node last learned of the crash of a backend that had the room. It is zero without a record.

@@ -131,7 +131,7 @@ func (r *roomAtCrash) hasOutlastedSuspect(end End) bool {
 }
 
 // discountEarlierCrashes resets the room's count of crashes in a row to 1, so that earlier crashes do not count against its other calls.
-// It also clears the recorded suspect if the running call may replace it.
+// If the running call may replace the recorded suspect, it clears that suspect and the count altogether.
 func (r *roomAtCrash) discountEarlierCrashes() {
 	r.Crashes = 1
 	if r.isRunning() && r.displacesSuspect() {
@@ -151,7 +151,7 @@ func (r *roomAtCrash) isInTry(end End) bool {
 }
 
 // mayBeBadDeploy reports whether the backend has lived about as long as the backend of the suspect's last crash. That points to the
-// deploy, because a fatal call that starts later also crashes later.
+// deploy, because a fatal call that starts later also crashes later. It is false for a request, and for a call that looks fatal itself.
 func (r *roomAtCrash) mayBeBadDeploy(end End) bool {
 	// For a request, never blame the deploy. A request need not start later, because its client may repeat it after a fixed pause.
 	if r.call.Handler == wire.HandlerRequest {
@@ -162,7 +162,8 @@ func (r *roomAtCrash) mayBeBadDeploy(end End) bool {
 }
 
 // mayBeChance reports whether the timing of a crash during a suspect's next run suggests a coincidence. A fatal call ends its backends at
-// its start, or after the same time in each run. A backend that falls silent later may only have paused.
+// its start, or after the same time in each run. A backend that falls silent later may only have paused. The result is always false after
+// maxChanceHits crashes in a row, and for a call that was found fatal before.
 func (r *roomAtCrash) mayBeChance(end End) bool {
 	if r.Crashes >= maxChanceHits || slices.ContainsFunc(r.Fatal[:], r.call.repeats) {
 		return false
@@ -176,7 +177,8 @@ func (r *roomAtCrash) mayBeChance(end End) bool {
 	return ranFor >= promptly && (ranFor-earlier).Abs() >= ranFor/sameRunTime
 }
 
-// suspect makes the room's running call its suspect, with the given rank, and records how long the call had run unless that was short.
+// suspect makes the room's running call its suspect, with the given rank, and counts one more crash in a row. It also records how long
+// the call had run, unless that was short.
 func (r *roomAtCrash) suspect(rank int, end End, blocked bool) {
 	r.setSuspect(r.call, rank, end, blocked)
 	if ranFor := end.At.Sub(r.began); ranFor >= promptly/2 { // see Record.RunTime
@@ -191,8 +193,8 @@ func (r *roomAtCrash) isDoubtful(now time.Time) bool {
 	return r.suspects(r.call) || (r.Crashes > 1 || r.HasFatalCall() || hasJustWaited) && r.call.isRepeated()
 }
 
-// failTry marks the running call as fatal, after a crash during the next run of the room's suspect. If it is not the suspect itself, no
-// earlier crash points to it, so only its handler is recorded as fatal, which quarantines the room.
+// failTry counts a crash during the next run of the room's suspect against the room, and marks the running call as fatal. If that call is
+// not the suspect itself, no earlier crash points to it, so only its handler is recorded as fatal, which quarantines the room.
 func (r *roomAtCrash) failTry(end End) {
 	fatal := r.call
 	if !r.suspects(fatal) && fatal.hasSource() {
@@ -234,7 +236,8 @@ func (r *roomAtCrash) blame() {
 	}
 }
 
-// looksFatal reports whether the room's call is probably the cause of a crash at the given time.
+// looksFatal reports whether the room's running call is probably the cause of a crash at the given time: it has started less than Sudden
+// before, and its handler runs too rarely to be hit by chance.
 func (r *room) looksFatal(now time.Time) bool {
 	return r.isRunning() && now.Sub(r.began) < Sudden && r.runsRarely(now)
 }
@@ -242,7 +245,8 @@ func (r *room) looksFatal(now time.Time) bool {
 // hasBlocked reports whether the backend fell silent just after the start of the room's call.
 func (r *room) hasBlocked(end End) bool { return end.Blocked && end.At.Sub(r.began) < Sudden }
 
-// runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
+// runsRarely reports whether the handler of the room's call has run for at most a tenth of the traced time. A backend that is killed at
+// a random moment is then unlikely to be running it.
 func (r *room) runsRarely(now time.Time) bool {
 	return r.busyTime(r.call.Handler)*rare <= now.Sub(r.busySince)
 }

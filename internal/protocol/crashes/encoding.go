@@ -21,7 +21,8 @@ func (r Report) Encode(prefix []byte, limit int) (parts [][]byte) {
 	return parts
 }
 
-// Decode reads one part from Report.Encode, without its prefix. It returns false if the part has an impossible size.
+// Decode reads one part from Report.Encode, without its prefix. It returns false if the part has an impossible size. In a record from
+// version 0.4.0, it zeroes the fields that had another meaning there.
 func Decode(part []byte) (r Report, ok bool) {
 	if len(part) < headerSize || (len(part)-headerSize)%recordSize != 0 {
 		return r, false

@@ -25,14 +25,15 @@ const (
 	minAppRecords = 100
 )
 
-// A Report tells all nodes how a tunnel has ended. It counts only once the backend is gone, because a backend that returns with
-// its rooms has not crashed.
+// A Report tells all nodes how a backend's tunnel has ended, and carries the new crash records of the rooms concerned. It counts only once
+// the backend is gone, because a backend that returns with its rooms has not crashed.
 type Report struct {
 	Header
 	Records []Record
 }
 
-// Header is the part of a Report that has a fixed size. A long Report travels as several with the same Header.
+// Header is the part of a Report that has a fixed size. It names the app, the backend, its tunnel and its version, and says whether the
+// shutdown was orderly. A long Report travels as several with the same Header.
 type Header struct {
 	App     wire.AppID
 	Backend wire.BackendID // 0 if the report is of no crash, and counts at once
@@ -62,13 +63,13 @@ type Log struct {
 	size int                    // the records of all apps, those in pending reports included
 }
 
-// appLog is one app's part of a Log.
+// appLog is one app's part of a Log: its rooms' crash records, the reports that do not count yet, and its latest crashes.
 type appLog struct {
 	records map[wire.RoomID]entry // contains no empty record
 	pending []Report              // reports whose backend is still live, and has not attached again
 	size    int                   // the number of records in records and pending
 
-	// These fields are zero until a crash has counted.
+	// These fields describe the latest crashes of the app's backends, and are zero until a crash has counted.
 	lastCrash    Header    // distinguishes a further part of the last report from a new crash
 	versions     [4]uint64 // the hashes of the last crashes' versions, the newest first
 	crashedAt    time.Time // when lastCrash was applied
@@ -81,7 +82,8 @@ type entry struct {
 	expires   time.Time // TTL after the room's last report
 }
 
-// Add records a report, or a part of one.
+// Add queues a crash report, or a part of one, without the records that exceed the Log's limits. It then applies the app's queued reports
+// whose backends are gone, and drops those whose backends have returned.
 func (l *Log) Add(report Report, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +113,7 @@ func (l *Log) resize(a *appLog, by int) {
 	l.size += by
 }
 
-// settle applies the reports of backends that are gone, and drops those of backends that have returned.
+// settle applies an app's pending reports whose backends are gone, and drops those of backends that have returned. The others stay pending.
 func (l *Log) settle(a *appLog, now time.Time) {
 	a.pending = slices.DeleteFunc(a.pending, func(report Report) bool {
 		gen := l.Backends.Gen(report.Backend)
@@ -163,7 +165,7 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 	}
 }
 
-// store replaces a room's entry, or deletes it if the new record is empty.
+// store replaces a room's entry, or deletes it if the new record is empty, and adjusts the app's and the Log's counts of records.
 func (l *Log) store(a *appLog, e entry) {
 	before := len(a.records)
 	if e.Record == (Record{Room: e.Room}) {
@@ -185,8 +187,8 @@ func (a *appLog) addCrash(crash Header, now time.Time) {
 	a.versions[0] = crash.Version
 }
 
-// liftAfterDeploy lets a room run its refused calls again if every live backend has joined since its fatal call was found. It runs only
-// after an orderly shutdown, so backends that merely crash and restart lift nothing.
+// liftAfterDeploy lets each of the app's rooms run its refused calls again if every live backend has joined since the room's fatal call
+// was found. It runs only after an orderly shutdown, so backends that merely crash and restart lift nothing.
 func (a *appLog) liftAfterDeploy(oldest wire.BackendID) {
 	for id, e := range a.records {
 		if e.HasFatalCall() && (oldest == 0 || oldest > e.Newest) {
@@ -196,7 +198,8 @@ func (a *appLog) liftAfterDeploy(oldest wire.BackendID) {
 	}
 }
 
-// Lookup returns a room's case.
+// Lookup applies the app's reports whose backends are gone, and returns a room's crash record as a Case. The Case asks for a trace if the
+// room has a record or the app's backends have crashed repeatedly within TTL, and for a longer one while the crashes go on.
 func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -216,7 +219,7 @@ func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	return c
 }
 
-// CrashingRooms returns the records that have a fatal call, by app.
+// CrashingRooms applies the reports whose backends are gone, and then returns the records that have a fatal call, by app.
 func (l *Log) CrashingRooms(now time.Time) map[wire.AppID][]Record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -233,7 +236,7 @@ func (l *Log) CrashingRooms(now time.Time) map[wire.AppID][]Record {
 	return crashing
 }
 
-// Sweep applies the pending reports whose backends are gone, and forgets what has expired.
+// Sweep applies the pending reports whose backends are gone, and deletes expired records and the apps of which nothing is left.
 func (l *Log) Sweep(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,7 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A Call is one call of a handler. It is equal to its repetition on the room's next backend.
+// A Call identifies one call of a room's handler, by the kind of handler, the source and a number. It is equal to its repetition on the
+// room's next backend.
 type Call struct {
 	Handler wire.Handler
 	Source  [16]byte // a hash of the message's sender, the joining user or the request, and otherwise zero
@@ -32,7 +33,8 @@ func (c Call) IsMessage() bool {
 	return c.Handler == wire.HandlerMessage || c.Handler == wire.HandlerPost
 }
 
-// isRepeated reports whether the room's next backend gets the very same call. Other calls merely look alike, such as two saves.
+// isRepeated reports whether the room's next backend gets the very same call: a create, a load, an alarm, a reliable message, a join or a
+// request. Other calls merely look alike, such as two saves.
 func (c Call) isRepeated() bool {
 	switch c.Handler {
 	case wire.HandlerCreate, wire.HandlerLoad, wire.HandlerAlarm:
@@ -44,7 +46,7 @@ func (c Call) isRepeated() bool {
 // hasSource reports whether the call is a reliable message, a join or a request. The room can go on without it.
 func (c Call) hasSource() bool { return c.Source != [16]byte{} }
 
-// repeats reports whether c is another run of earlier. Each run of an alarm has another time.
+// repeats reports whether c is another run of earlier: the two are equal, or both are alarms, since each run of an alarm has another time.
 func (c Call) repeats(earlier Call) bool {
 	return c == earlier || c.Handler == wire.HandlerAlarm && earlier.Handler == wire.HandlerAlarm
 }
@@ -65,7 +67,8 @@ const (
 	maxAlarmPause   = 5 * time.Minute
 )
 
-// A Record is what the cluster knows of one room's part in recent crashes. Its encoding by encoding/binary travels between nodes.
+// A Record is what the cluster knows of one room's part in recent crashes: its suspect call, its fatal calls, and whether it is
+// quarantined. Its encoding by encoding/binary travels between nodes.
 type Record struct {
 	Room wire.RoomID
 
@@ -153,7 +156,8 @@ func (r *Record) FailedAlarm() uint64 {
 	return 0
 }
 
-// setSuspect records that c was running in a crash.
+// setSuspect makes c, which was running in a crash, the room's suspect, and counts one more crash in a row. It also stores the suspect's
+// rank, the backend's uptime and whether the backend was blocked.
 func (r *Record) setSuspect(c Call, rank int, end End, blocked bool) {
 	r.Suspect = c
 	r.Crashes = min(r.Crashes, 254) + 1
@@ -172,7 +176,8 @@ func (r *Record) clearSuspect() {
 	r.RunTime = 0
 }
 
-// CallEnded records that c has ended without a crash. If c is the room's suspect, CallEnded clears the suspicion and returns true.
+// CallEnded clears the suspicion and returns true if c, which has ended without a crash, is the room's suspect. For a call that backends
+// repeat, it also resets the room's blames, and lifts the refusals if c was the newest fatal call.
 func (r *Record) CallEnded(c Call) bool {
 	if !r.suspects(c) {
 		return false
@@ -192,8 +197,9 @@ func (r *Record) CallEnded(c Call) bool {
 	return true
 }
 
-// markFatal records that c has crashed a backend. A fatal message is dropped, and never runs again. Any other call stays a suspect, so
-// that its next try costs only one backend.
+// markFatal makes c the room's newest fatal call, and starts a new period of refusals. It quarantines a room that cannot go on without the
+// call or has too many blames. For an alarm, countAlarmRuns decides that. A fatal message is dropped, and never runs again. Any other
+// call stays a suspect, so that its next try costs only one backend.
 func (r *Record) markFatal(c Call, end End) {
 	earlier := slices.DeleteFunc(slices.Clone(r.Fatal[:]), c.repeats)
 	r.Fatal = [3]Call{c}
@@ -230,7 +236,7 @@ func (r *Record) countAlarmRuns(now time.Time) {
 	r.AlarmRuns = min(r.AlarmRuns+min(r.AlarmCrashes, maxAlarmRuns), maxAlarmRuns)
 }
 
-// VersionHash returns the form in which a backend's version travels between nodes.
+// VersionHash returns the 64-bit FNV-1a hash of a backend's version, which is the form in which the version travels between nodes.
 func VersionHash(version string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(version))

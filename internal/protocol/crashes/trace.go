@@ -42,14 +42,15 @@ func (t *Trace) Has(id wire.RoomID, epoch wire.Epoch) bool {
 	return r != nil && r.epoch == epoch
 }
 
-// Add starts to trace a room in an epoch.
+// Add starts to trace a room in an epoch, and notes whether its record has a suspect. It resets the handlers' times unless a call runs.
 func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r := t.findOrAdd(record.Room)
 	r.epoch = epoch
 	r.since = now
 	r.hadSuspect = record.HasSuspect()
 
-	// A running call may already have blocked the backend. It is judged by the handlers' times before it, so those must stay.
+	// Reset the handlers' total times, except during a call. A running call may already have blocked the backend, and is judged by the
+	// times before it.
 	if !r.isRunning() || r.busySince.IsZero() {
 		clear(r.busy)
 		r.busySince = now

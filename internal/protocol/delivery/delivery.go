@@ -97,7 +97,7 @@ func (b *ToBackend) Offer(seq uint64) Action {
 	return Send
 }
 
-// Sent records that message seq is on its way.
+// Sent makes seq the last message in flight to the backend. It also ends a rewind, so that later messages pass again.
 func (b *ToBackend) Sent(seq uint64) { b.sent, b.state = seq, flowing }
 
 // Acked records the backend's acknowledgement of the messages up to seq. It returns Send if the client must get it, and Skip if it is 0 or
@@ -120,7 +120,7 @@ const (
 )
 
 // Settle decides what becomes of the unacknowledged messages when a path has ended: Close if they cannot be repeated safely, and otherwise
-// None. Those that stay in flight await Retry.
+// None. Those written to a legacy backend count as acknowledged. Those that stay in flight await Retry.
 func (b *ToBackend) Settle(fate Fate) Decision {
 	if fate == Written {
 		b.acked.Store(b.sent)
@@ -131,7 +131,7 @@ func (b *ToBackend) Settle(fate Fate) Decision {
 	return Decision{}
 }
 
-// Retry decides how a new tunnel or path starts: with a Resend of the messages in flight, or None.
+// Retry decides how a new tunnel or path starts. If messages are in flight, it rewinds to the first and returns a Resend, and else None.
 func (b *ToBackend) Retry() Decision {
 	if first, count := b.InFlight(); count > 0 {
 		return b.Rewind(first)
@@ -150,8 +150,9 @@ func (b *ToBackend) Rewind(first uint64) Decision {
 // Suspect marks the messages up to last as possible causes of a crash, so that Offer has them sent one at a time.
 func (b *ToBackend) Suspect(last uint64) { b.lastSuspect = last }
 
-// Drop gives up message seq, which has crashed too many backends. The result loss is a Gap unless the message is acknowledged, and starts
-// before seq if the client has missed acknowledgements. The second result is the next step: None, Resend or Close.
+// Drop gives up message seq, which has crashed too many backends, by treating it as acknowledged. The result loss is a Gap unless it was
+// acknowledged already, and starts before seq if the client has missed acknowledgements. The second result is the next step: Close for a
+// Plain client, a Resend from the following message for a client that is about to repeat this one, and otherwise None.
 func (b *ToBackend) Drop(seq uint64, client Client) (loss, then Decision) {
 	first, _ := b.InFlight()
 	if seq < first {
@@ -235,7 +236,8 @@ func (c *ToClient) Delivered() uint64 { return c.delivered.Load() }
 // TakesAcks reports whether the backend keeps its messages until they are acknowledged. It is lock-free.
 func (c *ToClient) TakesAcks() bool { return c.is(Numbered) || c.is(Repairing) }
 
-// Message decides on the backend's next message: Send, Skip, or Gap and then send. It is lock-free.
+// Message decides on the backend's next message to the client. It returns Skip for a duplicate or while a resend is awaited. Otherwise it
+// counts the message as delivered and returns Send, or Gap if an SDK client must first learn of a suspected loss. It is lock-free.
 func (c *ToClient) Message() Decision {
 	switch {
 	case c.is(Repairing):
@@ -253,7 +255,8 @@ func (c *ToClient) Message() Decision {
 	return Decision{Action: Send}
 }
 
-// Queued counts the size of a delivered message, and reports whether an acknowledgement is due. It is lock-free.
+// Queued adds a delivered message's size to the bytes that await an acknowledgement. At ackInterval, it resets that sum and reports that
+// an acknowledgement is due. It does nothing if the backend takes none. It is lock-free.
 func (c *ToClient) Queued(size int) (ackDue bool) {
 	if !c.TakesAcks() || c.unconfirmed.Add(int32(size+messageOverhead)) < ackInterval {
 		return false
@@ -262,10 +265,12 @@ func (c *ToClient) Queued(size int) (ackDue bool) {
 	return true
 }
 
-// Tick reports whether an acknowledgement is due, so that the backend can free the messages of a quiet session. It is lock-free.
+// Tick resets the sum of delivered bytes that await an acknowledgement, and reports that one is due if there were any. The backend can
+// thus free the messages of a quiet session. It is lock-free.
 func (c *ToClient) Tick() (ackDue bool) { return c.unconfirmed.Swap(0) != 0 }
 
-// Acked decides on the client's acknowledgement. It skips old and invented numbers, so that a client cannot flood the tunnel.
+// Acked returns Send if the client's acknowledgement must go to the backend, and remembers its number. It returns Skip if the backend takes
+// none, and for old and invented numbers, so that a client cannot flood the tunnel.
 func (c *ToClient) Acked(seq uint64) Action {
 	if !c.TakesAcks() || seq <= c.confirmed || seq > c.Delivered() {
 		return Skip
@@ -274,8 +279,9 @@ func (c *ToClient) Acked(seq uint64) Action {
 	return Send
 }
 
-// Sequence compares the backend's count with the client's. next is the number of the channel's next message, and the backend can resend
-// from first. The first result tells the client of a loss: None, Gap or Close. The second is None, or a Resend of what the client lacks.
+// Sequence compares the backend's count of messages with the client's, and brings the two in step: messages that the client has already
+// will be skipped. next is the number of the channel's next message, and the backend can resend from first. The first result tells the
+// client of a loss: None, Gap or Close. The second is None, or a Resend of what the client lacks.
 func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
 	want := c.Delivered() + 1
 	mayResend := !c.is(Uncounted)
@@ -327,7 +333,8 @@ func (c *ToClient) skipTo(next uint64, sameSession bool) Decision {
 	return Decision{}
 }
 
-// Open decides how the session's first channel starts: None or Gap. resumed tells whether the client was in the room before.
+// Open stores the backend's kind for the session's first channel. If the client was in the room before (resumed) and has its count, it may
+// have lost messages. With a legacy backend, an SDK client then gets a Gap, and with a native one the loss is only suspected. All else is None.
 func (c *ToClient) Open(backend Backend, resumed bool) Decision {
 	c.backend = backend
 	if resumed && !c.is(Uncounted) {
@@ -336,13 +343,15 @@ func (c *ToClient) Open(backend Backend, resumed bool) Decision {
 	return Decision{}
 }
 
-// PathLost records how the session's path has ended.
+// PathLost remembers the way in which the session's ended path may have lost messages, so that the next path can settle that loss.
 func (c *ToClient) PathLost(how Loss) { c.losses |= how }
 
 // WasUnreachable reports whether the last path has ended without the owner node's last frames.
 func (c *ToClient) WasUnreachable() bool { return c.losses&Unreachable != 0 }
 
-// Reopen decides how the session continues on a new path: None or Gap. moved tells whether the room has a new epoch.
+// Reopen switches the session to a new path and its kind of backend. moved tells whether the room has a new epoch, in which the messages
+// must be numbered anew. If messages may have been lost, an SDK client gets a Gap at once from a legacy backend, while with a native one
+// the loss is only suspected. In all other cases it returns None.
 func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 	mayHaveLost := c.backend == Legacy || c.WasUnreachable()
 	c.backend = backend
@@ -368,7 +377,8 @@ func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 // backend then reports the gap itself.
 func (c *ToClient) OwnerChanged() { c.losses &^= InTransit }
 
-// ChannelReady is called once the owner node has reopened the session. It decides on messages that the link may have lost: None or Gap.
+// ChannelReady is called once the owner node has reopened the session. If the link may have lost messages, it returns a Gap for an SDK
+// client of a legacy backend, and only suspects the loss with a native backend. In all other cases it returns None.
 func (c *ToClient) ChannelReady() Decision {
 	if c.losses&InTransit == 0 {
 		return Decision{}
@@ -387,8 +397,8 @@ func (c *ToClient) suspect() Decision {
 	return Decision{}
 }
 
-// Accepted is called when the backend accepts the session. If a loss is suspected, and no count of the backend has ruled it out, Accepted
-// decides like Missed: None, Gap or Close.
+// Accepted notes that the backend has accepted the session. If a loss is suspected, and no count of the backend has ruled it out, Accepted
+// decides like Missed how the client learns of it: None, Gap or Close.
 func (c *ToClient) Accepted() Decision {
 	c.accepted = true
 	if c.suspected.Load() {
@@ -398,7 +408,7 @@ func (c *ToClient) Accepted() Decision {
 }
 
 // Missed decides how the client learns that it has lost messages whose numbers are unknown. An SDK client gets a Gap. Any other client gets
-// Close if its backend is native, and None if it is legacy.
+// Close if its backend is native, and None if it is legacy. Missed also stops skipping duplicates and waiting for a resend.
 func (c *ToClient) Missed() Decision {
 	c.duplicates.Store(0)
 	if c.is(Repairing) {

@@ -41,10 +41,11 @@ type attempt struct {
 	sent   uint8 // messages that the channel has got, up to 2. A handler starts with the first
 }
 
-// mayBeSeen reports whether a handler can have started. Only a Safe request is sent before it is known to be open.
+// mayBeSeen reports whether a handler can have started, because the attempt's channel has been open and has got a message. Only a Safe
+// request is sent before it is known to be open.
 func (a attempt) mayBeSeen() bool { return a.opened && a.sent > 0 }
 
-// A Verdict is what becomes of a request.
+// A Verdict tells the client's node what to do next with an HTTP request: wait, repeat it, or end it in one of several ways.
 type Verdict uint8
 
 const (
@@ -61,13 +62,13 @@ const (
 // Opened records that the attempt's channel is open on a tunnel.
 func (q *Request) Opened() { q.attempt.opened = true }
 
-// Sent records that the attempt has sent its body, or a part of it. An upgrade counts as sent when it is opened.
+// Sent counts one message of the attempt's body, up to 2. An upgrade counts as sent when it is opened.
 func (q *Request) Sent() { q.attempt.sent = min(q.attempt.sent+1, 2) }
 
 // Answered records that the client has the head of a final response.
 func (q *Request) Answered() { q.answered = true }
 
-// BodyDropped records that the node no longer has all that the client has sent.
+// BodyDropped marks that the node no longer has the whole body that the client has sent, so that the request is not repeated.
 func (q *Request) BodyDropped() { q.bodyDropped = true }
 
 // BodyEvicted is like BodyDropped, for a body that the node has dropped in order to free memory.
@@ -93,8 +94,9 @@ func (q *Request) Interrupted() Verdict {
 	return Wait
 }
 
-// Ended decides whether to repeat a request whose attempt has ended without a complete response, or else how to fail it. It also returns
-// the code that describes the end best. byBackend means that the code is from the backend or its node.
+// Ended closes an attempt that has got no complete response, and counts it as lost if a handler may have seen it. It decides whether to
+// repeat the request, or else how to fail it, and also returns the code that describes the end best. byBackend means that the code is from
+// the backend or its node.
 func (q *Request) Ended(code wire.Code, byBackend bool) (Verdict, wire.Code) {
 	code = q.attempt.interpret(code, byBackend)
 	q.attempt = attempt{}

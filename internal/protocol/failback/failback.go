@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 )
 
-// Wait is the time for which a place must have been healthy before the next return to it.
+// Wait is the time for which a place must have been healthy before the next return to it. It doubles with each setback, up to a limit.
 type Wait struct {
 	First time.Duration // the length before any setback
 	Max   time.Duration // the greatest length

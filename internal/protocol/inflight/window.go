@@ -24,7 +24,8 @@ const (
 
 var borrowed atomic.Int64
 
-// Window counts the unacknowledged messages of one body, which are numbered from 1. It is not safe for concurrent use.
+// Window limits the unacknowledged bytes of one body, and tells its sender when to wait. It may grow for a distant receiver. The body's
+// messages are numbered from 1. It is not safe for concurrent use.
 type Window struct {
 	// Initial is the total cost of unacknowledged messages, in bytes, at which the sender must wait while the window has not grown.
 	Initial int
@@ -47,7 +48,8 @@ type message struct {
 	at   time.Time
 }
 
-// IsFull reports whether the sender must wait for an acknowledgement.
+// IsFull reports whether the sender must wait for an acknowledgement: it has used the initial size, and either the grown size too, or the
+// process's windows have borrowed all that they may.
 func (w *Window) IsFull() bool {
 	return w.used >= w.Initial && (w.used >= w.size || borrowed.Load() >= maxBorrowed)
 }
@@ -87,8 +89,8 @@ func (w *Window) Close() {
 	w.setUsed(0)
 }
 
-// resize sets the window's size to twice the bytes acknowledged in the last round trip, plus Headroom. A near receiver's window keeps its
-// initial size. An average over a longer time would lag behind TCP's slow start.
+// resize updates the shortest round trip, and sets the window's size to twice the bytes acknowledged within it, plus Headroom, up to
+// wire.MaxWindow. A near receiver's window keeps its initial size. An average over a longer time would lag behind TCP's slow start.
 func (w *Window) resize(cost int, sentAt time.Time) {
 	now := time.Now()
 	elapsed := max(now.Sub(sentAt), 1)

@@ -22,8 +22,8 @@ func Now() time.Time {
 // Suspended returns how long the machine has been suspended since this process started.
 func Suspended() time.Duration { return system.suspendedAt(time.Now()) }
 
-// clock measures the time that Go's monotonic clock misses. That takes system calls, which are too slow for every message.
-// A suspension also makes the wall clock jump ahead of the monotonic clock, so clock measures only after such a jump.
+// clock measures how long the machine has been suspended, which Go's monotonic clock misses. That takes system calls, which are too slow
+// for every message. A suspension also makes the wall clock jump ahead of the monotonic clock, so clock measures only after such a jump.
 type clock struct {
 	start   time.Time
 	measure func() time.Duration

@@ -35,8 +35,8 @@ func (d *Deadline) Now() time.Time {
 	return Now()
 }
 
-// Extend records a granted renewal. sent is the time at which the holder asked for it, so the holder's deadline precedes the
-// granter's. Extend never shortens the lease, because responses may arrive out of order.
+// Extend moves the end of the lease to sent plus granted, and wakes those who wait for it. sent is when the holder asked for the renewal,
+// so the holder's deadline precedes the granter's. Extend never shortens the lease, because responses may arrive out of order.
 func (d *Deadline) Extend(sent time.Time, granted time.Duration) {
 	until := sent.Add(granted)
 	d.mu.Lock()
@@ -51,7 +51,7 @@ func (d *Deadline) Extend(sent time.Time, granted time.Duration) {
 // End makes the lease expire now. A later Extend starts it again.
 func (d *Deadline) End() { d.until.Store(nil) }
 
-// Left returns the time until the lease expires, or 0 if it has expired.
+// Left returns the time until the lease expires, or 0 if it has expired. For a nil Deadline, it returns Forever.
 func (d *Deadline) Left() time.Duration {
 	if d == nil {
 		return Forever
@@ -62,7 +62,7 @@ func (d *Deadline) Left() time.Duration {
 	return 0
 }
 
-// Grant returns the duration of a lease that d's holder may grant to another holder. That lease ends no later than d.
+// Grant returns the duration of a lease that d's holder may grant to another holder: longest, or the time left of d if that is shorter.
 func (d *Deadline) Grant(longest time.Duration) time.Duration { return min(longest, d.Left()) }
 
 // Held reports whether the lease is valid now.
@@ -74,7 +74,7 @@ func (d *Deadline) HeldAt(now time.Time) bool {
 	return until != nil && now.Before(*until)
 }
 
-// Expired returns nil while the lease is valid. Otherwise it returns a channel that is closed when the caller should check again.
+// Expired returns nil while the lease is valid. Otherwise it returns a channel that the next extension closes, so the caller checks again.
 func (d *Deadline) Expired() <-chan struct{} {
 	if d.Held() {
 		return nil

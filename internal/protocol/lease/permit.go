@@ -18,7 +18,7 @@ func (p Permit) Exempt() bool {
 	return p.Waived != nil && p.Node != nil && p.Node.until.Load() != nil && p.Waived()
 }
 
-// Held reports whether the permit is valid now.
+// Held reports whether the node may pass the app's frames now, because its lease is valid or the app is exempt from it.
 func (p Permit) Held() bool { return p.Node.Held() || p.Exempt() }
 
 // Expired returns nil while the permit is valid. Otherwise it returns a channel that is closed when the caller should check again.
@@ -32,7 +32,8 @@ func (p Permit) Expired() <-chan struct{} {
 // Wait blocks until the permit is valid. It returns false if done is closed first.
 func (p Permit) Wait(done <-chan struct{}) bool { return p.Held() || p.Node.Wait(done) }
 
-// Grant returns the duration of a lease for a backend of the app. That lease ends no later than the permit.
+// Grant returns the duration of a lease for a backend of the app: longest, or the rest of the node's lease if that is shorter. An exempt
+// app always gets longest.
 func (p Permit) Grant(longest time.Duration) time.Duration {
 	granted := p.Node.Grant(longest)
 	if granted < longest && p.Exempt() {

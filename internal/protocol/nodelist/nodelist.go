@@ -22,7 +22,7 @@ import (
 // rttStep is the difference up to which two nodes count as equally near. SDKs spread over such nodes.
 const rttStep = 20 * time.Millisecond
 
-// Node is one node of the cluster.
+// Node is one node of the cluster: its addresses, whether it is this node, whether it is ready, and the round trip to it.
 type Node struct {
 	// Addrs has the addresses of each listener. All nodes list their listeners in the same order.
 	Addrs [][]netip.AddrPort
@@ -41,7 +41,7 @@ type snapshot struct {
 	version uint64 // rises with each change other than that of a round trip
 }
 
-// Set replaces the nodes. Calls must not overlap.
+// Set replaces the nodes, and raises the list's version if their addresses or readiness have changed. Calls must not overlap.
 func (d *Directory) Set(nodes []Node) {
 	old := d.load()
 	next := &snapshot{nodes, old.version}
@@ -62,8 +62,9 @@ func (d *Directory) load() *snapshot {
 	return cmp.Or(d.current.Load(), empty)
 }
 
-// list returns the addresses for an SDK that has reached this node at the given address. Ready nodes come first, the nearest
-// first, and this node comes last. The other nodes stay in the list, because they all look unready to a node that is cut off.
+// list returns up to wire.MaxNodes addresses for an SDK that has reached this node at the given address, or nil if that is not this node's.
+// They all have the same listener and scope as that one. Ready nodes come first, the nearest first, and the reached address comes last.
+// Unready nodes stay in the list, because all others look unready to a node that is cut off.
 func (s *snapshot) list(reached netip.AddrPort) (addrs []netip.AddrPort) {
 	self := slices.IndexFunc(s.nodes, func(n Node) bool { return n.Self })
 	if self < 0 {
@@ -116,7 +117,8 @@ type request struct {
 	sent    atomic.Uint64 // version of the last list
 }
 
-// Start subscribes the connection. payload is that of the SDK's Nodes frame, with the one address at which it has reached this node.
+// Start subscribes the connection to the list of nodes. payload is that of the SDK's Nodes frame, with the one address at which it has
+// reached this node. Start fails for any other payload, and on a second call.
 func (s *Subscription) Start(payload []byte) error {
 	addrs, err := Parse(payload)
 	if err != nil {
@@ -128,13 +130,13 @@ func (s *Subscription) Start(payload []byte) error {
 	return nil
 }
 
-// Outdated reports whether Update would return a frame.
+// Outdated reports whether the SDK has subscribed and lacks the current list of nodes, so that Update would return a frame.
 func (s *Subscription) Outdated(d *Directory) bool {
 	r := s.request.Load()
 	return r != nil && r.sent.Load() != d.load().version
 }
 
-// Update returns the frame with the current list. It returns nil if the SDK has that list, or has not subscribed.
+// Update returns a Nodes frame with the current list, and marks that list as sent. It returns nil if the SDK has it, or has not subscribed.
 func (s *Subscription) Update(d *Directory) *wire.Frame {
 	r := s.request.Load()
 	now := d.load()

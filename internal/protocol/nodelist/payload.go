@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Append appends the payload of a Nodes frame to dst.
+// Append appends the payload of a Nodes frame to dst: the addresses as IP:PORT, separated by spaces.
 func Append(dst []byte, addrs ...netip.AddrPort) []byte {
 	for i, addr := range addrs {
 		if i > 0 {
@@ -19,7 +19,8 @@ func Append(dst []byte, addrs ...netip.AddrPort) []byte {
 	return dst
 }
 
-// Parse returns the addresses in the payload of a Nodes frame.
+// Parse returns the addresses in the payload of a Nodes frame, which are separated by spaces. It fails if one is not IP:PORT, or if there
+// are more than wire.MaxNodes.
 func Parse(payload []byte) (addrs []netip.AddrPort, err error) {
 	if len(payload) == 0 {
 		return nil, nil

@@ -25,7 +25,7 @@ type Schedule struct {
 	delay    time.Duration
 }
 
-// New returns a schedule that shuffles addrs, unless inOrder is set.
+// New returns a schedule for dialing addrs, in a random order unless inOrder is set.
 func New(addrs []string, inOrder bool) *Schedule {
 	s := &Schedule{addrs: addrs}
 	if !inOrder { // with only a random start, all clients of a failed node would go to the same next one
@@ -41,7 +41,8 @@ func (s *Schedule) Len() int { return len(s.addrs) }
 // RoundOver reports whether the next attempt starts a new round because the current one has failed.
 func (s *Schedule) RoundOver() bool { return s.attempts == len(s.addrs) }
 
-// Next returns the next address and the delay before dialing it, which is at most limit.
+// Next counts an attempt, and returns its address and the delay before dialing it. Only the first attempt of a round can have a delay,
+// which has jitter, grows after each failed round, and is at most limit.
 func (s *Schedule) Next(limit time.Duration) (addr string, wait time.Duration) {
 	if s.RoundOver() {
 		s.attempts = 0
@@ -62,7 +63,7 @@ func (s *Schedule) Rotate() string {
 	return addr
 }
 
-// Prefer makes addr the next address to dial, with others as fallbacks.
+// Prefer replaces the schedule's addresses with addr, which is dialed next, followed by others as fallbacks.
 func (s *Schedule) Prefer(addr string, others []string) {
 	s.addrs = append([]string{addr}, others...)
 	s.index = 0

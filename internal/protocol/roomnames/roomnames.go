@@ -45,7 +45,7 @@ func (d *Directory) Hold(app wire.AppID, id wire.RoomID, name string) {
 	d.held[key{app.Hash(), id}] = name
 }
 
-// Release records that a room is no longer in use. The room's name stays known until the names of later rooms displace it.
+// Release moves a room's name from the rooms in use to those used last. It stays known there until the names of later rooms displace it.
 func (d *Directory) Release(app wire.AppID, id wire.RoomID) {
 	if d == nil {
 		return

@@ -28,7 +28,7 @@ type exchange struct {
 	unwanted   bool
 }
 
-// task is work that has a goroutine only while it is due. Requests during a run cause one further run.
+// task is the state of a push or pull, which has a goroutine only while it is due. Requests during a run cause one further run.
 type task struct{ due, running, failing bool }
 
 func (e *exchange) startPush() {
@@ -115,8 +115,8 @@ func (e *exchange) pushAll() error {
 	return nil
 }
 
-// pullAll fetches the records that the peer has and this node lacks. It compares the vectors before it waits for its turn to pull, so
-// that a dead peer delays no other pull.
+// pullAll fetches and stores the records that the peer has and this node lacks, page by page. Only one pull of a topic runs at a time.
+// pullAll compares the two nodes' vectors before it waits for its turn, so that a dead peer delays no other pull.
 func (e *exchange) pullAll() error {
 	log := e.topic.log
 	seen, err := log.Vector()

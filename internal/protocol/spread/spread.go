@@ -36,7 +36,7 @@ type Page struct {
 	More bool
 }
 
-// Log stores one kind of record. It must be safe for concurrent use.
+// Log stores one kind of record, numbered by origin, and lets a Topic read and write them in pages. It must be safe for concurrent use.
 type Log interface {
 	// Origin identifies the records that this process creates.
 	Origin() uint64
@@ -57,7 +57,7 @@ type Peer struct {
 	Call func(ctx context.Context, request []byte) ([]byte, error)
 }
 
-// Node holds the topics of one node. It is safe for concurrent use.
+// Node holds one node's topics and its list of peers, and replicates each topic's log with those peers. It is safe for concurrent use.
 type Node struct {
 	self  Peer
 	start atomic.Uint64
@@ -78,7 +78,8 @@ func New(name, region string, log *slog.Logger) *Node {
 	return n
 }
 
-// Add replicates a log with the peers' logs of the same name. It must precede SetPeers. A nil Node returns a nil Topic.
+// Add creates and returns the Topic that replicates a log with the peers' logs of the same name. It must precede SetPeers. A nil Node
+// returns a nil Topic.
 func (n *Node) Add(name string, log Log) *Topic {
 	if n == nil {
 		return nil
@@ -89,7 +90,8 @@ func (n *Node) Add(name string, log Log) *Topic {
 	return n.topics[name]
 }
 
-// SetPeers replaces the list of the other live nodes. start is the Peer.Start by which they know this node. Calls must not overlap.
+// SetPeers replaces the list of the other live nodes. Each topic then starts to exchange records with new peers, and stops with departed
+// ones, whose records it pulls from their backups. start is the Peer.Start by which the peers know this node. Calls must not overlap.
 func (n *Node) SetPeers(start uint64, peers []Peer) {
 	byName := map[string]Peer{}
 	for _, p := range peers {
@@ -107,7 +109,8 @@ func (n *Node) SetPeers(start uint64, peers []Peer) {
 	}
 }
 
-// Run pulls missing records from a random peer at intervals, until ctx ends. It then cancels all calls to peers.
+// Run pulls missing records from a random peer about every 30 s, until ctx ends. It then cancels all calls to peers, and waits up to a
+// second for them.
 func (n *Node) Run(ctx context.Context) error {
 	for chans.Sleep(ctx, repairInterval/2+rand.N(repairInterval)) {
 		n.repair()

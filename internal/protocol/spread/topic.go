@@ -12,7 +12,7 @@ import (
 // backupCount is the number of peers to which [Topic.BackUp] pushes.
 const backupCount = 2
 
-// Topic replicates one log. The methods of a nil Topic do nothing.
+// Topic replicates one log by pushing its new records to the peers and pulling those that it lacks. The methods of a nil Topic do nothing.
 type Topic struct {
 	node     *Node
 	name     string
@@ -36,8 +36,8 @@ func (t *Topic) Publish() {
 	}
 }
 
-// BackUp is like Publish, but pushes to two peers only. The others get the records within a few rounds of repair, or when this
-// node disappears.
+// BackUp pushes this node's new records to two peers only, and does not block. The others get the records within a few rounds of repair,
+// or when this node disappears.
 func (t *Topic) BackUp() {
 	if t == nil {
 		return
@@ -108,8 +108,8 @@ func (t *Topic) setPeers(peers map[string]Peer) {
 	}
 }
 
-// backupsOf returns the exchanges with the peers that back up origin's records. It ranks the peers by a hash, so that all nodes find the same
-// backups, and it prefers other regions.
+// backupsOf returns the exchanges with the peers, at most two, that back up origin's records. It ranks the peers by a hash, so that all
+// nodes find the same backups, and it prefers regions other than origin's.
 func (t *Topic) backupsOf(origin Peer) []*exchange {
 	ranks := map[*exchange]uint64{}
 	var exchanges []*exchange

@@ -12,8 +12,8 @@ import (
 // reservedFor is the value of GOMAXPROCS before Reserve, or 0.
 var reservedFor atomic.Int64
 
-// Reserve raises GOMAXPROCS above the number of cores. It affects the whole process, so only a program with one node should call it.
-// Go then no longer adapts that number when a container is resized.
+// Reserve raises GOMAXPROCS to Cores plus Slots plus one. Only its first call has an effect. It affects the whole process, so only a
+// program with one node should call it. Go then no longer adapts that number when a container is resized.
 func Reserve() {
 	if reservedFor.CompareAndSwap(0, int64(runtime.GOMAXPROCS(0))) {
 		runtime.GOMAXPROCS(Cores() + Slots() + 1)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// readQuota returns the lowest quota of the process's cgroup and its ancestors, or infinity. Go knows the quota too, but reports it only
-// rounded up, and never below 2. The paths are relative to root, which tests can replace.
+// readQuota returns the lowest CPU quota, in cores, of the process's cgroup and its ancestors, or infinity. Go knows the quota too, but
+// reports it only rounded up, and never below 2. The paths are relative to root, which tests can replace.
 func readQuota(root string) float64 {
 	lowest := math.Inf(1)
 	groups, _ := os.ReadFile(path.Join(root, "proc/self/cgroup"))

@@ -4,5 +4,5 @@ package cpus
 
 import "time"
 
-// Used returns the processor time of all threads so far. It returns 0 on systems without a Quota.
+// Used always returns 0. Only the Linux version measures the processor time of the process, because only Linux has a Quota.
 func Used() time.Duration { return 0 }

@@ -16,8 +16,8 @@ import (
 	"syscall"
 )
 
-// OpenPrivate opens a file that holds secrets, and creates it with mode 0600 if flag has os.O_CREATE. The file must be a regular file
-// that only its owner can access.
+// OpenPrivate opens a file that holds secrets, and creates it with mode 0600 if flag has os.O_CREATE. It fails for a symbolic link, and
+// for anything else but a regular file that only its owner can access.
 func OpenPrivate(path string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|noFollow|nonBlock, 0o600)
 	if errors.Is(err, syscall.ELOOP) {
@@ -51,8 +51,8 @@ func ReadPrivate(path string, limit int64) ([]byte, error) {
 	return readAndClose(f, limit)
 }
 
-// ReadSecret is like ReadPrivate for a secret that an operator has provided. It follows symbolic links, and also takes a file for
-// which IsMountedSecret holds.
+// ReadSecret returns the contents of a file with a secret that an operator has provided, and fails above limit bytes. Unlike ReadPrivate,
+// it follows symbolic links, and takes not only a private file but also one for which IsMountedSecret holds.
 func ReadSecret(path string, limit int64) ([]byte, error) {
 	f, err := openSecret(path)
 	if err != nil {

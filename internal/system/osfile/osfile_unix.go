@@ -27,8 +27,8 @@ func Lock(f *os.File) (bool, error) {
 	return err == nil, err
 }
 
-// Unlock releases the lock. Closing the file is not enough, because a forked child shares the descriptor until it calls
-// exec.
+// Unlock releases the lock that Lock has taken on f. Closing the file is not enough, because a forked child shares the descriptor until
+// it calls exec.
 func Unlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
 
 // SyncDir flushes the entries of a directory to disk.

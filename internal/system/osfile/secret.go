@@ -43,8 +43,9 @@ func exposedSecretError(path string, mode fs.FileMode) error {
 		mode.Perm(), path)
 }
 
-// IsMountedSecret reports whether a container's runtime or a service manager has provided a file. The mode of such a file says
-// nothing about the machine's other users, and this process cannot change it.
+// IsMountedSecret reports whether a container's runtime or a service manager has provided a file: it lies in /run/secrets or on a read-only
+// volume, or root shares it with this process through its group. The mode of such a file says nothing about the machine's other users, and
+// this process cannot change it.
 func IsMountedSecret(path string) bool {
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {

@@ -2,7 +2,7 @@ package subprocess
 
 import "syscall"
 
-// sysProcAttr puts the child in its own process group. It also asks the kernel to kill the child when the parent thread
+// sysProcAttr returns the attributes that put a child in its own process group, and make the kernel kill the child when the parent thread
 // exits.
 func sysProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}

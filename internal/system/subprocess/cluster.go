@@ -55,7 +55,7 @@ func (d *Dev) checkVoters(ctx context.Context, want int) error {
 	return nil
 }
 
-// Get returns the body of a successful response from a node's admin port.
+// Get sends a GET request to a URL on a node's admin port, and returns the response's body. Any status other than 200 is an error.
 func Get(ctx context.Context, url string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -54,8 +54,8 @@ func (g *Group) CreateKeyFile(ctx context.Context, dir, cluster string) (string,
 	return key, nil
 }
 
-// StartNodes starts a cluster of n nodes with StartDev. Each node gets the given flags. If stored is set, each node stores its
-// data on disk, in a subdirectory of dir.
+// StartNodes creates a key file and starts a cluster of n nodes with StartDev, in which the later nodes join the first. Each node gets the
+// given flags. If stored is set, each node stores its data on disk, in a subdirectory of dir.
 func (g *Group) StartNodes(ctx context.Context, dir string, n int, stored bool, flags ...string) ([]*Dev, error) {
 	subdir, err := os.MkdirTemp(dir, "nodes-")
 	if err != nil {
@@ -86,8 +86,8 @@ func (g *Group) StartNodes(ctx context.Context, dir string, n int, stored bool, 
 	return nodes, nil
 }
 
-// StartDev starts `trunkline dev` on free loopback ports and waits until it listens. The node keeps its files in dir,
-// which must exist.
+// StartDev starts `trunkline dev` on free loopback ports, waits up to 20 seconds until it listens, and returns the process with its
+// addresses. The node keeps its files in a new subdirectory of dir, which must exist.
 func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -114,7 +114,7 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 }
 
 // ReadPorts parses the file that a node writes for --ports-file. If a listener has several addresses, ReadPorts returns the
-// first.
+// first. It fails if the file has no client address or no tunnel address.
 func ReadPorts(file string) (Ports, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -42,7 +42,8 @@ type Group struct {
 	stopped bool
 }
 
-// Stop terminates all children and waits for them to exit. It kills any child that is still running after 3 seconds.
+// Stop terminates all children and waits for them to exit. It kills any child that is still running after 3 seconds. Afterwards, the group
+// starts no further child.
 func (g *Group) Stop() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -66,8 +67,8 @@ func (g *Group) Kill() {
 	g.Stop()
 }
 
-// Start starts a child process. If c.WaitReady is set, Start waits for the child's first line of standard output. If that line
-// never arrives, the error includes the child's most recent output.
+// Start starts a child process in the group. If c.WaitReady is set, Start waits for the child's first line of standard output, and kills
+// the child if ctx ends first. If that line never arrives, the error includes the child's most recent output.
 func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	ready := make(chan string, 1)
 	p, err := g.startChild(c, func(line string) {

@@ -32,7 +32,8 @@ type Process struct {
 	readyLine string     // set by Group.Start only
 }
 
-// Start starts cmd. Unless cmd has its own SysProcAttr, the child leads a new process group.
+// Start starts cmd and returns a handle to the child. Unless cmd has its own SysProcAttr, the child leads a new process group. Unless it
+// has its own Stdin, the child reads from a pipe, which is Process.Stdin.
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := new(Process)
 	return p, p.start(cmd)

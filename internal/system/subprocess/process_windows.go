@@ -7,8 +7,8 @@ import (
 
 func sysProcAttr() *syscall.SysProcAttr { return nil }
 
-// sendSignal ignores every signal except SIGKILL. On Windows, Terminate can only ask a child to stop by closing its standard
-// input.
+// sendSignal kills the process for SIGKILL, and ignores every other signal. On Windows, Terminate can only ask a child to stop by closing
+// its standard input.
 func sendSignal(p *os.Process, s syscall.Signal) {
 	if s == syscall.SIGKILL {
 		_ = p.Kill()

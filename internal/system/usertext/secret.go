@@ -11,7 +11,7 @@ import (
 // maxSecretFileBytes is large enough for a PEM key file that also contains a certificate chain.
 const maxSecretFileBytes = 1 << 20
 
-// Secret is the content of a file with a secret.
+// Secret is the content of a file with a secret, in three forms: as clean text, as trimmed bytes, and as the whole file.
 type Secret struct {
 	// Text is the [Clean] text, without surrounding white space.
 	Text string

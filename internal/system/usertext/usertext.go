@@ -47,7 +47,7 @@ func isUTF32(data []byte) bool {
 	return len(data) >= 4 && (little && data[2]|data[3] == 0 || big && data[0]|data[1] == 0)
 }
 
-// decode returns data as UTF-8 without a byte order mark. It copies only UTF-16.
+// decode returns data as UTF-8 without a byte order mark. It converts and so copies only UTF-16, and fails for UTF-32 and damaged UTF-16.
 func decode(data []byte) ([]byte, error) {
 	if isUTF32(data) {
 		return nil, ErrUTF32
@@ -83,7 +83,7 @@ func List(items []string) []string {
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // Clean returns data as UTF-8, with lines that end in LF and have no trailing white space. It also removes the byte order
-// marks of files that were joined. Indentation and line numbers stay.
+// marks of files that were joined. Indentation and line numbers stay. It fails for UTF-32, and for damaged or partial UTF-16.
 func Clean(data []byte) (string, error) {
 	data, err := decode(data)
 	if bytes.IndexByte(data, 0) >= 0 && utf8.Valid(data) { // PowerShell's >> appends UTF-16 to any file
@@ -96,8 +96,8 @@ func Clean(data []byte) (string, error) {
 	return strings.Join(lines, "\n"), err
 }
 
-// JSON returns a JSON text as UTF-8 without surrounding white space. It rejects other encodings, because encoding/json would
-// replace their letters silently. The result may share memory with data.
+// JSON returns a JSON text in UTF-8 or UTF-16 as UTF-8, without a byte order mark or surrounding white space. It rejects other encodings,
+// because encoding/json would replace their letters silently. The result may share memory with data.
 func JSON(data []byte) ([]byte, error) {
 	data, err := decode(data)
 	if err == nil && !utf8.Valid(data) {
@@ -109,7 +109,7 @@ func JSON(data []byte) ([]byte, error) {
 // maxFileBytes is large enough for a bundle of all public CAs in UTF-16.
 const maxFileBytes = 4 << 20
 
-// ReadFile returns the [Clean] text of a file.
+// ReadFile returns the [Clean] text of a file. It fails for a file of more than 4 MiB.
 func ReadFile(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -132,14 +132,14 @@ func ReadFile(path string) (string, error) {
 	return text, nil
 }
 
-// ReadPEM returns the text of a PEM file without indentation. Package pem silently skips a block that is indented.
+// ReadPEM returns the text of a PEM file without indentation and empty lines. Package pem silently skips a block that is indented.
 func ReadPEM(path string) ([]byte, error) {
 	text, err := ReadFile(path)
 	return []byte(strings.Join(List(strings.Split(text, "\n")), "\n") + "\n"), err
 }
 
-// NewReader returns the text of a stream as UTF-8 without a byte order mark. A stream may be binary, so UTF-16 without a
-// mark must begin with two ASCII characters. NewReader waits for those, and otherwise never beyond the end of the first line.
+// NewReader returns a reader that yields a stream's text as UTF-8 without a byte order mark, and converts UTF-16. A stream may be binary,
+// so UTF-16 without a mark must begin with two ASCII characters. NewReader waits for those, and otherwise never beyond the first line.
 func NewReader(stream io.Reader) io.Reader {
 	r := bufio.NewReader(stream)
 	start, _ := r.Peek(1)
