@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { checkText } from "./checks.js";
 
-/** Returns the ID of the app whose first secret this is. @param {string} secret */
+/** Returns the ID of the app whose first secret this is: the secret's SHA-256 hash in hex. @param {string} secret */
 export const appOf = (secret) => createHash("sha256").update(secret).digest("hex");
 
 /** Removes the characters of a class from a string's end. A pattern with `$` would take quadratic time. @param {string} text @param {RegExp} blank */
@@ -20,7 +20,7 @@ export const trim = (text) => trimEnd(text, BLANK).replace(/^[\p{White_Space}\uf
 
 /**
  * Returns the possible readings of a secret's text. The first has no stray white space or encoding marks. The others are less cleaned,
- * because an existing app may have such a secret.
+ * because an existing app may have such a secret. It throws for a text that is blank, too long, or in an encoding that it cannot undo.
  * @param {string} text @param {boolean} [exact] whether the text is the only reading
  */
 export function readSecret(text, exact) {
@@ -53,7 +53,10 @@ const SECRET_WAS_KEPT = "trunkline: using the app whose secret includes white sp
  */
 export const attachedReadings = new Map();
 
-/** Finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use. */
+/**
+ * Steps through the readings of a backend's secret, which differ in stray white space and encoding marks, until a node accepts one. The
+ * cleaned reading comes last, so an app that exists under an uncleaned one stays in use.
+ */
 export class SecretSearch {
   /** The readings that are left to try. The likeliest is the last one, and the only one that may create an app. */
   #left;
@@ -82,7 +85,11 @@ export class SecretSearch {
     return this.existingApp && Boolean(this.#left.shift());
   }
 
-  /** Keeps the reading that a node has accepted, because the backend's rooms belong to its app. @param {Pick<Console, "warn">} log */
+  /**
+   * Keeps only the reading that a node has accepted, because the backend's rooms belong to its app. If the secret had several readings, it
+   * logs a warning once, and adds the accepted one to `attachedReadings`.
+   * @param {Pick<Console, "warn">} log
+   */
   settle(log) {
     if (this.#mustWarn) {
       log.warn(this.existingApp ? SECRET_WAS_KEPT : SECRET_WAS_CLEANED);

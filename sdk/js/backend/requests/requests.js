@@ -353,7 +353,7 @@ export class RoomRequests {
 
   /**
    * Passes a request's exception to the handler `error`, and reports whether that lets the room go on. If not, a stored room is released,
-   * while a room without a store only logs the exception and keeps running. Without a store, the abort of a client that has left is ignored.
+   * while a room without a store logs the exception and keeps running. Without a store, the abort of a client that has left is ignored.
    * @param {Exchange} exchange @param {unknown} error
    */
   async #recover(exchange, error) {

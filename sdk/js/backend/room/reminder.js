@@ -101,7 +101,7 @@ export class Reminder {
   }
 
   /**
-   * Stops the timers, and tells the node when the reminder must load the room again, for its committed alarm and posts, or that it need not.
+   * Stops the timers, and tells the node when the reminder must load the room again for its committed alarm and posts, or that it need not.
    * It sends nothing if there is no reminder. The room's release must follow directly, and the result of every commit must be known.
    */
   rest() {
@@ -109,7 +109,7 @@ export class Reminder {
     this.stop();
     if (!this.exists || !tunnel.alarms) return;
 
-    // Send the time for retrying a failed alarm or posts in a frame of its own, apart from the due time, because the cluster may run a retry
+    // Send the retry time of a failed alarm or posts in a frame of its own, apart from the due time, because the cluster may run a retry
     // late, and runs it early after a deploy. An older node gets only the earlier of the two times.
     const alarmAt = alarm.dueAt(stored?.committed.alarm), hasAlarmFailed = alarmAt > this.#time;
     const retry = Math.min(posts.rest.retry, hasAlarmFailed ? alarmAt : Infinity);
@@ -125,7 +125,7 @@ export class Reminder {
     this.#onAnswer();
   }
 
-  /** Asks the node to pin the room's reminder, which makes it due at once, and repeats that until it is confirmed. Later calls do nothing. */
+  /** Asks the node to pin the room's reminder, which makes it due at once, and repeats that until confirmed. Later calls do nothing. */
   require() {
     if (this.#state !== "unused") return;
     this.#state = "asked";

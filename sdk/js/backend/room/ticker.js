@@ -11,7 +11,7 @@ const MAX_INTERVAL_MS = 2 ** 31 - 1;
  */
 export const steppedRooms = new WeakMap();
 
-/** Runs the function of one `room.every` call at a fixed rate, as tasks of the room. It queues one tick at a time, and skips missed ones. */
+/** Runs the function of one `room.every` call at a fixed rate, as room tasks. It queues one tick at a time, and skips missed ones. */
 export class Ticker {
   #room;
   #interval;

@@ -1,4 +1,4 @@
-// A session's key names its client and its user in one string.
+// Builds and splits a session's key, which names its client and its user in one string.
 
 /**
  * Returns a session's key: the client's ID in hex, followed by the user. Client IDs are not secret, so without the user, one user could

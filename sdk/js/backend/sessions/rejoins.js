@@ -15,8 +15,8 @@ function playerOf({ key }) {
 }
 
 /**
- * Calls the handler `rejoined` when the players of a loaded room have returned. For that, each commit lists the connected players.
- * It does nothing without the handler. sdk/rejoins.go is its twin.
+ * Calls the handler `rejoined` once, when the players of a loaded room have returned or `rejoinWait` has passed. For that, each commit
+ * lists the connected players. It does nothing without the handler. sdk/rejoins.go is its twin.
  */
 export class Rejoins {
   #room;
@@ -33,12 +33,20 @@ export class Rejoins {
     this.#router = router;
   }
 
-  /** Takes the players from the room's last commit. A room without a commit has none. @param {State} state */
+  /**
+   * Sets the players to wait for to those that the room's last commit lists as connected. A room without a commit has none, and a commit
+   * without that list leaves them unknown.
+   * @param {State} state
+   */
   expect({ content, connected }) {
     if (this.#room.handlers.rejoined && (connected || !content)) this.#missing = new Set(connected);
   }
 
-  /** Starts to wait for a loaded room's players, for at most `rejoinWait`. Call it when the room is accepted. @param {boolean} loaded */
+  /**
+   * Starts a timer that queues `rejoined` after `rejoinWait`, or queues it at once if no player is missing. Call it when the room is
+   * accepted. A room that was not loaded, or lacks the handler, waits for nobody.
+   * @param {boolean} loaded
+   */
   start(loaded) {
     this.#done = !loaded || !this.#room.handlers.rejoined;
     if (this.#done) return;
@@ -62,7 +70,10 @@ export class Rejoins {
     if (this.#room.handlers.rejoined) this.#room.stored?.changed();
   }
 
-  /** Returns the list for a checkpoint, with the players who are still expected. */
+  /**
+   * Returns the sorted IDs of the players who are connected or still expected, for a checkpoint. It returns undefined without the handler
+   * `rejoined`, and while the room waits for earlier players that it does not know.
+   */
   connected() {
     if (!this.#room.handlers.rejoined || !this.#missing && !this.#done) return undefined;
     const players = new Set(this.#missing);
@@ -73,7 +84,7 @@ export class Rejoins {
     return [...players].sort();
   }
 
-  /** Queues the call of `rejoined`, behind the joins that are already waiting. */
+  /** Stops the timer, and queues a task that ends the wait and calls `rejoined` once, behind the joins that are already waiting. */
   #queueFinish() {
     const room = this.#room;
     this.stop();

@@ -9,7 +9,11 @@ import { Channel, SessionState } from "./session.js";
 /** @import { RoomState } from "../room/room.js" */
 /** @import { Router } from "../router.js" */
 
-/** @typedef {{ session: SessionState, close?: CloseError }} FailedMessage `close` waits, so that the sender first gets its acknowledgement */
+/**
+ * The session whose message has thrown, and a close that was requested meanwhile. The close waits, so that the sender first gets its
+ * acknowledgement.
+ * @typedef {{ session: SessionState, close?: CloseError }} FailedMessage
+ */
 
 /** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining. */
 const BACKLOG = 1024;
@@ -28,7 +32,7 @@ function remember(map, key, value) {
 /** @param {any} value */
 const isThenable = (value) => typeof value?.then === "function";
 
-/** The sessions of one room. It turns their frames into tasks of the room. */
+/** The sessions of one room. It turns their frames into tasks that call the room's handlers, and sends the room's broadcasts. */
 export class RoomSessions {
   /** The newest session of each client, by `sessionKey`. @type {Map<string, SessionState>} */
   byKey = new Map();
@@ -47,9 +51,16 @@ export class RoomSessions {
   #suspended = new Set();
   /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
   #pendingCloses = new Map();
-  /** The messages of the sessions in `#pendingCloses`, for `rejoinWait`. @type {Map<string, SessionState["sent"]>} */
+  /**
+   * The messages that were sent to each session in `#pendingCloses`. They are kept for `rejoinWait`, so that a resuming client still gets them.
+   * @type {Map<string, SessionState["sent"]>}
+   */
   #lastMessages = new Map();
-  /** Past sessions, oldest first. A returning client may resend handled messages. @type {Map<string, { connection: string, lastHandled: number }>} */
+  /**
+   * The connection and the last handled message of each past session, by key and oldest first, because a returning client may resend
+   * handled messages.
+   * @type {Map<string, { connection: string, lastHandled: number }>}
+   */
   #ended = new Map();
 
   /** @param {RoomState} room @param {Router} router */
@@ -58,7 +69,11 @@ export class RoomSessions {
     this.#router = router;
   }
 
-  /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
+  /**
+   * Opens a channel for a client, in its existing session or a new one. It queues `join` if the session has not joined, and otherwise
+   * accepts the channel and queues `reconnect`. A client that has missed its session's close is closed again instead.
+   * @param {Required<Frame>} frame @param {Join} join
+   */
   open(frame, { roomName, userName, info, head }) {
     const user = String(frame.user), key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
     let session = this.byKey.get(key);
@@ -97,7 +112,11 @@ export class RoomSessions {
     this.queueReconnect(channel);
   }
 
-  /** Tells the handlers that a client is back, or has had a gap. @param {Channel} channel */
+  /**
+   * Queues a task that calls the handler `reconnect` for a session that was disconnected. After a gap, it calls `disconnect` first if the
+   * session still counts as connected.
+   * @param {Channel} channel
+   */
   queueReconnect(channel) {
     const { session } = channel;
     this.#room.enqueue(async () => {
@@ -106,13 +125,18 @@ export class RoomSessions {
     });
   }
 
-  /** Reports whether a channel's queued events should still reach the handlers. @param {Channel} channel */
+  /**
+   * Reports whether a channel's queued events should still reach the handlers: the room runs handlers, the channel's uplink has not ended,
+   * and the session is neither closed nor refused.
+   * @param {Channel} channel
+   */
   #isCurrent({ uplink, session }) {
     return this.#room.runsHandlers && !uplink.ended && !session.closed && !session.refused;
   }
 
   /**
-   * Runs a join under the watch of the UnsavableSearch, if one runs. A join that makes `save` fail is treated like one that throws.
+   * Runs a session's join. If the room is searching for the event that makes `save` fail, that search watches the join, and closes the
+   * session with 1011 if it is the cause. A new room is kept if a user's join has changed it, even if the join was refused.
    * @param {Channel} channel @param {boolean} resumed
    */
   #joinWatched(channel, resumed) {
@@ -168,7 +192,11 @@ export class RoomSessions {
     if (session.gap) this.queueReconnect(channel); // the client has changed its connection during `join`
   }
 
-  /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
+  /**
+   * Assembles a Data frame, and queues the handler `message` once the message is complete. It drops a reliable message that is out of
+   * sequence or follows the close, and an unreliable one if the room has a backlog or too many unreliable bytes waiting.
+   * @param {Channel} channel @param {Required<Frame>} frame
+   */
   receive(channel, frame) {
     const { seq, flags } = frame, message = channel.uplink.assemble(frame, this.#router.limits.maxMessage);
     if (!message) return;
@@ -190,8 +218,8 @@ export class RoomSessions {
   }
 
   /**
-   * Handles a message under the watch of the UnsavableSearch, if that suspects it. A message that makes `save` fail is skipped like one
-   * that throws.
+   * Handles a reliable message. If the room's search for the event that makes `save` fail suspects the message, that search watches it,
+   * and records it as failed if it is the cause, so that it is skipped like one that throws.
    * @param {Channel} channel @param {Buffer} message @param {number} seq
    */
   #handleWatched(channel, message, seq) {
@@ -201,7 +229,11 @@ export class RoomSessions {
     return unsavable.watch(() => this.#handleMessage(channel, message, seq), { name, skip: () => stored?.recordFailure(session, seq) });
   }
 
-  /** Calls `message`, except for a duplicate. @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable */
+  /**
+   * Calls the handler `message`, except for a duplicate or a message that has failed or crashed backends before. It then acknowledges a
+   * reliable message, and closes the session if the handler has asked for that. A sender that is too far ahead of the commits waits first.
+   * @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable
+   */
   async #handleMessage(channel, message, seq) {
     const { session } = channel, { trace, stored } = this.#room;
     if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
@@ -257,7 +289,10 @@ export class RoomSessions {
     return failure.close;
   }
 
-  /** Counts a message as handled. A stored room acknowledges it after its commit. @param {SessionState} session @param {number} seq @param {number} size */
+  /**
+   * Counts a message as handled, and schedules its acknowledgement: at once without a store, and otherwise after a successful commit.
+   * @param {SessionState} session @param {number} seq @param {number} size
+   */
   #acknowledge(session, seq, size) {
     const { commits } = this.#room, last = Math.max(session.lastHandled, seq);
     session.lastHandled = last;
@@ -278,7 +313,11 @@ export class RoomSessions {
     if (seq <= session.lastHandled) this.#room.commits?.expectAck(session.key);
   }
 
-  /** Records a session's round trip or its client's silence, unless the client has changed to another connection. @param {Channel} channel @param {number} micros */
+  /**
+   * Stores a session's round trip. If the client has fallen silent, or is heard again, it queues `disconnect` or `reconnect`. It ignores a
+   * channel that is no longer the session's current one.
+   * @param {Channel} channel @param {number} micros
+   */
   roundTrip(channel, micros) {
     const { session } = channel, silent = micros === SILENT;
     if (channel !== session.channel) return;
@@ -290,7 +329,11 @@ export class RoomSessions {
     });
   }
 
-  /** Closes a session after the acknowledgement of its handled messages. @param {SessionState} session @param {CloseError} error */
+  /**
+   * Closes a session with an error. If some of its handled messages are not committed yet, it stops handling further ones, hurries the
+   * commit and closes after it, so that the client first gets their acknowledgement.
+   * @param {SessionState} session @param {CloseError} error
+   */
   #refuse(session, error) {
     const { commits } = this.#room;
     if (!commits || session.lastSaved >= session.lastHandled) return this.closeSession(session, error);
@@ -300,7 +343,8 @@ export class RoomSessions {
   }
 
   /**
-   * Ends a session after its queued messages, unless it has resumed on another channel by then.
+   * Removes a closed channel, and ends its session after the queued messages, unless the session has resumed on another channel by then. A
+   * joined session that may resume is only reported as disconnected, and ends if it has not resumed within `rejoinWait`.
    * @param {Channel} channel @param {boolean} mayResume whether the client has lost its connection
    */
   channelClosed(channel, mayResume) {
@@ -430,7 +474,11 @@ export class RoomSessions {
     return sent;
   }
 
-  /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
+  /**
+   * Stores in `#ended` a client's last message that the room's previous backend handled, so that a resent one is skipped. The room then
+   * counts as one that has had sessions.
+   * @param {Required<Frame>} frame
+   */
   recordHandled(frame) {
     this.#room.expiry.expectSession();
     remember(this.#ended, sessionKey(frame), { connection: "", lastHandled: frame.index });
@@ -463,7 +511,7 @@ export class RoomSessions {
     }, RESUME_MS).unref();
   }
 
-  /** Ends the sessions that have not resumed on the current tunnel. */
+  /** Queues the end of each suspended session that has not resumed on the current tunnel. */
   expire() {
     this.#forEachMissing((session) => this.#endSession(session));
   }

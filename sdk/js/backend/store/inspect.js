@@ -29,7 +29,8 @@ const compareIds = (a, b) => a.length - b.length || Number(a > b) - Number(a < b
 export const isId = (text) => /^(0|[1-9a-z][0-9a-z]*)$/.test(text) && compareIds(text, LARGEST_ID) <= 0;
 
 /**
- * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket needs the method `folders`.
+ * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. It throws if the bucket has no method
+ * `folders`, or does not contain a store.
  * @param {Bucket} bucket @returns {Promise<string[]>}
  */
 export async function listRooms(bucket) {
@@ -93,7 +94,8 @@ async function readNewest(bucket, id) {
     const later = await readRoomAt(bucket, id, target);
     if (!later) continue;
 
-    // Return the earlier record if the same epoch has written a later one, which proves that its writer was not fenced.
+    // Return the earlier record if the same epoch has written a later one, which proves that its writer was not fenced. Otherwise the later
+    // record becomes the candidate.
     if (room && later.epoch === room.epoch) return { room, files };
     room = later;
     read = target;
@@ -102,7 +104,8 @@ async function readNewest(bucket, id) {
 }
 
 /**
- * Returns the room as of one record, or undefined if a writer has deleted a part of it.
+ * Returns a snapshot of the room as of one record, or undefined if a writer has deleted a part of it. For a seal, it reads the state
+ * record that the seal points to. A seal without one gives a snapshot without content.
  * @param {ReadOnlyBucket} bucket @param {string} id @param {number} number @returns {Promise<RoomSnapshot | undefined>}
  */
 async function readRoomAt(bucket, id, number) {

@@ -22,7 +22,8 @@ const peekers = new WeakMap();
 export const allowPeeks = (bucket, peeker) => void peekers.set(bucket.create, peeker);
 
 /**
- * Creates a file, and reads the folder's file `other` if the bucket can do that in the same call.
+ * Creates a file, and reads the folder's file `other` if the bucket can do that in the same call. It returns whether the file was new,
+ * and the other file's content if that was read.
  * @param {Bucket} bucket @param {string} folder @param {string} name @param {Buffer} data @param {string} [other] @returns {Promise<Creation>}
  */
 export async function createAndPeek(bucket, folder, name, data, other) {

@@ -1,4 +1,4 @@
-// Lets the calls of many rooms share a statement. sdk/store/postgres_batch.go has the same rules.
+// Batches the bucket calls of many rooms into shared PostgreSQL statements. sdk/store/postgres_batch.go has the same rules.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { MAX_BATCH_BYTES, isWrite } from "./postgres-calls.js";
@@ -9,7 +9,7 @@ import { MAX_BATCH_BYTES, isWrite } from "./postgres-calls.js";
 const MAX_BATCH_CALLS = 100;
 /** The size above which a new file gets a statement of its own, so that small rooms do not wait for its upload. */
 const MAX_SHARED_FILE = 128 << 10;
-/** The number of parts in which a batch is repeated after the server has refused it. */
+/** The number of parts into which a batch is split for another try, after the server has refused it. */
 const BATCH_PARTS = 10;
 
 /**
@@ -19,7 +19,7 @@ const BATCH_PARTS = 10;
 export class Batches {
   #runner;
   #inTurn;
-  /** The batches that still take calls, by whether they write. @type {Map<boolean, Member[]>} */
+  /** The batches that still take calls: at most one of writes, under true, and one of reads, under false. @type {Map<boolean, Member[]>} */
   #open = new Map();
 
   /** @param {CallRunner} runner @param {<T>(use: () => Promise<T>) => Promise<T>} inTurn calls `use` when the pool has a connection for it */
@@ -87,8 +87,9 @@ function accepts(batch, call) {
 }
 
 /**
- * Reports whether a working server has rolled a statement back. A lost connection does not count, because the statement may have taken
- * effect. Its codes begin with 08 or 57P, or are Node's own, such as EPIPE.
+ * Reports whether an error is an SQLSTATE with which a working server has rolled a statement back, so that one call may be to blame. A
+ * lost connection does not count, because the statement may have taken effect. Its codes begin with 08 or 57P, or are Node's own, such
+ * as EPIPE.
  * @param {unknown} error
  */
 const mayBeOneCallsFault = (error) => /^(?!08|57P|E)[0-9A-Z]{5}$/.test(Object(error).code);

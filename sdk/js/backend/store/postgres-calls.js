@@ -16,7 +16,7 @@
  * @property {boolean} [tooLarge] whether a read must be repeated in a statement of its own
  */
 
-/** The limit for the files that the calls of one statement write or read. */
+/** The most bytes that the files which the calls of one shared statement write or read may have together. */
 export const MAX_BATCH_BYTES = 1 << 20;
 const MAX_INT = 2 ** 31 - 1;
 /** How long one call's locked row can hold up the other calls of its statement. */
@@ -30,12 +30,16 @@ const XMAX_REFUSALS = ["42703", "0A000", "42501"];
  */
 export const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
 
-/** Turns the calls into rows. The prefix is a column, so that the planner looks up whole keys and never scans a prefix. */
+/**
+ * The SQL that turns the JSON list of calls in $2 into rows. The prefix in $1 is a column, so that the planner looks up whole keys and
+ * never scans a prefix.
+ */
 const CALLS = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
   AS c (number int, op text, folder text, name text, other text, start int, size int)`;
 
 /**
- * Returns the statement for reads and listings. If a file has more than $3 bytes, its row has only the call's number, negated.
+ * Returns the statement for reads and listings. Each of its rows has a call's number, followed by a file's content or a listed name. If
+ * a file has more than $3 bytes, its row has only the call's number, negated.
  * @param {string} table
  */
 const lookups = (table) => `WITH "Calls" AS (${CALLS})
@@ -45,8 +49,8 @@ const lookups = (table) => `WITH "Calls" AS (${CALLS})
   FROM "Calls" c JOIN ${table} f USING (prefix, folder) WHERE c.op = 'list'${ON_PRIMARY}`;
 
 /**
- * Returns the statement for creates and deletes, which yields a row for each new file. $3 is an optional lock timeout, and $4 is the
- * content of all new files.
+ * Returns the statement for creates and deletes. It yields a row for each new file, with the call's number and the result of the subquery
+ * `peeked`, and skips a file that exists. $3 is an optional lock timeout, and $4 is the content of all new files.
  * @param {string} table @param {string} peeked
  */
 const writes = (table, peeked) => `WITH "Calls" AS (${CALLS}
@@ -58,8 +62,8 @@ const writes = (table, peeked) => `WITH "Calls" AS (${CALLS}
   RETURNING (SELECT int4send(c.number) || coalesce(${peeked}, '') FROM "Calls" c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`;
 
 /**
- * Returns the subquery that peeks at the other file. It runs after the row's insert, but sees the snapshot from the statement's start, so
- * only xmax shows a deletion since then.
+ * Returns the subquery with which a create reads the content of its call's file `other`, unless that is being deleted. It runs after the
+ * row's insert, but sees the snapshot from the statement's start, so only xmax shows a deletion since then.
  * @param {string} table
  */
 const peek = (table) => `(SELECT f.data FROM ${table} f WHERE (f.prefix, f.folder, f.name) = (created.prefix, created.folder, c.other) AND f.xmax = '0')`;
@@ -70,7 +74,10 @@ export const isWrite = ({ op }) => op === "create" || op === "delete";
 /** Views bytes as a Buffer, because some drivers return a Uint8Array. @param {Uint8Array} bytes */
 export const asBuffer = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-/** Turns calls into a statement, and its rows into answers. A row has a call's number as an int32, and then one of its values. */
+/**
+ * Runs a batch of bucket calls as one statement, and turns its rows into an answer for each call. A row has a call's number as an int32,
+ * and then one of its values.
+ */
 export class CallRunner {
   #table;
   #query;
@@ -84,7 +91,7 @@ export class CallRunner {
   }
 
   /**
-   * Runs calls in one statement. Either all of them write, each to a different file, or none of them does.
+   * Runs calls in one statement, and returns an answer for each, in order. Either all write, each to a different file, or none does.
    * @param {Call[]} calls @returns {Promise<Answer[]>}
    */
   async execute(calls) {
@@ -117,14 +124,18 @@ export class CallRunner {
       if (!XMAX_REFUSALS.includes(Object(error).code)) throw error;
     }
 
-    // The table does not show xmax, so write without peeking.
+    // The table does not show xmax, so write without peeking, and do so from now on.
     const rows = await this.#query(writes(table, "NULL::bytea"), ...values);
     this.#hasXmax = false;
     return rows;
   }
 }
 
-/** Encodes calls as JSON. It avoids array parameters, which pg would send as text of twice the size. @param {Call[]} calls */
+/**
+ * Encodes calls as JSON, each with its number, and with the offset and size of its data instead of the data. It avoids array parameters,
+ * which pg would send as text of twice the size.
+ * @param {Call[]} calls
+ */
 function encodeCalls(calls) {
   let end = 0;
   return JSON.stringify(calls.map(({ op, folder, name, other, data }, i) => {

@@ -173,7 +173,7 @@ class StatementQueue {
   }
 }
 
-/** The buckets of a pool share its queue. @type {WeakMap<PostgresPool, StatementQueue>} */
+/** The StatementQueue of each pool, which all buckets of that pool share. @type {WeakMap<PostgresPool, StatementQueue>} */
 const statementQueues = new WeakMap();
 
 /**
@@ -193,7 +193,10 @@ function guardPool(pool) {
   warnOnce("trunkline: the pool of postgresBucket can wait forever for a server that has vanished; set its connectionTimeoutMillis and query_timeout");
 }
 
-/** Runs a statement, and returns its rows. @param {PostgresPool} pool @param {string} text @param {unknown[]} [values] */
+/**
+ * Waits for a turn in the pool's queue, runs a statement, and returns its rows.
+ * @param {PostgresPool} pool @param {string} text @param {unknown[]} [values]
+ */
 const query = (pool, text, values = []) => inTurn(pool, () => queryNow(pool, text, values));
 
 /** Calls `use` when the pool has a connection for it. @template T @param {PostgresPool} pool @param {() => Promise<T>} use */
@@ -201,7 +204,8 @@ const inTurn = (pool, use) => statementQueues.get(pool)?.run(use) ?? use();
 
 /** @param {PostgresPool} pool @param {string} text @param {unknown[]} values */
 async function queryNow(pool, text, values) {
-  // A Pool of pg closes a connection whose statement has failed. After a switchover, all of its connections may be useless.
+  // Allow one retry after a read-only error for each idle connection, and one more. A Pool of pg closes a connection whose statement has
+  // failed, and after a switchover all of its connections may lead to a standby.
   const maxDiscarded = (Object(pool).idleCount ?? 0) + 1;
   for (let failures = 0, discarded = 0; ;) {
     try {
@@ -218,7 +222,11 @@ async function queryNow(pool, text, values) {
   }
 }
 
-/** Describes an error. A refused connection to a host name with several addresses has a code, but no message. @param {any} error */
+/**
+ * Returns an error's message, or else its code, or else the error itself. A refused connection to a host name with several addresses has
+ * a code, but no message.
+ * @param {any} error
+ */
 const reason = (error) => error?.message || error?.code || error;
 
 /** Names the likely fix for a database that cannot be queried. @param {any} error */

@@ -7,19 +7,20 @@ import { decodeOutbox, decodeSenders, encodeOutbox, encodeSenders } from "../pos
 /** @typedef {{ time: number, retries: number }} Alarm a time in Unix milliseconds, and the number of failed runs of its handler */
 
 export const MAX_RECORD = 64 << 20;
-/** The last millisecond of the year 9999. */
+/** The latest time of an alarm, in Unix milliseconds: the end of the year 9999. */
 export const MAX_ALARM_TIME = 253_402_300_799_999;
-/** The longest name of a room's kind. */
+/** The maximum length of the name of a room's kind. */
 export const MAX_KIND = 32;
-/** The kinds of records. */
+/** The kinds of a room's records: a seal, which may point to an earlier state record, and a state, which has the room's content. */
 export const SEAL = 1, STATE = 2;
 const MAGIC = "TRS1";
 /** The magic bytes that mark a record as one with sections. */
 const MAGIC_SECTIONS = "TRS2";
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
 /**
- * The list of connected players is stored as an extra entry among the failed messages, with a client that matches no message. An SDK of
- * version 0.3.0 copies that entry into its own commits, so the entry names the epoch for which it is valid.
+ * The client ID that marks the list of connected players, and the most players in that list. The list is stored as an extra entry among
+ * the failed messages, and this ID matches no message. An SDK of version 0.3.0 copies that entry into its own commits, so the entry names
+ * the epoch for which it is valid.
  */
 const CONNECTED_CLIENT = Buffer.from("connected player").toString("hex"), MAX_CONNECTED = 4000;
 
@@ -31,7 +32,11 @@ function encodeConnected(connected, epoch) {
   return connected && connected.length <= MAX_CONNECTED ? [{ client: connectedPrefix(epoch) + connected.join(""), seq: 0 }] : [];
 }
 
-/** Removes the extra entry from the list, and returns its players unless it belongs to another epoch. @param {Message[]} failed @param {bigint} epoch */
+/**
+ * Removes the entry with the connected players from a record's failed messages, and returns the players' IDs. It returns undefined if
+ * there is no such entry, or it belongs to another epoch.
+ * @param {Message[]} failed @param {bigint} epoch
+ */
 function cutConnected(failed, epoch) {
   const at = failed.findIndex(({ client, seq }) => !seq && client.startsWith(CONNECTED_CLIENT)), prefix = connectedPrefix(epoch);
   const entry = at < 0 ? "" : failed.splice(at, 1)[0].client;
@@ -74,7 +79,8 @@ const decodeKind = (bytes) => isKindName(String(bytes)) ? String(bytes) : undefi
 const asIs = (bytes) => bytes;
 
 /**
- * The sections in the order of their tags, from 1. `decode` returns undefined for a damaged one.
+ * The optional sections of a record, in the order of their tags, from 1. Each has its field of the State, an encoder and a decoder, which
+ * returns undefined for a damaged section.
  * @type {{ field: keyof State, encode: (value: any) => Buffer, decode: (bytes: Buffer) => unknown }[]}
  */
 const SECTIONS = [
@@ -100,7 +106,8 @@ function encodeSections(state) {
 const tooNew = (folder) => new Error(`open ${folder}: the room needs a newer SDK; upgrade @trunkline/backend`);
 
 /**
- * Returns the sections that begin at an offset, and where they end. It returns undefined if one is damaged.
+ * Decodes a record's sections, which begin at an offset, and returns them with the offset of their end. It returns undefined if one is
+ * damaged, and throws for a tag that only a newer SDK knows.
  * @param {Buffer} body @param {number} offset @param {string} folder @returns {{ sections: State, end: number } | undefined}
  */
 function decodeSections(body, offset, folder) {
@@ -155,8 +162,8 @@ export function encodeRecord(kind, epoch, base, state) {
 }
 
 /**
- * Decodes a record, or returns undefined if it is damaged. It throws for a record of a newer format, whose unknown parts the next commit
- * would lose.
+ * Decodes a record into its kind, epoch, base and state, or returns undefined if it is damaged. It throws for a record of a newer format,
+ * whose unknown parts the next commit would lose.
  * @param {Buffer} data @param {string} folder
  */
 export function decodeRecord(data, folder) {

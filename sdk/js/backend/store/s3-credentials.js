@@ -9,7 +9,11 @@ import { createHash, createHmac } from "node:crypto";
 const REFRESH_MARGIN_MS = 60_000;
 const AMAZON_HOST = /(?:^|\.)s3[.-](?:[a-z]+\.)*([a-z]{2}(?:-[a-z]+)+-\d+)\.(?:vpce\.)?amazonaws\.com(?:\.cn)?$/;
 
-/** Trims the keys, because a file may add a byte order mark and a line break. @param {unknown[]} texts @returns {Keys} */
+/**
+ * Returns the access key, secret key and session token, trimmed, because a file may add a byte order mark and a line break. It throws if
+ * the access key or the token has a character that is not printable ASCII.
+ * @param {unknown[]} texts @returns {Keys}
+ */
 function trimKeys(...texts) {
   const [accessKey, secretKey, sessionToken] = texts.map((text) => String(text ?? "").trim());
   // Reject invalid characters here, because the error of `fetch` for an invalid header would quote the token.
@@ -17,7 +21,7 @@ function trimKeys(...texts) {
   return { accessKey, secretKey, sessionToken };
 }
 
-/** The credentials of one bucket: from its callback, its fixed keys or the environment. */
+/** Provides one S3 bucket's region, and its credentials: from its callback, whose result it caches, its fixed keys or the environment. */
 export class CredentialsSource {
   #options;
   /** @type {{ keys: Keys, expires: number } | undefined} */
@@ -33,7 +37,11 @@ export class CredentialsSource {
     this.#options = options;
   }
 
-  /** Returns the keys for the next request. They are empty if none are configured. @param {AbortSignal} deadline @returns {Promise<Keys>} */
+  /**
+   * Returns the keys for the next request: the callback's, cached until shortly before they expire, or else the fixed ones, or else those
+   * of the AWS variables. They are empty if none are configured. It throws if the callback fails and no valid keys are cached.
+   * @param {AbortSignal} deadline @returns {Promise<Keys>}
+   */
   async get(deadline) {
     const { credentials, accessKey, secretKey, sessionToken } = this.#options, { env } = process;
     if (!credentials) {
@@ -65,7 +73,10 @@ export class CredentialsSource {
     return keys;
   }
 
-  /** Forgets keys that the server has rejected, and reports whether `get` may return other ones. @param {Keys} keys */
+  /**
+   * Drops keys that the server has rejected from the cache, and reports whether there is a callback, from which `get` may get other ones.
+   * @param {Keys} keys
+   */
   discard(keys) {
     if (this.#cached?.keys === keys) this.#cached = undefined;
     return Boolean(this.#options.credentials);

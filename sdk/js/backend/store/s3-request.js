@@ -8,17 +8,23 @@ import { nthPause } from "../pacing/backoff.js";
 
 const DEADLINE_MS = 10_000;
 /**
- * The first attempt's timeout, which leaves time for a second attempt if a connection has died silently. A large body extends it by its
- * upload time.
+ * The first attempt's timeout, which leaves time for a second attempt if a connection has died silently, and the assumed upload rate, by
+ * which a large body extends that timeout.
  */
 const RESPONSE_TIMEOUT_MS = 4000, UPLOAD_BYTES_PER_MS = 100;
-/** The pauses between attempts add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key. */
+/**
+ * The most attempts of a request, and the first and longest pause between them. The pauses add up to at least 3.5 seconds, because
+ * Cloudflare R2 accepts only one write per second and key.
+ */
 const MAX_ATTEMPTS = 9, FIRST_PAUSE_MS = 50, MAX_PAUSE_MS = 2000;
 const TEMPORARY = [408, 429, 500, 502, 503, 504, "ConditionalRequestConflict", "OperationAborted", "RequestTimeout"];
 const REJECTED_CREDENTIALS = [401, 403, "ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
 const GOOGLE = "a bucket of Google Cloud Storage is unsupported, because it ignores If-None-Match in writes; use another S3 server or a shared directory";
 
-/** Runs an operation with a signal that aborts at its deadline. @template T @param {(signal: AbortSignal) => Promise<T>} operation */
+/**
+ * Runs an operation with a signal that aborts after DEADLINE_MS, and returns the operation's result.
+ * @template T @param {(signal: AbortSignal) => Promise<T>} operation
+ */
 export async function withDeadline(operation) {
   const deadline = new AbortController();
   const timer = setTimeout(() => deadline.abort(new Error(`timeout after ${DEADLINE_MS / 1000} s`)), DEADLINE_MS);
@@ -30,7 +36,7 @@ export async function withDeadline(operation) {
 }
 
 /**
- * Calls `action` once: after a delay, or earlier if the signal aborts. It returns a function that cancels the call.
+ * Calls `action` once: after a delay of at most DEADLINE_MS, or earlier if the signal aborts. It returns a function that cancels the call.
  * @param {number} ms @param {AbortSignal} signal @param {() => void} action
  */
 function afterOrOnAbort(ms, signal, action) {
@@ -41,7 +47,10 @@ function afterOrOnAbort(ms, signal, action) {
   return cancel;
 }
 
-/** A response that reports a failure, or a connection that has failed. */
+/**
+ * The error of an S3 attempt whose response reports a failure, or whose connection has failed. It says whether the failure is temporary,
+ * whether the credentials were rejected, and whether the attempt may have succeeded anyway.
+ */
 class Failure extends Error {
   /** @param {string} message @param {{ status?: number, code?: string, retryAfterMs?: number, cause?: unknown }} details */
   constructor(message, { status = 0, code = "", retryAfterMs = 0, cause }) {
@@ -53,7 +62,7 @@ class Failure extends Error {
   }
 }
 
-/** One request with all its attempts. Its constructor checks the address, and sends nothing. */
+/** One HTTP request to an S3 server, with all its attempts. Its constructor checks the address, and sends nothing. */
 export class S3Request {
   /** Whether the server may have executed an attempt that failed. */
   mayHaveSucceeded = false;
@@ -78,7 +87,8 @@ export class S3Request {
   }
 
   /**
-   * Returns the body of the response, or undefined if the response has the status `expected`.
+   * Sends the request, and returns the body of a successful response, or undefined if the response has the error status `expected`. It
+   * retries temporary failures with backoff until the deadline or MAX_ATTEMPTS, refreshes rejected credentials once, and otherwise throws.
    * @param {AbortSignal} deadline @param {number} [expected]
    */
   async run(deadline, expected) {

@@ -37,7 +37,7 @@ const ENTITIES = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 /** @param {string} text */
 const escape = (text) => encodeURIComponent(text).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`);
 
-/** Returns the texts of all elements with a name. @param {string} xml @param {string} name */
+/** Returns the texts of all XML elements with a name, with their entities decoded. @param {string} xml @param {string} name */
 const elements = (xml, name) => [...xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g"))].map(([, text]) =>
   text.replace(/&(?:#(x[\da-fA-F]+|\d+)|(\w+));/g, (all, code, entity) => code ? String.fromCodePoint(Number(`0${code}`)) : ENTITIES[entity] ?? all));
 
@@ -90,7 +90,8 @@ export async function warnIfVersioned(bucket, log) {
 }
 
 /**
- * Returns the names of the files on all pages of a listing, or those of the folders.
+ * Fetches all pages of an S3 listing, and returns the base names of the files under a prefix, or with `ofFolders` those of the folders. It
+ * throws if a response is not a listing, or the pages do not advance.
  * @param {string} prefix @param {boolean} ofFolders @param {(query: string) => Promise<unknown>} getPage
  */
 async function list(prefix, ofFolders, getPage) {
