@@ -25,10 +25,13 @@ export function tsc(...args) {
   return stdout.trim().split(/\n(?=\S)/);
 }
 
-/** Returns the paths of all declarations within a folder. @param {string} folder */
+/** Returns the sorted, relative paths of all .d.ts files in a folder and its subfolders. @param {string} folder */
 export const declarationsIn = (folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".d.ts")).sort();
 
-/** Writes the declarations of a package into a folder. @param {string} name @param {string} folder */
+/**
+ * Compiles a package's .d.ts files into a folder, and strips the type arguments of typed arrays from them. It throws the compiler's errors.
+ * @param {string} name @param {string} folder
+ */
 export function declare(name, folder) {
   const flags = ["--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--skipLibCheck"]; // check.js checks the libraries
   const errors = tsc("-p", inSDK(name), ...flags, "--rootDir", inSDK(name), "--outDir", folder);

@@ -30,7 +30,7 @@ var (
 	//go:embed client/client.js
 	client string
 
-	// Auto is the module that finds the nearest region.
+	// Auto is the source of the JavaScript module that finds the nearest region.
 	//go:embed client/auto.js
 	Auto []byte
 )
@@ -40,8 +40,8 @@ var (
 	exports = regexp.MustCompile(`(?m)^export `)
 )
 
-// Client returns the JavaScript client as one module, by concatenating its files in dependency order. Top-level names must
-// therefore be unique across the files, and each import must be on one line.
+// Client returns the JavaScript client as one module. It concatenates the files in dependency order, and removes their imports and all
+// exports but those of client.js. Top-level names must therefore be unique across the files, and each import must be on one line.
 func Client() []byte {
 	inner := exports.ReplaceAllString(codec+runtime+stagger+api+remember+events+transport+connection+nearerRules+nearer, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))

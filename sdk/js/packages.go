@@ -2,7 +2,7 @@ package js
 
 import "embed"
 
-// Packages has the folders client, backend and rooms, as npm would install them.
+// Packages embeds the npm packages client, backend and rooms, each in a folder with its sources, types, package.json and README.
 //
 //go:embed client/*.js client/package.json client/README.md client/types
 //go:embed backend/*.js backend/*/*.js backend/package.json backend/README.md backend/types

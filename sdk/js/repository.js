@@ -1,5 +1,5 @@
-// The entry point of the package at the root of the repository. npm installs that package under any name that it is given with a
-// git URL, and npm 11 also does so for a URL that ends in `#path:sdk/js/client`.
+// The entry point of the package at the root of the repository. It only throws an error that says how to install the SDKs. npm installs
+// that package under any name that it is given with a git URL, and npm 11 also does so for a URL that ends in `#path:sdk/js/client`.
 
 // Export the SDKs' names, because an import of a missing name would fail with a SyntaxError before this file throws its explanation.
 export { auto } from "./client/auto.js";

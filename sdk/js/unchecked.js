@@ -24,5 +24,5 @@ const folders = {
   "test/transports/testdata": "backend.mjs create.mjs player.js",
 };
 
-/** Paths from the root of the repository. */
+/** The paths of the JavaScript files that are exempt from the repository's checks, from the root of the repository. */
 export const unchecked = Object.entries(folders).flatMap(([folder, names]) => names.trim().split(/\s+/).map((name) => `${folder}/${name}`));

@@ -14,7 +14,7 @@ import { decodeText } from "./runtime.js";
 
 /** The logins that could not be written to the browser's storage, by storage and key. @type {Record<string, Saved | undefined>} */
 const unsaved = {};
-/** Whether a node has confirmed the login since the page was loaded. @type {Record<string, boolean>} */
+/** Whether a node has issued or renewed each login since the page was loaded, by storage and key. @type {Record<string, boolean>} */
 const confirmed = {};
 /** The promise of this page's latest task that changes a login. The next task waits for it. @type {Promise<unknown>} */
 let lastChange = Promise.resolve();
@@ -85,8 +85,8 @@ const newUser = async ({ nickname, remember, ...app }) =>
     JSON.stringify({ nickname, renewable: remember ? true : undefined }))).token;
 
 /**
- * Returns the remembered user's token. It renews the token once per page, because the cluster may have stopped accepting it, and
- * after half its lifetime. Only a node's refusal of the login leads to a new user.
+ * Returns the remembered user's token, and saves any new one. It renews the token once per page, because the cluster may have stopped
+ * accepting it, after half its lifetime, and for a new nickname. It creates a user if none is saved, or the login cannot be renewed.
  * @param {App & Guest} options
  * @param {string} [old] a token that must be replaced @param {boolean} [rejected] whether a node has rejected it
  * @returns {Promise<string>}

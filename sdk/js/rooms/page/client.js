@@ -26,8 +26,8 @@ const DEFAULT_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd
 const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
 
 /**
- * Completes the address of a game. The default node is the one that has served the page, or `trunkline dev` outside a browser. In a
- * browser, a node may also be a path on the page's host.
+ * Returns the nodes and the app of a game, with defaults for those that are missing. The default node is the one that has served the page,
+ * or `trunkline dev` outside a browser. The default app is that of `trunkline dev`. In a browser, a node may be a path on the page's host.
  * @param {Partial<App>} [address]
  * @returns {App}
  */
@@ -35,7 +35,11 @@ export function locate({ nodes, app } = {}) {
   return { nodes: Array.isArray(nodes) ? nodes : wholeURL(nodes?.trim() || "/"), app: app?.trim() || DEFAULT_APP };
 }
 
-/** Makes a node's URL absolute. It refuses a host name without a scheme, which a browser would take for a path. @param {string} node */
+/**
+ * Returns a node's absolute URL, with the page's origin before a path. It throws for a host name without a scheme, which a browser would
+ * take for a path.
+ * @param {string} node
+ */
 function wholeURL(node) {
   if (/^\/(?!\/)/.test(node)) return (globalThis.location?.origin ?? "http://localhost:8080") + node;
   if (/^https?:\/\/./.test(node)) return node;
@@ -64,7 +68,10 @@ export async function connect(options = {}) {
   return gameOf({ user: userOf(first), version, dial });
 }
 
-/** Retries the login until a node answers, as a session retries its connection. @param {Parameters<typeof login>[0]} options */
+/**
+ * Logs in and returns the token. It retries with growing pauses while no node answers or the status is 429 or 5xx, and throws otherwise.
+ * @param {Parameters<typeof login>[0]} options
+ */
 async function logIn(options) {
   for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
     try {

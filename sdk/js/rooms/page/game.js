@@ -1,4 +1,5 @@
-// The objects that a page uses. A page has only the types of its game, so each unknown name on them is a kind or a call.
+// Builds a page's game object and its handles of rooms. A page has only the types of its game, so both are proxies, which take each
+// unknown property for a kind of room or a call.
 
 import { nameOf } from "../shared/protocol.js";
 import { Link } from "./link.js";
@@ -11,7 +12,7 @@ import { Link } from "./link.js";
 export const linkMakers = new WeakMap();
 
 /**
- * Returns a proxy of `known` that creates a value on demand for every other property name.
+ * Returns a proxy of `known` that creates and caches a value for every other property name, except `then` and `toJSON`.
  * @param {object} known
  * @param {(name: string) => unknown} make is called once for each name, unless `made` has it
  * @param {Map<string, unknown>} [made]

@@ -17,10 +17,13 @@ import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 const CLOSE_MS = 5000;
 /** The bytes of MAX_CALL that are reserved for a message's fields other than its call and input. */
 const ENVELOPE = 256;
-/** The page confirms replies at once only above this size, and else with its next call, because each message costs the room a commit. */
+/**
+ * A page confirms replies at once if their message is longer than this and no call is open. Otherwise it does so with its next call,
+ * because each message costs the room a commit.
+ */
 const LARGE_MESSAGE = 1024;
 
-/** A page's side of the protocol, for one session in one room. */
+/** A page's side of one session in a typed room. It sends calls, matches their replies, patches the view, and passes on events. */
 export class Link {
   /** The room as the page sees it. Each change replaces the whole object. @type {Snapshot} */
   snapshot = { state: undefined, status: "connecting", waiting: undefined, error: undefined };
@@ -87,7 +90,7 @@ export class Link {
     return this.#closing;
   }
 
-  /** Asks for the whole view and the stored replies. Call it when messages may be missing. */
+  /** Asks the room for the whole view and the stored replies, and ignores patches until they come. Call it when messages may be missing. */
   sync() {
     this.#awaitedSync = this.#sendNumbered({});
   }
@@ -124,7 +127,7 @@ export class Link {
   }
 
   /**
-   * Rejects the open calls and an unfinished join, and sets the status "closed". Call it when the session has ended for good.
+   * Rejects the open calls and an unfinished join, and sets the status "closed" with the error, if any. Call it when the session has ended.
    * @param {number} code @param {string} reason
    */
   end(code, reason) {
@@ -178,7 +181,7 @@ export class Link {
     });
   }
 
-  /** Ends the link to a deleted room. Calls that still have no reply arrived after the deletion, so they are refused. */
+  /** Closes the link to a deleted room. Calls that still have no reply arrived after the deletion, so they are refused as "deleted". */
   #endAsDeleted() {
     for (const { reject } of this.#calls.splice(0)) reject(new Refusal("deleted"));
     this.end(REFUSED, "deleted");
@@ -186,8 +189,8 @@ export class Link {
   }
 
   /**
-   * Sends the unsent calls that fit into the window. Calls other than `create` wait for the first view, which shows that the room exists,
-   * admits the user, and has the page's version.
+   * Sends the unsent calls that fit into the window, or refuses them if the page's version is outdated. Calls other than `create` wait for
+   * the first view, which shows that the room exists, admits the user, and has the page's version.
    */
   #sendCalls() {
     if (this.#isOutdated) {

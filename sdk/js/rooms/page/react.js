@@ -1,4 +1,4 @@
-// The React hook. Only this file imports React, which is an optional peer of the package.
+// The React hook `useRoom`, which keeps a component in a typed room. Only this file imports React, which is an optional peer dependency.
 
 import { useMemo, useSyncExternalStore } from "react";
 import { linkMakers, withAnyName } from "./game.js";
@@ -64,7 +64,10 @@ class Membership {
     };
   }
 
-  /** Closes the link unless the component is mounted. It prepares a new link, because a hidden component may be shown again. */
+  /**
+   * Closes the link unless the component is mounted. It then moves the listeners to a new, unopened link, because a hidden component may be
+   * shown again.
+   */
   #leaveUnlessMounted = () => {
     if (this.#notify) return;
     void this.#link.close();
@@ -77,8 +80,8 @@ class Membership {
 }
 
 /**
- * Keeps a component in a room while it is mounted, and renders it again when the room changes. The calls and `on` stay the same functions
- * until the ID changes.
+ * Keeps a component in a room while it is mounted, and renders it again when the room changes. It returns the room's state, status and
+ * calls. The calls and `on` stay the same functions until the ID changes.
  * @template R
  * @param {Entrance<R>} kind such as `game.match`
  * @param {string} [id]

@@ -1,11 +1,14 @@
 /** @import { Host } from "./host.js" */
 
-/** After a load, the time in which the room's users can return with the calls that they have made during the outage. */
+/** How long a room's alarm is held back after a load, so that its users can return with the calls that they have made during the outage. */
 const RETURN_MS = 3000;
 /** The pause before an `alarm` that has thrown runs again doubles between these limits. */
 const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 60_000;
 
-/** Runs a typed room's `alarm`, and tries it again after an exception. The SDK's own retry would reload the room. */
+/**
+ * Runs a typed room's `alarm`, and sets the alarm again with a growing pause after an exception, because the SDK's own retry would reload
+ * the room. It also holds the alarm back briefly after a load, and removes a deleted room from the store.
+ */
 export class Alarm {
   /** Until this time, the alarm waits for the users of the room's last backend, so that a call made before a deadline still beats it. */
   heldUntil;

@@ -1,4 +1,5 @@
-// Sends and answers a room's `ask` to another room. It is a GET request, which the node repeats after a crash and a rollout allows.
+// Sends and answers an `ask`, with which a room calls a method of another room that only reads. It is a GET request, which the node
+// repeats after a crash and a rollout allows.
 
 import { Refusal } from "../shared/errors.js";
 import { decodeUse } from "./posts.js";

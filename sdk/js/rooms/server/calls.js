@@ -1,4 +1,4 @@
-// Handles the messages that pages send to a typed room.
+// Decodes the messages that pages send to a typed room, validates and runs their calls, and stores and publishes the replies.
 
 import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
@@ -11,7 +11,11 @@ import { MAX_CALL, REFUSED } from "../shared/protocol.js";
 
 const PAGE = /^[\w-]{1,40}$/;
 
-/** Answers a sync, or runs a call. The SDK passes each message once, and commits the reply with its effect. @param {Host} host @param {Session} session @param {Buffer} data */
+/**
+ * Drops the replies that a page's message confirms. It then answers a sync with the view and the stored replies, or runs a call and stores
+ * and publishes its reply. The SDK passes each message once, and commits the reply with its effect.
+ * @param {Host} host @param {Session} session @param {Buffer} data
+ */
 export async function receiveMessage(host, session, data) {
   const { record } = host, { replies } = record, { user } = session, { page, life = record.life, n, settled, call, input } = decode(data);
   if (life !== record.life) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call

@@ -88,8 +88,8 @@ export class Host {
   }
 
   /**
-   * Runs a function like `run`, but refuses it if the room is deleted or missing. `create` instead makes a missing room present, and is
-   * refused if the room exists.
+   * Runs a function like `run`, but refuses it if the room is deleted or missing. A `create` that succeeds makes a missing room present
+   * instead, and is refused if the room exists.
    * @param {Step} step
    */
   async runIfPresent(step) {
@@ -119,7 +119,8 @@ export class Host {
   }
 
   /**
-   * Applies a run's alarm, posts, state and deletion to the room, and publishes them. Everything that can throw precedes the first change.
+   * Applies a run's alarm, posts, state, online users and deletion to the room, and publishes any change with the run's events. It throws
+   * before the first change, for example if the result exceeds 32 KiB or the state is no JSON.
    * @param {Run} run @param {unknown} result
    */
   #apply(run, result) {
@@ -157,8 +158,8 @@ export class Host {
   }
 
   /**
-   * Returns a run without effect, for code that uses the room after its function has returned. The mistake is logged instead of thrown,
-   * because an exception in a timer would end the process.
+   * Returns a run without effect, for code that uses the room after its function has returned. Only the first mistake is logged. None is
+   * thrown, because an exception in a timer would end the process.
    */
   #runAfterEnd() {
     if (!this.#hasReportedLateUse) {

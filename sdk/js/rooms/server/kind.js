@@ -11,7 +11,7 @@ const TAKEN_BY_HANDLES = ["id", "state", "status", "waiting", "error", "joined",
 const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];
 const DEFAULT_TICK_MS = 1000;
 
-/** One typed kind of room: what its class declares, checked when the backend starts. */
+/** One typed kind of room. It checks its class when the backend starts, holds the version and tick interval, and creates rooms' objects. */
 export class Kind {
   #Class;
   #all;
@@ -34,7 +34,10 @@ export class Kind {
     this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;
   }
 
-  /** Returns the name of another room of the game. @param {RoomClass} Class @param {string} id */
+  /**
+   * Returns the name of the room with this class and ID. It throws if the class is no kind of the game.
+   * @param {RoomClass} Class @param {string} id
+   */
   nameOfRoom(Class, id) {
     const kind = this.#all.get(Class);
     if (!kind) throw new TypeError(`the class ${Class?.name} is no kind of this backend; add it to the rooms`);
@@ -47,7 +50,10 @@ export class Kind {
   }
 }
 
-/** Wraps the object of one loaded room. It lists the calls and events for pages, and finds the methods that other rooms may call. */
+/**
+ * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls and events
+ * for pages, and finds the methods that other rooms may call.
+ */
 export class Instance {
   /** @type {Map<unknown, Call<unknown, unknown>>} */
   calls = new Map();
@@ -74,7 +80,7 @@ export class Instance {
   }
 
   /**
-   * Returns a method that other rooms may call. It throws if the method is missing, which a later release may fix.
+   * Returns the named method, bound to the room's object, for other rooms. It throws for a hook, a member of Room or a missing method.
    * @param {unknown} name @returns {(...args: unknown[]) => unknown}
    */
   method(name) {

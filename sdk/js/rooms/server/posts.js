@@ -1,4 +1,4 @@
-// Handles the posts that reach a typed room, and the failures of the posts that it has sent.
+// Runs the method that a post to a typed room names, and the room's `postFailed` when one of its own posts fails.
 
 import { CloseError } from "@trunkline/backend";
 import { REFUSED, TRY_LATER } from "../shared/protocol.js";
@@ -10,7 +10,7 @@ import { encodeUse } from "./run.js";
 /** How much of a lost post the log shows, so that an operator can repair the loss. */
 const MAX_LOGGED = 500;
 
-/** Reads `["method", argument, ...]`, and returns undefined for anything else. @param {string} text */
+/** Parses the JSON `["method", argument, ...]` into `{ method, args }`, and returns undefined for anything else. @param {string} text */
 export function decodeUse(text) {
   try {
     const use = JSON.parse(text);
@@ -21,7 +21,8 @@ export function decodeUse(text) {
 }
 
 /**
- * Runs the method that a post names. If the method throws, the sender is asked to retry, because the SDK's own retry would reload the room.
+ * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
+ * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room.
  * @param {Host} host @param {Buffer} data @param {string} from
  */
 export async function receivePost(host, data, from) {
@@ -43,7 +44,8 @@ export async function receivePost(host, data, from) {
 }
 
 /**
- * Runs the room's `postFailed`. If that throws, the room posts the failure to itself, so that it is retried like any other post.
+ * Runs the room's `postFailed`. If that throws, the room reports the exception and posts the failure to itself, so that it is retried like
+ * any other post. A deleted room only reports the loss.
  * @param {Host} host @param {PostFailure} failure
  */
 export async function receiveFailure(host, { target, data, reason, detail }) {

@@ -20,7 +20,7 @@ export class Presence {
 
   /**
    * Runs the room's `join` and takes a session's user online, unless the user is online already. In a missing room, the session waits for
-   * `create` instead. Throws a CloseError if the room refuses the user.
+   * `create` instead. Throws a CloseError if the session has no user, or the room is being deleted or refuses the user.
    * @param {Session} session
    */
   async join(session) {
@@ -40,7 +40,7 @@ export class Presence {
     if (this.#waiting.has(session)) this.#awaitCreate(session);
   }
 
-  /** Lets the waiting sessions join if the room has just been created. */
+  /** Once the room has been created, runs the join of each session that has waited for that, and closes those whose join fails. */
   async admitWaiting() {
     if (this.#host.record.phase === "missing") return;
     for (const session of this.#waiting.keys()) {
@@ -68,7 +68,11 @@ export class Presence {
     }
   }
 
-  /** Takes a user without sessions offline, and runs `leave`. The user is gone even if `leave` throws. @param {string} user */
+  /**
+   * Takes a user without sessions offline, runs `leave` and publishes the change. The user is gone even if `leave` throws. A deleted room
+   * runs no `leave`, and is removed from the store when its last user goes.
+   * @param {string} user
+   */
   async #depart(user) {
     const host = this.#host, { record, room, instance } = host;
     if (!record.online.includes(user) || room.sessions.some((session) => session.user === user)) return;
@@ -101,7 +105,8 @@ export class Presence {
   }
 
   /**
-   * Closes a session whose join has failed. The session may be the creator's, so it first gets its reply.
+   * Closes a session whose join has failed, with the CloseError's code, or with TRY_LATER after reporting any other error. The session may
+   * be the creator's, so it first gets its reply after the commit.
    * @param {Session} session @param {unknown} error
    */
   #turnAway(session, error) {

@@ -26,7 +26,7 @@ import { Views } from "./views.js";
 /** The pause before a view that has thrown is tried again. */
 const RETRY_MS = 1000;
 
-/** Tells a room's pages of its changes, and only of committed ones. So a crash takes back nothing that a player has seen. */
+/** Sends a room's pages their views, events and replies, but only committed ones. So a crash takes back nothing that a player has seen. */
 export class Publisher {
   #room;
   #identity;
@@ -54,7 +54,7 @@ export class Publisher {
     });
   }
 
-  /** Sends each page one message for all committed changes. */
+  /** Sends each page at most one message, with its replies, its events and its view's update for all committed changes that are unsent. */
   flush() {
     const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
     if (!moment) return;
@@ -97,7 +97,7 @@ export class Publisher {
 }
 
 /**
- * Sends a page its pending replies, its view's changes and its events. If this throws, the seat is unchanged.
+ * Sends a page its pending replies, its view's changes and its events, and stores the new view in its seat. A throw changes no seat.
  * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} events
  * @param {Views | undefined} views undefined for a user who has not joined
  */

@@ -1,4 +1,4 @@
-// A typed room's content in the store. Every later release must read it.
+// Encodes, decodes and migrates a typed room's content in the store. Every later release must be able to read this format.
 
 import { randomBytes } from "node:crypto";
 import { copyJSON, isRecord } from "../shared/json.js";
@@ -31,7 +31,7 @@ import { seal } from "./run.js";
 const FORMAT = 1;
 const START = Buffer.from('{"typedRoom":');
 
-/** All that a typed room saves, except for its alarm and its posts, which the SDK keeps. */
+/** All that a typed room saves: its state, phase, online users, replies and random `life` ID. The SDK keeps its alarm and its posts. */
 export class RoomRecord {
   #version;
   #fields;
@@ -91,7 +91,7 @@ function migrate({ state, version }, kind, object) {
 }
 
 /**
- * Adds the fields that the class has gained since the room was saved, with their initial values.
+ * Returns the state with the fields that the class has gained since the room was saved, which get their initial values.
  * @param {unknown} state @param {object} first @param {string[]} known
  */
 function withNewFields(state, first, known) {

@@ -2,14 +2,14 @@
 
 /** @typedef {{ page: string, reply: Reply, size: number }} Kept */
 /**
- * One user's stored replies. `seenAt` is the time of the user's last call or departure.
+ * One user's stored replies, and their size in bytes. `seenAt` is the time of the user's last call or departure.
  * @typedef {{ seenAt: number, kept: Kept[], size: number }} Shelf
  */
 /** @typedef {[user: string, seenAt: number, replies: [page: string, reply: Reply][]][]} SavedReplies */
 
 /** The size limit of one user's replies, in bytes. Beyond it, that user's oldest replies are dropped. */
 const MAX_PER_USER = 64 << 10;
-/** While all replies together exceed MAX_PER_ROOM, a user who calls keeps only MAX_IN_FULL_ROOM. */
+/** While all replies of a room together exceed MAX_PER_ROOM bytes, a user who calls keeps only the newest MAX_IN_FULL_ROOM bytes. */
 const MAX_PER_ROOM = 1 << 20, MAX_IN_FULL_ROOM = 4 << 10;
 /** How long the replies of a user who has left are kept. */
 const KEEP_MS = 600_000;
@@ -55,7 +55,10 @@ export class Replies {
     if (shelf) shelf.seenAt = Date.now();
   }
 
-  /** Drops the replies of users who have left long ago, and returns the others. @param {readonly string[]} online @returns {SavedReplies} */
+  /**
+   * Drops the replies of users who have been gone for over ten minutes, and returns the others in the form in which they are saved.
+   * @param {readonly string[]} online @returns {SavedReplies}
+   */
   save(online) {
     const oldest = Date.now() - KEEP_MS, present = new Set(online);
     for (const [user, { seenAt }] of this.#shelves) {

@@ -6,7 +6,7 @@ import { checkJSON, copyJSON } from "../shared/json.js";
 /** @import { RoomClass } from "../shared/types.js" */
 
 /**
- * An immutable snapshot of a room between two functions.
+ * An immutable snapshot of a room between two functions: its state, its online users, its alarm time, and whether it is deleted.
  * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, isDeleted: boolean }} Moment
  */
 /** @typedef {{ user?: string, name?: string, from?: string }} Caller */
@@ -55,7 +55,10 @@ function settle(container) {
   Object.freeze(container);
 }
 
-/** Checks and freezes the new parts of a state. @param {unknown} state @param {object} [before] @returns {object} */
+/**
+ * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless that is a JSON object or array.
+ * @param {unknown} state @param {object} [before] @returns {object}
+ */
 export function seal(state, before) {
   if (typeof state !== "object" || state === null) throw new TypeError(`the state must be an object or an array, got ${state === null ? null : typeof state}`);
   return checkJSON(state, "state", before, settle);
@@ -67,7 +70,7 @@ export function encodeUse(method, args) {
   return JSON.stringify([method, ...checkJSON(given, `the arguments of ${method}`)]);
 }
 
-/** One run of one function. It collects the function's changes, and applies none of them. */
+/** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
 export class Run {
   hasEnded = false;
   hasReadCaller = false;
@@ -104,7 +107,7 @@ export class Run {
     return this.#caller;
   }
 
-  /** The connections of the users who are online. No view may use them, because their changes reach no page. */
+  /** The connections of the users who are online. It throws in a view, because their changes reach no page, and in an asked method. */
   get sessions() {
     this.#requireWrite("use this.sessions");
     const online = new Set(this.online);
@@ -156,8 +159,8 @@ export class Run {
   }
 
   /**
-   * Returns the state after the function. It is the same object if nothing has changed. The draft stays usable, because a timer that has
-   * kept a part of it would otherwise throw, and end the process.
+   * Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state.
+   * The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process.
    */
   finishState() {
     if (!this.#draft) return this.#before;

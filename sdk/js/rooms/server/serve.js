@@ -6,7 +6,7 @@ import { handlersOf } from "./handlers.js";
 
 /** The address and secret of `trunkline dev`, and the folder in which its backends keep their rooms. */
 const DEV_NODE = "localhost:7147", DEV_SECRET = "dev-secret", DEV_STORE = ".trunkline/rooms";
-/** The tunnel port of a node on this machine, which needs no TLS. */
+/** Matches a loopback address with a port. A tunnel to such a node needs no TLS. */
 const LOCAL_PORT = /^\s*(localhost|127(\.\d+){3}|\[::1\]):\d+\s*$/i;
 const RELEASE_AFTER_MS = 30_000;
 
@@ -44,7 +44,8 @@ function complete(options) {
 const variable = (name) => process.env[name]?.trim() || undefined;
 
 /**
- * Returns the bucket in STORE_DIR. Only development has a default folder, because a folder in a container would lose its rooms.
+ * Returns the bucket in STORE_DIR. Without that variable, it creates and uses .trunkline/rooms in development, and otherwise throws,
+ * because a default folder in a container would lose its rooms.
  * @param {boolean} isDev
  */
 function openDirectory(isDev) {

@@ -52,7 +52,8 @@ class Release {
   }
 
   /**
-   * Returns the game's handlers, wrapped to record each exception. The answer "reload" makes the backend's test kit fail the test.
+   * Returns the game's handlers, wrapped to record each exception of a typed room. Unless failures are allowed, the wrapper also calls
+   * `onFatal` and answers "reload", which makes the backend's test kit fail the test.
    * @param {TestOptions} options @returns {Handlers}
    */
   handlers(options) {
@@ -71,7 +72,7 @@ class Release {
   }
 }
 
-/** A page's session, as a player of the kit. @implements {Connection} */
+/** A page's connection in a test. It joins as a player of the backend's test kit, and relays a Link's messages. @implements {Connection} */
 class KitConnection {
   /** @type {Player | undefined} */
   #player;
@@ -104,7 +105,7 @@ class KitConnection {
   }
 
   /**
-   * Handles the session's end, during the join or later. Like a page, the connection rejoins after the code TRY_LATER.
+   * Ends the link when the session closes, during the join or later. After the code TRY_LATER it rejoins and syncs instead, like a page.
    * @param {number} code @param {string} reason
    */
   #onClose(code, reason) {
@@ -152,7 +153,7 @@ export class TestGame {
   }
 
   /**
-   * Returns the game as a new page of a user has it.
+   * Opens a new page for a user, and returns its game object, as `connect` would.
    * @param {User} user an ID such as "ann", or the claims of a token
    * @param {{ version?: number }} [options]
    * @returns {Game<R>}
@@ -193,7 +194,7 @@ export class TestGame {
   }
 
   /**
-   * Runs a function as one of a room's own, to read or change what no view shows. Its result must fit into JSON.
+   * Runs a function as one of a room's own, to read or change what no view shows, and returns its result, which must fit into JSON.
    * @template {keyof R & string} Kind @template T
    * @param {Kind} kind @param {string} id @param {(room: R[Kind] extends RoomClass<infer Instance> ? Instance : never) => T} action
    * @returns {Promise<Awaited<T>>}
@@ -208,7 +209,11 @@ export class TestGame {
     return /** @type {Awaited<T>} */ (value);
   }
 
-  /** Waits for a step, and then for the views. @template T @param {string} what @param {Promise<T>} step */
+  /**
+   * Waits for a step and then until all views are current, and returns the step's result. It throws after the timeout, or if a room's
+   * exception has failed the test.
+   * @template T @param {string} what @param {Promise<T>} step
+   */
   async #finish(what, step) {
     const stop = new AbortController(), timedOut = new Error(`timed out after ${this.#timeout} ms waiting for ${what}`);
     const limit = sleep(this.#timeout, undefined, { signal: stop.signal }).then(() => Promise.reject(timedOut));

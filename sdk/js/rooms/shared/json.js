@@ -26,7 +26,7 @@ function describe(value) {
 const step = (key) => /^[a-z_$][\w$]*$/i.test(String(key)) ? `.${key}` : `[${JSON.stringify(key)}]`;
 
 /**
- * Throws a TypeError with the path of the first part that JSON cannot hold. A property or the whole value may be undefined.
+ * Returns `root`, or throws a TypeError with the path of the first part that JSON cannot hold. A property or `root` may be undefined.
  * @template T
  * @param {T} root
  * @param {string} name begins the path
@@ -69,7 +69,7 @@ export function checkJSON(root, name, checked, visit) {
 }
 
 /**
- * Returns a deep copy, or throws like `checkJSON`.
+ * Returns a deep copy of a value. It throws a TypeError if JSON cannot hold the value.
  * @param {unknown} value @param {string} name @returns {unknown}
  */
 export const copyJSON = (value, name) => value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name)));

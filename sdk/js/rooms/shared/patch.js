@@ -1,4 +1,4 @@
-// Computes the difference between two views. Immer's own patches describe the state, and would reveal what a user's view hides.
+// Computes and applies the patches between two views. Immer's own patches describe the state, and would reveal what a user's view hides.
 
 import { isRecord, thaw } from "./json.js";
 

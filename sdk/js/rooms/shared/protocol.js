@@ -14,7 +14,10 @@
  * @property {unknown} [input]
  */
 
-/** How a function has ended. A result of undefined leaves it empty. @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true }} Outcome */
+/**
+ * How a room's function has ended: with a value, with a refusal's code and detail, or as failed. A result of undefined leaves it empty.
+ * @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true }} Outcome
+ */
 /** @typedef {Outcome & { n: number }} Reply */
 /** @typedef {[name: string, data?: unknown]} EventMessage */
 
@@ -40,7 +43,7 @@ export const REFUSED = 4600;
 /** The close code after which a page reconnects, or a post is retried. */
 export const TRY_LATER = 4100;
 
-/** Returns a room's name. @param {string} kind @param {string} id */
+/** Returns a room's name: "kind:id", or only the kind if the ID is empty. @param {string} kind @param {string} id */
 export function nameOf(kind, id) {
   if (typeof id !== "string") throw new TypeError(`the ID of a ${kind} must be a string, got ${typeof id}`);
   return id ? `${kind}:${id}` : kind;
