@@ -15,15 +15,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file handles requests with an Idempotency-Key. docs/internals/design/store.md defines the hashes and limits, which the
-// JavaScript SDK shares.
+// This file stores the response to a request with an Idempotency-Key, and replays it for a duplicate. docs/internals/design/store.md
+// defines the hashes and limits, which the JavaScript SDK shares.
 
 func (q *request) hasKey() bool {
 	return q.room.stored != nil && !q.readOnly && len(q.head.Headers.Get("Idempotency-Key")) > 0
 }
 
-// keyEntry returns the hashes of a request's caller, Idempotency-Key and content, by which the room recognizes a duplicate. keyed is false
-// if the request has no key or only reads, or if the room has no store.
+// keyEntry returns a store entry with the current time and the hashes of a request's caller, Idempotency-Key and content, by which the room
+// recognizes a duplicate. keyed is false if the request has no key or only reads, or if the room has no store.
 func (q *request) keyEntry() (entry store.Request, keyed bool) {
 	if !q.hasKey() {
 		return entry, false

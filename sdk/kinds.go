@@ -37,7 +37,7 @@ type kind struct {
 // unselected stands in for a room's kind until one is selected. It has no handlers.
 var unselected = new(kind)
 
-// kinds holds a backend's sets of handlers. It never changes.
+// kinds holds a backend's sets of handlers: one for each declared kind, and perhaps one for all other rooms. It never changes.
 type kinds struct {
 	declared map[string]*kind
 	others   *kind // for each room that selects no declared kind; nil if such rooms are refused
@@ -64,7 +64,7 @@ func newKinds(h Handlers) (kinds, error) {
 	return ks, nil
 }
 
-// checkSave returns an error unless every room can be saved.
+// checkSave returns an error if a declared kind, or the set of handlers for all other rooms, lacks the handler Save.
 func (ks kinds) checkSave() error {
 	for _, name := range slices.Sorted(maps.Keys(ks.declared)) {
 		if ks.declared[name].Save == nil {
@@ -90,14 +90,14 @@ func (ks kinds) initial() *kind {
 	return nil
 }
 
-// forName returns the kind that a room's name selects, or nil.
+// forName returns the declared kind that a room's name has before its first colon, or else ks.others, which may be nil.
 func (ks kinds) forName(name string) *kind {
 	k, _, _ := ks.forText([]byte(name), 0)
 	return k
 }
 
-// forText selects a kind from a room's name or a create's data. In both, the text before the first colon names the kind. rest is what
-// follows the colon, or the whole text if ks.others is selected. refusal is the close code for an unknown kind.
+// forText selects a kind from a room's name or a create's data, by the text before the first colon. rest is what follows the colon. For an
+// undeclared kind it returns ks.others and the whole text, or, if ks.others is nil, a *CloseError with the code refusal.
 func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, err error) {
 	name, rest, _ := bytes.Cut(text, []byte(":"))
 	if declared := ks.declared[string(name)]; declared != nil {
@@ -110,7 +110,8 @@ func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, e
 	return nil, nil, &CloseError{Code: refusal, Reason: reason}
 }
 
-// quoteKind shortens and sanitizes a kind's name that a client has sent, so that it is safe in a close reason.
+// quoteKind returns a kind's name that a client has sent in a form that is safe in a close reason: in quotes, cut to 32 bytes, and with "?"
+// for each invalid byte.
 func quoteKind(name []byte) string {
 	quoted := bytes.Clone(name[:min(len(name), maxQuotedKind)])
 	for i := range quoted {

@@ -31,7 +31,8 @@ const (
 	byMove // a move does not carry the room's name
 )
 
-// lifecycle records a room's phase, and how the room has got there. room_start.go and room_life.go have the steps between the phases.
+// lifecycle holds a room's phase and context, what has loaded or created the room, and when it became active. room_start.go and
+// room_life.go have the steps between the phases.
 type lifecycle struct {
 	// These never change.
 	ctx      context.Context // ends when the room begins to leave, so before phase exceeds phaseActive
@@ -41,7 +42,7 @@ type lifecycle struct {
 	createCanceled atomic.Bool // the node has given up the creation. Nobody learns the room's ID, so the store must not keep it
 	phase          phase       // only rises; guarded by Room.mu
 
-	// Owned by the room's worker. The tunnel's reader sets the first two before the first event.
+	// These are owned by the room's worker. The tunnel's reader sets loader and creator before the first event.
 	loader     loader        // what has asked for the room first
 	creator    *wire.Creator // nil unless the room is being created, so that no running room keeps its creator's address
 	unborn     bool          // NewRoom has begun for a room that the store lacks, and the room is not accepted yet
@@ -49,13 +50,14 @@ type lifecycle struct {
 	acceptedAt time.Time     // when the room became active, or zero
 }
 
-// begin starts the life of a room, in phaseLoading.
+// begin creates the context and the channel finished of a new room, which starts in phaseLoading.
 func (l *lifecycle) begin() {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.finished = make(chan struct{})
 }
 
-// activate enters phaseActive. It returns false if the room has left while it was loading. The caller holds Room.mu.
+// activate enters phaseActive, records the time and clears unborn. It returns false if the room has left while it was loading. The caller
+// holds Room.mu.
 func (l *lifecycle) activate() (activated bool) {
 	if l.phase != phaseLoading {
 		return false
@@ -66,7 +68,7 @@ func (l *lifecycle) activate() (activated bool) {
 	return true
 }
 
-// leave cancels the room's context, and enters the given phase after phaseActive. The caller holds Room.mu.
+// leave cancels the room's context and enters the phase next, which must be later than phaseActive. The caller holds Room.mu.
 func (l *lifecycle) leave(next phase) {
 	l.cancel()
 	l.phase = next
@@ -75,7 +77,7 @@ func (l *lifecycle) leave(next phase) {
 // age returns the time since the room became active.
 func (l *lifecycle) age() time.Duration { return time.Since(l.acceptedAt) }
 
-// purpose tells the store why the room is opened: for a wake, for another load, or to create it.
+// purpose returns why the room is opened in the store: for a wake, for another load, or to create it.
 func (l *lifecycle) purpose(loading bool) commit.Purpose {
 	switch {
 	case l.loader == byWake:

@@ -6,15 +6,16 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 )
 
-// lostMessages lists the last messages of a session that the room has given up. A notice precedes the acknowledgement of each, and
-// tells the sender that the message has had no effect. Room.mu guards it.
+// lostMessages lists the numbers of a session's latest messages that the room has given up, and counts those whose notice is sent. A notice
+// precedes the message's acknowledgement, and tells the sender that the message has had no effect. Room.mu guards it.
 type lostMessages struct {
 	seqs     []uint64 // oldest first
 	reported int      // how many of seqs have been reported on the session's channels
 	binds    uint64   // Session.binds at the last report
 }
 
-// add records the number of a message that the room has given up, so that its sender gets a notice. It ignores an unreliable one (seq 0).
+// add lists the number of a message that the room has given up, so that its sender gets a notice. It ignores a duplicate and an unreliable
+// message (seq 0), and drops the oldest number once commit.MaxFailedMessages are reported.
 func (l *lostMessages) add(seq uint64) {
 	if seq == 0 || slices.Contains(l.seqs, seq) {
 		return
@@ -26,7 +27,7 @@ func (l *lostMessages) add(seq uint64) {
 	l.seqs = append(l.seqs, seq)
 }
 
-// takeDue returns the lost messages whose notices must precede the acknowledgement of message acked. binds changes with each new channel
+// takeDue returns the unreported lost messages up to the number acked, and marks them as reported. binds changes with each new channel
 // of the session. A new channel gets all notices again, because the previous connection may have lost them.
 func (l *lostMessages) takeDue(acked, binds uint64) []uint64 {
 	if l.binds != binds {

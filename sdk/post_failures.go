@@ -10,8 +10,9 @@ import (
 
 // This file has the part of a postSender that tells its room of the posts that are given up.
 
-// reportFailure passes one failed post to Handlers.PostFailed, or logs it if there is no such handler. It reports only one, so that ticks
-// can run between several failures. The handler's changes and the post's removal go into the same checkpoint.
+// reportFailure removes one failed post and passes it to Handlers.PostFailed, after a checkpoint and under a lease. Without that handler,
+// it logs the post. It reports only one, so that ticks can run between several failures. The handler's changes and the post's removal go
+// into the same checkpoint.
 func (s *postSender) reportFailure() {
 	q := s.findFailure()
 	if q == nil {
@@ -34,7 +35,7 @@ func (s *postSender) reportFailure() {
 	}
 }
 
-// dropUnreported logs and removes a queue's failed post, for a room without Handlers.PostFailed.
+// dropUnreported logs and removes a queue's failed post and hurries the commit of that, for a room without Handlers.PostFailed.
 func (s *postSender) dropUnreported(q *postQueue) {
 	s.logFailure(q, "giving up a post; set Handlers.PostFailed to react to that")
 	s.commitRemoval(q)
@@ -69,7 +70,8 @@ func (s *postSender) callHandler(q *postQueue) {
 		return
 	}
 
-	// The handler has failed, so drop the room's uncommitted changes. The reloaded room still has the post, and learns of its failure again.
+	// The handler has failed, so drop the room's uncommitted changes and release it. The reloaded room learns of the post's failure again,
+	// unless the post is dropped below because the handler has failed for retryTime or an operator has given the post up.
 	s.stored.Abandon()
 	if s.excuse.granted {
 		s.room.releaseAfterPanic(wire.HandlerPostFailed)

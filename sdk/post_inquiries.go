@@ -19,7 +19,8 @@ import (
 // first results before it answers an operator.
 const slowTry = time.Second
 
-// inquiry is an operator's request to list a room's waiting posts, or to give some up. It arrives as a wake, and never changes.
+// inquiry is an operator's request to list a room's waiting posts, or to give some up, and the time of its arrival. It arrives as a wake,
+// and never changes.
 type inquiry struct {
 	giveUp wire.GiveUp // zero for a mere question
 	asked  time.Time
@@ -87,7 +88,7 @@ func (s *postSender) hasYoungTry() bool {
 	return false
 }
 
-// stillHas reports whether the store has a post that an operator has given up.
+// stillHas reports whether the store still has a post that the give-up g covers: one to its target, with a counter up to g.UpTo.
 func (s *postSender) stillHas(g wire.GiveUp) bool {
 	app := s.lastTunnel().tun.App()
 	target, err := wire.RoomOf(app, g.Target)
@@ -121,7 +122,7 @@ func (s *postSender) waiting() wire.Waiting {
 	return wire.Waiting{Posts: posts[:min(len(posts), wire.MaxWaitingTargets)], Alarm: s.failedAlarm()}
 }
 
-// failedAlarm describes the room's alarm if its handler has failed. Otherwise it returns nil.
+// failedAlarm returns the time of the room's alarm and how often its handler has failed, or nil if it has not failed.
 func (s *postSender) failedAlarm() *wire.WaitingAlarm {
 	alarm := s.alarm.get()
 	if alarm.Retries == 0 {

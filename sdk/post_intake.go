@@ -53,7 +53,7 @@ func (s *postSender) checkPost(target string, data []byte) error {
 		return fmt.Errorf("sdk: invalid target of a post: %w", err)
 	}
 
-	// Refuse the post without a store. That includes a zero Room in an application's unit tests, whose parts have no roomEnv.
+	// Refuse the post if the room has no store. That includes a zero Room in an application's unit tests, whose parts have no roomEnv.
 	if s.roomEnv == nil || s.stored == nil {
 		return errors.New("sdk: a post needs a store; set BackendConfig.Store")
 	}
@@ -63,7 +63,8 @@ func (s *postSender) checkPost(target string, data []byte) error {
 	return nil
 }
 
-// checkOutbox returns an error unless the room can now make count posts with size bytes of data in total. The caller holds s.mu.
+// checkOutbox returns an error if the node does not support posts, the room's last commit has begun, or the outbox has no space for count
+// posts with size bytes of data in total. The caller holds s.mu.
 func (s *postSender) checkOutbox(count, size int) error {
 	switch {
 	case !s.uplinkAtt.tun.SupportsPosts():

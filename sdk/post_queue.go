@@ -43,14 +43,16 @@ type postQueue struct {
 	turnEnds    time.Time     // until then, no post is given up for its age
 }
 
-// isReady reports whether the queue may send its next batch. The caller must also check that the change q.resumeAfter is committed.
+// isReady reports whether the queue may send its next batch: it has posts, none of them is in flight or has failed, and its pause is over.
+// The caller must also check that the change q.resumeAfter is committed.
 func (q *postQueue) isReady(now time.Time) bool { return q.awaitsTry() && !now.Before(q.notBefore) }
 
 func (q *postQueue) awaitsTry() bool {
 	return len(q.posts) > 0 && q.inFlight == 0 && len(q.failures) == 0
 }
 
-// beginTry adds the first post to an empty batch, and further ones while it stays within wire.MaxPost.
+// beginTry fills an empty batch with the queue's first post, and further ones while it stays within wire.MaxPost, and marks them as in
+// flight. retries says whether this try asks the target to retry a failed handler.
 func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
 	q.retries = retries
 	size := batch.HeadSize()
@@ -139,7 +141,8 @@ func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now tim
 	return ""
 }
 
-// refusesForGood reports whether a code can only come from a decision of the target's backend, which a later try would not change.
+// refusesForGood reports whether a code is an app's own final code, CodeRoomNotFound or CodePolicy. These come only from a decision of the
+// target's backend, which a later try would not change.
 func refusesForGood(code wire.Code) bool {
 	isOfApp := code >= 3500 && code < 4000 || code >= 4600 && code < 5000
 	return isOfApp || code == wire.CodeRoomNotFound || code == wire.CodePolicy
@@ -155,7 +158,7 @@ func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 }
 
 // retry starts a longer pause after a batch has failed. tried is how many of the queue's first posts have failed with it. Those of them
-// that are older than retryTime are marked as given up, and so are all posts that an operator has given up.
+// that are older than retryTime are given up, but not within turnTime after an earlier post was. So are all that an operator has given up.
 func (q *postQueue) retry(tried int, reason PostReason, problem string, now time.Time) {
 	q.pause = backoff.Next(q.pause, minPostPause, maxPostPause)
 	q.notBefore = now.Add(q.pause)
@@ -188,8 +191,8 @@ func (q *postQueue) wait(until time.Time, problem string) {
 	q.problem = problem
 }
 
-// retryFailed cancels the first failure if the target's handler has failed in a try that did not ask for retries, so that the post is
-// sent again. It reports whether it has done so.
+// retryFailed clears the queue's failures, so that their posts are sent again, if the first is a failure of the target's handler in a try
+// that did not ask for retries. It reports whether it has done so.
 func (q *postQueue) retryFailed() bool {
 	if q.retries || q.failures[0].Reason != PostFailed {
 		return false
@@ -217,7 +220,7 @@ func (q *postQueue) take(n int) (taken []store.Post) {
 	return taken
 }
 
-// isFailing reports whether the last try has failed, and the room has nothing to do before the next one.
+// isFailing reports whether the last try has failed, and the queue has posts to retry but no given-up post to report to the room.
 func (q *postQueue) isFailing() bool { return q.pause > 0 && len(q.posts) > 0 && len(q.failures) == 0 }
 
 // restUntil returns when a released room must be loaded to send a failing queue's posts again: at the end of the pause, or after half the

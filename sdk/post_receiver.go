@@ -16,15 +16,16 @@ import (
 // senders would otherwise keep the room from serving anyone.
 const targetRest = 4 * time.Second
 
-// receivingRoom has the methods of Room with which a postReceiver runs Handlers.Post, and releases the room if that fails.
+// receivingRoom has the methods of Room with which a postReceiver runs Handlers.Post, releases the room if that fails, and calls
+// mayBlockKind to decide whether a post alone makes the room wanted.
 type receivingRoom interface {
 	mayBlockKind() bool
 	callPost(Post) error
 	releaseAfterPanic(wire.Handler)
 }
 
-// postReceiver passes the batches that arrive to Handlers.Post. Each post is an event of its own, so that ticks and messages come between
-// them. The room's worker owns it.
+// postReceiver passes the posts that arrive from other rooms to Handlers.Post, skips duplicates, and answers each batch after the commit.
+// Each post is an event of its own, so that ticks and messages come between them. The room's worker owns it.
 type postReceiver struct {
 	// These never change.
 	*roomEnv
@@ -44,14 +45,15 @@ type incomingBatch struct {
 	failed bool            // the handler has failed for the next post
 }
 
-// failureKey returns the key that identifies a post's sender among the room's failed messages. It includes the post's epoch, because the
-// counter alone would repeat after a backup is restored.
+// failureKey returns the key that identifies a post's sender among the room's failed messages: the sender's room ID and the post's epoch.
+// It includes the epoch because the post's counter alone would repeat after a backup is restored.
 func (b *incomingBatch) failureKey(post *wire.BatchedPost) clientKey {
 	id := binary.BigEndian.AppendUint64(nil, uint64(b.Sender))
 	return clientKey{ID: wire.ClientID(binary.BigEndian.AppendUint64(id, uint64(post.Number.Epoch)))}
 }
 
-// begin decodes the batch in a request and queues its first post, or refuses the request.
+// begin decodes the batch of posts in a request, and queues an event for its first post. It answers 400 for an invalid batch, and 501 if
+// the room has no store or no Handlers.Post.
 func (p *postReceiver) begin(q *request) {
 	mayRun := p.requests.begin(q)
 	if !mayRun {
@@ -74,7 +76,8 @@ func (p *postReceiver) begin(q *request) {
 	p.requests.respondAfterCommit(q)
 }
 
-// senderOf describes a batch's sender. If the sender's SDK or node is too old to send a description, the sender's name gives the kind.
+// senderOf returns the kind of a batch's sender and whether it asks for retries, from the request's head. If the sender's SDK or node is
+// too old to send these, the sender's name gives the kind.
 func (p *postReceiver) senderOf(q *request) wire.PostSender {
 	if sender := wire.PostSenderOf(&q.head); sender != nil {
 		return *sender
@@ -93,7 +96,8 @@ func (p *postReceiver) queueNext(q *request) {
 	p.requests.worker.post(event{kind: evPost, request: q, seq: uint64(q.batch.answer.Finished)})
 }
 
-// handleNext handles one post, and then queues the next one or answers the batch.
+// handleNext handles a batch's next post and queues the one after it. It answers the batch instead after the last post, after one that is
+// not handled successfully, or if the room takes no more posts.
 func (p *postReceiver) handleNext(q *request) {
 	b := q.batch
 	finished := false
@@ -177,9 +181,9 @@ func (p *postReceiver) retryKey(b *incomingBatch, post *wire.BatchedPost) retryK
 // restKey returns the key of the pause that applies to all failed posts of the room. See targetRest.
 func (p *postReceiver) restKey() retryKey { return retryKey{room: p.id, handler: wire.HandlerPost} }
 
-// prepareRetry reports whether a post whose handler has failed may run again, and then takes a checkpoint. The post's pauses must be over,
-// and it must be the first of its batch, so that another failure cannot keep earlier posts from being confirmed. Otherwise prepareRetry
-// notes the failure in the batch's answer.
+// prepareRetry reports whether a post whose handler has failed may run again, and if so takes a checkpoint and waits for the lease. The
+// post's pauses must be over, and it must be the first of its batch, so that another failure cannot keep earlier posts from being
+// confirmed. Otherwise prepareRetry marks the batch as failed. In both cases, it lists the post as the one expected from its sender.
 func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (mayRun bool) {
 	p.expect(b, post)
 	isDue := p.b.retries.find(p.retryKey(b, post)).isDue() && p.b.retries.find(p.restKey()).isDue()
@@ -228,7 +232,7 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 }
 
 // runHandler calls Handlers.Post. It returns nil or a *CloseError if the handler has decided, and errContinued if the handler has failed
-// and the room goes on. After any other error, the room is abandoned.
+// and Handlers.Error lets the room go on. After any other error, the room is abandoned, which drops its uncommitted changes.
 func (p *postReceiver) runHandler(post Post) error {
 	err := p.failures.call(wire.HandlerPost, nil, func() error { return p.room.callPost(post) })
 	_, isRefusal := errors.AsType[*CloseError](err)
@@ -236,7 +240,7 @@ func (p *postReceiver) runHandler(post Post) error {
 		return err
 	}
 
-	// Pass an error that the handler has returned to Handlers.Error, which may let the room go on.
+	// Pass an error that the handler has returned to Handlers.Error. Unless that lets the room go on, log the error and abandon the room.
 	goesOn := p.failures.report(Failure{Handler: handlerName(wire.HandlerPost), Err: err})
 	if goesOn {
 		return errContinued
@@ -247,7 +251,8 @@ func (p *postReceiver) runHandler(post Post) error {
 	return err
 }
 
-// record marks a post as finished with the given outcome, in the same checkpoint as the handler's changes.
+// record stores a post's outcome in the list of senders, in the same checkpoint as the handler's changes, and puts it into the batch's
+// answer. It clears the post's retry pause, and marks the room as wanted unless the post was refused.
 func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
 	p.senders.Record(b.Sender, post, outcome, time.Now())
 	p.b.retries.forget(p.retryKey(b, post))
@@ -259,7 +264,8 @@ func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome 
 	b.answer.Detail = detail
 }
 
-// recordFailure tells the next backend of an abandoned room that a post has failed, and starts the pause before the post's next try.
+// recordFailure marks a batch as failed, records its failed post for the room's next backend, and starts the pause before the post's next
+// try. After a repeated failure, it also pauses the retries of all failed posts of the room.
 func (p *postReceiver) recordFailure(b *incomingBatch, post *wire.BatchedPost) {
 	b.failed = true
 	p.commits.RecordFailure(b.failureKey(post), post.Number.Counter)

@@ -9,7 +9,7 @@ import (
 // This file sends a room's posts right after its load and again before its release, so that each load advances them, however soon the room
 // releases itself. Otherwise the cluster would wake such a room for the same posts forever.
 
-// start sends the stored posts of a room that has just become active, ahead of any event.
+// start sends the stored posts of a room that has just become active, ahead of any event, and schedules an update for any new posts.
 func (s *postSender) start() {
 	if len(s.committed.Posts) > 0 {
 		s.update()
@@ -17,8 +17,8 @@ func (s *postSender) start() {
 	s.lockAndSchedule()
 }
 
-// finishTries lets a released room send its posts and await the results before its last commit. It stops early if the room can no longer
-// commit or is deleted, if a caller or an alarm waits for the room, or if the backend stops.
+// finishTries commits a released room, lets it send its posts and await the results for up to lastTriesTime, and reports the failed ones.
+// It stops early if the room can no longer commit or is deleted, if a caller or an alarm waits for the room, or if the backend stops.
 func (s *postSender) finishTries() {
 	if s.stored == nil || len(s.committed.Posts) == 0 && !s.unsaved() || s.deletion.isAsked() {
 		return
@@ -43,7 +43,8 @@ func (s *postSender) finishTries() {
 	s.reportLate()
 }
 
-// reportLate reports failed posts to a released room before its last commit. The next backend finds any unreported failures again.
+// reportLate passes a released room's failed posts to Handlers.PostFailed, or logs and drops them without that handler, for as long as the
+// room may stay. The next backend finds any unreported failures again.
 func (s *postSender) reportLate() {
 	for q := s.findFailure(); q != nil && s.mayStay(); q = s.findFailure() {
 		if s.handlers().PostFailed == nil {

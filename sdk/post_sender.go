@@ -62,35 +62,36 @@ type postSender struct {
 	timer      *time.Timer                // calls scheduleUpdate; nil until the first wait
 }
 
-// openTry is a batch that the node has yet to answer.
+// openTry is a batch of posts that the node has yet to answer: its queue, the tunnel on which it was sent, and when it times out.
 type openTry struct {
 	queue    *postQueue
 	att      *attachment
 	deadline time.Time
 }
 
-// restore initializes the outbox with the posts that the store has. The caller holds s.mu.
+// restore initializes the outbox, the committed posts and the room's stored kind from what the store has. The caller holds s.mu.
 func (s *postSender) restore(stored store.Outbox, kind string) {
 	s.storedKind = kind
 	s.outbox.Restore(stored)
 	s.committed = stored
 }
 
-// scheduleUpdate makes the worker call update, if the room has posts. Any goroutine may call it, with s.mu held.
+// scheduleUpdate queues an event that makes the worker call update, if the room has posts or inquiries and no such event is waiting. Any
+// goroutine may call it, with s.mu held.
 func (s *postSender) scheduleUpdate() {
 	if !s.posted && s.outbox.Len()+len(s.committed.Posts)+len(s.inquiries) > 0 {
 		s.posted = s.worker.postLocked(event{kind: evPosts})
 	}
 }
 
-// lockAndSchedule is scheduleUpdate for a caller that does not hold s.mu.
+// lockAndSchedule locks s.mu and calls scheduleUpdate, which makes the room's worker advance its posts.
 func (s *postSender) lockAndSchedule() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.scheduleUpdate()
 }
 
-// answered records the node's answer to a try. It runs on the tunnel's reader.
+// answered stores a copy of the node's answer to a batch of posts, and schedules an update to apply it. It runs on the tunnel's reader.
 func (s *postSender) answered(try uint64, result wire.PostResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,14 +118,14 @@ func (s *postSender) unsaved() bool {
 	return s.outbox.LastCounter() > s.committed.LastCounter
 }
 
-// outboxState returns the outbox for a checkpoint.
+// outboxState returns the room's unconfirmed posts in the form in which a checkpoint stores them.
 func (s *postSender) outboxState() store.Outbox {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.outbox.State(s.name.get())
 }
 
-// hurry starts a commit at once if the room has posts, and reports whether it has. Any goroutine may call it.
+// hurry queues a task that makes the room commit at once if it has posts, and reports whether it has. Any goroutine may call it.
 func (s *postSender) hurry() (hasPosts bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,8 +136,9 @@ func (s *postSender) hurry() (hasPosts bool) {
 	return hasPosts
 }
 
-// update advances an active room's posts: it processes the answers, sends the next batches, answers operators and reports a failed post.
-// It runs after the outbox has changed, a commit or a try has ended, or the timer has fired.
+// update advances an active room's posts. It asks for a reminder, applies the targets' answers, schedules a commit if the outbox has
+// changed, sends the next batches, answers operators, sets the timer and reports one failed post. It runs after the outbox has changed, a
+// commit or a try has ended, or the timer has fired.
 func (s *postSender) update() {
 	s.mu.Lock()
 	s.posted = false
@@ -213,8 +215,9 @@ func (s *postSender) remove(gone ...store.Post) {
 	s.outbox.Remove(gone)
 }
 
-// startTries sends a batch of committed posts to each target whose queue is ready, if the backend has a tunnel and a lease. A queue waits
-// until the removal of its last failed post is committed, because the answer to a new batch could hide that failure.
+// startTries puts newly committed posts into their queues, applies operators' give-ups, and sends a batch for each queue that is ready, up
+// to maxOpenTries. It needs a lease, and a tunnel that supports posts. A queue waits until the removal of its last failed post is
+// committed, because the answer to a new batch could hide that failure.
 func (s *postSender) startTries(isCommitted func(change uint64) bool) {
 	s.mu.Lock()
 	att := s.att
@@ -287,7 +290,7 @@ func (s *postSender) startTry(q *postQueue, att *attachment) {
 	s.withUplink(att, func(up tunnel.Uplink) { up.Post(id, request) })
 }
 
-// isDeleted reports whether the posts are those of a deleted room, which a wake does not load.
+// isDeleted reports whether the posts are those of a deleted room: its deletion was asked for, or a wake has opened it without a load.
 func (s *postSender) isDeleted() bool {
 	return s.deletion.isAsked() || s.life.loader == byWake && s.life.acceptedAt.IsZero()
 }
@@ -321,8 +324,8 @@ func (s *postSender) schedule() {
 	}
 }
 
-// freeze rejects further posts, so that the room's last commit has all unsent ones. A failure that the room has not been told of stays
-// in the outbox, and the next backend finds it again.
+// freeze rejects further posts, stops the timer and marks a changed outbox for the room's last commit, so that this has all unsent posts.
+// A failure that the room has not been told of stays in the outbox, and the next backend finds it again.
 func (s *postSender) freeze() {
 	s.mu.Lock()
 	s.frozen = true
@@ -333,8 +336,8 @@ func (s *postSender) freeze() {
 	}
 }
 
-// sendLast lets a deleted room send its remaining posts, for up to lastTriesTime or until a caller waits for the room's successor.
-// Then it removes the finished posts from the tombstone.
+// sendLast lets a deleted room send its remaining posts, and logs those that it gives up. It stops after lastTriesTime, when a caller waits
+// for the room's successor, or when the backend stops or loses its lease. Then it removes the finished posts from the tombstone.
 func (s *postSender) sendLast() {
 	if len(s.committed.Posts) == 0 {
 		return
@@ -370,7 +373,7 @@ func (s *postSender) sendLast() {
 }
 
 // nextTry returns when the room next has posts to send. That is now, unless the last try of every queue has failed. Then it is the
-// earliest time that the function at returns for a queue.
+// earliest time that the function at returns for a queue, within maxRetryPause. If the node lacks posts, it is maxPostPause from now.
 func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.Time {
 	if !s.lastTunnel().tun.SupportsPosts() {
 		return now.Add(maxPostPause)
@@ -393,7 +396,8 @@ func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.
 	return next
 }
 
-// restUntil returns when the cluster must load the released room for its posts.
+// restUntil returns when the cluster must load the released room for its posts: never if it has none, as a retry at a later time if all its
+// queues are failing, and otherwise now.
 func (s *postSender) restUntil() rest {
 	if len(s.committed.Posts) == 0 {
 		return rest{}
@@ -406,8 +410,8 @@ func (s *postSender) restUntil() rest {
 	return rest{retry: next.UnixMilli()}
 }
 
-// keepsRoom reports whether an idle room must stay, because it is about to send posts or nothing would wake it. The unsaved posts of a
-// room that has accepted no one do not count, because that room's first commit never reaches the store.
+// keepsRoom reports whether an idle room must stay for its posts: some are unsaved, the next try is near, or no reminder would wake the
+// room. The unsaved posts of a room that has accepted no one do not count, because that room's first commit never reaches the store.
 func (s *postSender) keepsRoom() bool {
 	if s.unsaved() && !s.expiry.unwanted.Load() {
 		return true

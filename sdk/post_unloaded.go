@@ -16,9 +16,9 @@ import (
 // bodyWait is how long a room that does not load waits for the bodies of the batches that are still arriving.
 const bodyWait = time.Second
 
-// answerUnloaded answers the batches of posts that wait for a room which has not loaded. It confirms the posts that the stored list of
-// senders shows as handled, and refuses the first new one with refusal. If refusal is nil, the room may still load, and new posts are
-// not refused. After a refusal that a later try could change, it answers nothing.
+// answerUnloaded answers the batches of posts that wait for a room which has not loaded, after waiting up to bodyWait for their bodies. It
+// confirms the posts that the stored list of senders shows as handled, and refuses the first new one with refusal. If refusal is nil, the
+// room may still load, and new posts are not refused. After a refusal that a later try could change, it answers nothing.
 func (p *postReceiver) answerUnloaded(att *attachment, refusal *CloseError) {
 	isFinal := refusal != nil && refusesForGood(refusal.Code) && !strings.HasPrefix(refusal.Reason, wire.ReasonUnknownKind)
 	if p.stored == nil || refusal != nil && !isFinal {
@@ -49,8 +49,8 @@ func (p *postReceiver) awaitsBody() bool {
 	return false
 }
 
-// answerFromStore confirms the duplicates with which a batch of posts begins, and refuses its first new post if refusal is set. The caller
-// holds p.mu.
+// answerFromStore answers a batch of posts from the stored list of senders. It confirms the duplicates with which the batch begins, and
+// refuses the first new post if refusal is set. If neither applies, it sends no answer. The caller holds p.mu.
 func (p *postReceiver) answerFromStore(q *request, refusal *CloseError) {
 	var batch wire.PostBatch
 	if err := batch.Decode(q.body); err != nil {

@@ -9,7 +9,7 @@ import "errors"
 // ErrBacklog means that a room has 4,096 posts, or 1 MiB of them, that their targets have yet to confirm.
 var ErrBacklog = errors.New("too many posts of the room wait for their targets; post less, or try again later")
 
-// Post is what another room has passed to [Room.Post].
+// Post is what another room has sent with [Room.Post]: the data, and the sender's name and kind.
 type Post struct {
 	// From is the sender's [Room.Name].
 	From string
@@ -19,7 +19,7 @@ type Post struct {
 	Data []byte
 }
 
-// PostFailure describes a post that has been given up, for Handlers.PostFailed.
+// PostFailure tells Handlers.PostFailed the target and the data of a post that has been given up, and the reason.
 type PostFailure struct {
 	// Target and Data are the arguments of [Room.Post].
 	Target string
@@ -50,7 +50,7 @@ const (
 // than 32 KiB, [ErrBacklog], or [ErrGone] once the room's last commit on this backend has begun.
 func (r *Room) Post(target string, data []byte) error { return r.postSender.add(target, data) }
 
-// OutgoingPost has the arguments of one call of [Room.Post], for [Room.CheckPosts].
+// OutgoingPost has the target and the data of one intended call of [Room.Post], for [Room.CheckPosts].
 type OutgoingPost struct {
 	Target string
 	Data   []byte

@@ -11,7 +11,8 @@ import (
 // resumeTime is how long a node gets to reopen a session on the backend's new tunnel before the session counts as disconnected.
 const resumeTime = time.Second
 
-// presence holds the values behind Session.Connected and Session.HadGap. Any goroutine may read it.
+// presence says whether a session's client is connected and whether it may have missed messages, for Session.Connected and Session.HadGap.
+// Any goroutine may read it.
 type presence struct {
 	connected atomic.Bool // from Join or Reconnect until Disconnect or Leave; only the room's worker changes it
 	gapDue    atomic.Bool // the client may have had a gap that Reconnect has not been told of
@@ -26,7 +27,8 @@ func (s *Session) Connected() bool { return s.presence.connected.Load() }
 // exceeded BackendConfig.Keep. The client then needs the room's state, as after Join.
 func (s *Session) HadGap() bool { return s.presence.hadGap.Load() }
 
-// setConnected sets the result of Connected, and reports whether the value has changed.
+// setConnected sets the result of Connected, and reports whether the value has changed. A change schedules a commit if the room has
+// Handlers.Rejoined.
 func (s *Session) setConnected(connected bool) bool {
 	changed := s.presence.connected.Swap(connected) != connected
 	if changed && s.room.rejoins.enabled { // the commits list the connected players
@@ -78,7 +80,8 @@ func (s *Session) usesChannel(att *attachment, channel uint32) bool {
 	return s.att == att && s.channel == channel
 }
 
-// isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.
+// isPresent reports whether the session receives the room's messages: it has joined or is shown as joining, and was not kicked and has not
+// left. The caller holds s.room.mu.
 func (s *Session) isPresent() bool {
 	return (s.joined || s.showsJoining()) && !s.kicked && !s.left
 }

@@ -63,7 +63,8 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 	return x
 }
 
-// run takes the room's copy through Load, its ticks, Save and Gone. It returns the outcome, and the first failed handler or 0.
+// run takes the room's copy through Load, up to 60 ticks of each game loop, Save and Gone, and stops its workers. It returns the outcome,
+// and the first failed handler or 0.
 func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
 	x.await(x.load)
 
@@ -160,7 +161,7 @@ func (x *rehearsal) end() {
 	}
 }
 
-// noteFailure replaces Handlers.Error in the copy, so that each failure of a handler fails the rehearsal.
+// noteFailure replaces Handlers.Error in the room's copy. It fails the rehearsal for each failure of a handler, and returns Reload.
 func (x *rehearsal) noteFailure(_ *Room, f Failure) Recovery {
 	x.fail(handlerNumber(f.Handler), errPanic)
 	return Reload

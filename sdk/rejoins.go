@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// rejoins decides when Handlers.Rejoined runs: once the players of a loaded room have returned. For that, each commit lists the
-// connected players. It does nothing without the handler. The room's worker owns it.
+// rejoins decides when Handlers.Rejoined runs: once the players of a loaded room have returned, or the wait for them has timed out. For
+// that, each commit lists the connected players. It does nothing without the handler. The room's worker owns it.
 type rejoins struct {
 	worker  *worker               // never changes
 	missing map[store.Player]bool // the players who have not returned; nil if the room's earlier players are unknown, and after the handler
@@ -20,8 +20,8 @@ type rejoins struct {
 	done    bool                  // the handler has run, or never will
 }
 
-// playerOf returns the stored identity of a client's player. If the client has a user, only the user ID counts, because the user may
-// return with another client.
+// playerOf returns the stored identity of a client's player: a hash of its user ID, or of its client ID if it has no user. The user ID
+// alone counts because the user may return with another client.
 func playerOf(c clientKey) store.Player {
 	if c.User != "" {
 		c.ID = wire.ClientID{}
@@ -42,7 +42,8 @@ func (j *rejoins) expect(stored store.State) {
 	}
 }
 
-// start begins a loaded room's wait for its players, which lasts at most for wait. It is called when the room is accepted.
+// start begins a loaded room's wait for its players, which ends after wait, or at once if nobody is missing. It is called when the room is
+// accepted. A created room, or one without Handlers.Rejoined, does not wait.
 func (j *rejoins) start(loaded bool, wait time.Duration) {
 	j.done = !loaded || !j.enabled
 	if j.done {
@@ -69,7 +70,8 @@ func (j *rejoins) check() {
 // post queues an evRejoined, so that the joins that are already in the inbox run before the handler.
 func (j *rejoins) post() { j.worker.post(event{kind: evRejoined}) }
 
-// finish ends the wait for the players at an evRejoined, and reports whether Handlers.Rejoined must run now.
+// finish stops the timer of the wait for the players at an evRejoined, and reports whether Handlers.Rejoined must run now. That is true
+// only once, and only in an active room.
 func (j *rejoins) finish() (due bool) {
 	if j.done {
 		return false
@@ -85,8 +87,8 @@ func (j *rejoins) finish() (due bool) {
 
 func (j *rejoins) stop() { stopTimer(j.timer) }
 
-// connected returns the list of players for a checkpoint: the connected ones, and those who are still expected. A room that is gone
-// keeps its last list.
+// connected returns the sorted list of players for a checkpoint: the connected ones, and those who are still expected. A room that is gone
+// keeps its last list. The list is nil without Handlers.Rejoined, and while the room waits for unknown players.
 func (j *rejoins) connected(last []store.Player, copySessions func() map[clientKey]*Session) []store.Player {
 	if !j.enabled || j.missing == nil && !j.done {
 		return nil

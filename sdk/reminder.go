@@ -32,8 +32,8 @@ const (
 	reminderPinned                       // the cluster loads the room at once whenever no backend has it
 )
 
-// reminder makes sure that the cluster loads a room again for its alarm or its posts. The callers of its methods hold mu, unless a method
-// says otherwise.
+// reminder makes sure that the cluster loads a room again for its alarm or its posts. It asks the node to pin a reminder, reports the
+// alarm's time, and says at the release when the room is next due. The callers of its methods hold mu, unless a method says otherwise.
 type reminder struct {
 	*roomEnv
 
@@ -66,7 +66,7 @@ func (m *reminder) stop() {
 	m.changed.Broadcast()
 }
 
-// want asks for a reminder, unless the room has done so before.
+// want asks the node to pin a reminder for the room, unless the room has asked before or has left.
 func (m *reminder) want() {
 	if m.state == reminderNone && !m.stopped {
 		m.state = reminderAsked
@@ -74,7 +74,8 @@ func (m *reminder) want() {
 	}
 }
 
-// ask sends PinReminder, and repeats it until the node has echoed it.
+// ask sends PinReminder if the room wants a reminder and has a tunnel, and repeats it until the node has echoed it. A node that is too old
+// for alarms counts as a refusal.
 func (m *reminder) ask() {
 	att := m.att
 	if m.state == reminderNone || m.state == reminderPinned || att == nil {
@@ -131,7 +132,7 @@ func (m *reminder) await() error {
 	return nil
 }
 
-// report tells the node the time of the committed alarm, after reportDelay.
+// report stores the time of the committed alarm, and sends the node the latest such time after reportDelay, so that changes share a report.
 func (m *reminder) report(at int64) {
 	m.time = at
 	if m.reportTimer != nil || m.stopped {
@@ -185,7 +186,8 @@ func (m *reminder) release(up tunnel.Uplink, known bool, until rest) {
 	up.Release()
 }
 
-// restRooms releases the empty rooms that have a reminder. After a shutdown, the cluster would otherwise load them all again.
+// restRooms releases the rooms that have no sessions and a pinned reminder, and waits up to restTimeout until they are gone. After a
+// shutdown, the cluster would otherwise load them all again.
 func restRooms(all []*Room) {
 	var rooms []*Room
 	for _, r := range all {

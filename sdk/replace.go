@@ -56,8 +56,8 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 	}
 }
 
-// tryNearer runs one round of the seeker's probes, and registers at the nearer node that it finds, if any. Unless keepOld is true, the old
-// tunnel must end.
+// tryNearer runs one round of the seeker's probes, and registers at the nearer node that it finds, if any. It returns the new tunnel, or
+// logs a failure. Unless keepOld is true, the old tunnel must end, as also after a failed registration that may have had an effect.
 func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, retry *dialSchedule) (next *registered, keepOld bool) {
 	node, found := s.round(ctx)
 	if !found {
@@ -83,8 +83,9 @@ func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, r
 	return nil, keepOld
 }
 
-// tryReplacement registers a new tunnel at addr in place of old. If probe is set, it first checks that the node is ready. keepOld is true
-// if the registration certainly had no effect, so that old stays in use.
+// tryReplacement registers a new tunnel at addr in place of old, and returns it. If probe is set, it first checks that the node is ready.
+// Just before the registration, it winds down old's requests. keepOld is true if old stays in use, because the registration certainly had
+// no effect or the backend is shutting down.
 func (c *connector) tryReplacement(
 	ctx context.Context, old *attachment, addr string, retry *dialSchedule, probe bool,
 ) (next *registered, keepOld bool, err error) {
@@ -128,8 +129,8 @@ func hadNoEffect(err error) bool {
 	return ok && refusal.Code == wire.CodeRestart
 }
 
-// prepareReplacement makes this tunnel refuse new requests, and gives the open ones requestTime to finish. It must be called before the
-// next tunnel is registered, because that registration ends this tunnel, unless the node refuses it.
+// prepareReplacement makes this tunnel refuse new requests, gives the open ones requestTime to finish, and then ignores its lease grants.
+// It must be called before the next tunnel is registered, because that registration ends this tunnel, unless the node refuses it.
 //
 // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the
 // backend ignores its grants from the moment it sends the registration.

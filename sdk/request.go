@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Caller describes the sender of an HTTP request.
+// Caller describes the sender of an HTTP request: its user and Info, whether it is a server or anonymous, and how it has named the room.
 type Caller struct {
 	// User is the user ID from the token. It is empty for an anonymous caller.
 	User string
@@ -57,7 +57,8 @@ func Detach(req *http.Request, handler http.Handler) {
 
 type requestKey struct{}
 
-// request is one HTTP request to a room. The room's worker runs its handler, and owns it until the response starts to leave.
+// request is one HTTP request to a room, with its caller, head, body and response. Wakes and batches of posts are requests too. The room's
+// worker runs its handler, and owns it until the response starts to leave.
 type request struct {
 	exchange
 
@@ -121,7 +122,8 @@ func (q *request) roomName() string { return nameOf(q.room.id, string(q.join.Roo
 func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag != 0 }
 
 // run handles a request on the room's worker. It calls Handlers.Request, or passes a batch of posts to the postReceiver. It answers with an
-// error instead if the request is invalid, or if the room cannot take it. The handler's response leaves after the room's next commit.
+// error instead if the request is invalid, or if the room cannot take it. The handler's response leaves after the room's next commit. After
+// a panic it answers 500, and releases the room if that has a store.
 func (q *request) run() {
 	r := q.room
 	if q.inquiry != nil { // the postSender answers it
@@ -177,8 +179,9 @@ func (q *request) refuseUnclaimed() {
 
 const handlerFailed = "the room's handler has failed"
 
-// handleOnce calls the handler, or replays the response to an earlier request with the same key. It returns false after a panic
-// unless Handlers.Error lets the room go on.
+// handleOnce calls Handlers.Request, or replays the response to an earlier request with the same Idempotency-Key. Depending on the
+// response, it marks the room as wanted, and stores the key or forces a commit. It returns false after a panic unless Handlers.Error lets
+// the room go on.
 func (q *request) handleOnce() bool {
 	r := q.room
 	w := &q.response
@@ -256,8 +259,8 @@ func (q *request) callHandler() error {
 	return nil
 }
 
-// respond starts to send the response. The calling worker sends only a response that fits into one message. Any other response gets a
-// goroutine, because it may have to wait for a slow client.
+// respond starts to send the response, or ends a request that its handler has aborted. The calling worker sends only a response that fits
+// into one message. A detached handler or a larger response gets a goroutine, because it may have to wait for a slow client.
 func (q *request) respond() {
 	switch w := &q.response; {
 	case q.aborted:
@@ -333,7 +336,8 @@ func (q *request) mayStartDetached() bool {
 	return hasLease && !q.room.inPhase(phaseGone)
 }
 
-// awaitCommit waits until the store has whatever a detached handler may have changed. It returns false if that commit is not confirmed.
+// awaitCommit waits until the store has whatever a detached handler may have changed. It returns false if that commit is not confirmed,
+// and true at once for a GET or HEAD, without a store, or if nothing is unsaved.
 func (q *request) awaitCommit() bool {
 	r := q.room
 	if r.stored == nil || q.readOnly {

@@ -18,8 +18,8 @@ type requestHeadKey struct{}
 // that did not come from this package.
 func RequestFlags(req *http.Request) wire.RequestFlags { return headOf(req).Flags }
 
-// RequestTarget is like the RequestURI of a request that came from this package, but its path is empty if the client's URL ends
-// with the room's name. Only a proxy needs that difference.
+// RequestTarget returns the path and query of a request that came from this package. Unlike in RequestURI, the path is empty if the
+// client's URL ends with the room's name. Only a proxy needs that difference.
 func RequestTarget(req *http.Request) string { return string(headOf(req).Target) }
 
 // RequestRoomRules returns the [wire.JoinBody.RoomRules] of the request of Handlers.Request, or nil for any other request. See
@@ -62,8 +62,8 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 // requestContext is a request in the role of the context.Context of its http.Request.
 type requestContext request
 
-// placeholderServer makes httputil.ReverseProxy abort a response that its server has cut off. Without a server in the context,
-// the response would end as if it were complete.
+// placeholderServer is an empty http.Server for each request's context. It makes httputil.ReverseProxy abort a response that its server
+// has cut off, which would otherwise end as if it were complete.
 var placeholderServer = new(http.Server)
 
 func (c *requestContext) Deadline() (time.Time, bool) { return time.Time{}, false }

@@ -49,9 +49,9 @@ func (att *attachment) isStopping() bool {
 	return att.stopAt.Load() != nil || att.b.messagesStopped.Load()
 }
 
-// interrupt ends a room's requests that need no time to finish, and reports whether no request remains. Those are a GET whose response has
-// not begun, which the node repeats, and an event stream, which the client reopens. If all is set, no request gets time. Unless cut is set,
-// the requests that have begun only count as ended, and continue for as long as their tunnel.
+// interrupt ends those of a room's begun requests that need no time to finish: a GET or HEAD that has sent nothing, which the node repeats,
+// and an event stream, which the client reopens. If all is set, no request gets time. Unless cut is set, they only count as ended, and last
+// as long as their tunnel. Once no request needs time, interrupt refuses those that have not begun, and returns true.
 func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -78,7 +78,8 @@ func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 	return done
 }
 
-// finishForRelease ends a released room's requests within the timeout, or within finishTimeout once a client waits for the room.
+// finishForRelease waits for a released room's requests to finish, and cuts the rest off after the timeout. Once a session or a new request
+// waits for the room, it waits for at most finishTimeout more.
 func (rs *roomRequests) finishForRelease(timeout time.Duration, sessions *roomSessions) {
 	deadline := time.Now().Add(timeout)
 	for time.Now().Before(deadline) && !rs.delaysClients(sessions) {

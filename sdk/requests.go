@@ -46,8 +46,9 @@ func (rs *roomRequests) hasCaller() bool {
 	return false
 }
 
-// register adds a new request to its room's open ones. It drops the request if the room is gone, and refuses it if the tunnel takes no
-// more. It answers a wake at once if the room is active, and passes an operator's inquiry to the postSender.
+// register adds a new request to its room's open ones, and offers the room the name that the caller has used. It drops the request if the
+// room is gone, and refuses it if the tunnel takes no more. For a wake, it notes that the cluster has a reminder, and then passes an
+// operator's inquiry to the postSender, or answers at once if the room is active.
 func (q *request) register() {
 	r := q.room
 	r.mu.Lock()
@@ -70,7 +71,7 @@ func (q *request) register() {
 	}
 }
 
-// answerWakes tells the nodes that have woken the room that it is loaded. The caller holds rs.mu.
+// answerWakes answers the room's open wakes with 204 to say that it is loaded, except for operators' inquiries. The caller holds rs.mu.
 func (rs *roomRequests) answerWakes() {
 	for _, q := range rs.open {
 		if q.kind == tunnel.Wake && q.inquiry == nil {
@@ -79,8 +80,8 @@ func (rs *roomRequests) answerWakes() {
 	}
 }
 
-// answerAtOnce sends a short response without the room's worker. A whole message needs no CheckSpace, which would block the tunnel's
-// reader. The caller holds room.mu.
+// answerAtOnce sends a whole response as one message without the room's worker, and ends the request. A whole message needs no CheckSpace,
+// which would block the tunnel's reader. The caller holds room.mu.
 func (q *request) answerAtOnce(status uint16, headers, body string) {
 	head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: status, Headers: wire.Headers(headers)}
 	q.sent++
@@ -113,7 +114,8 @@ func (q *request) receiveBody(message []byte) {
 	}
 }
 
-// queue passes the request to the room's worker at its first message, and reports whether it has taken the body.
+// queue passes the request to the room's worker at its first message, or refuses it if the room cannot take it. It reports whether the
+// request has begun to wait with body, and so keeps that body's flow control credit.
 func (q *request) queue(body []byte) bool {
 	isWaiting := q.requests.startWaiting(q, body)
 	if !isWaiting {
@@ -158,7 +160,8 @@ func (q *request) refuseAsBusy() {
 	q.answerAtOnce(http.StatusServiceUnavailable, busyHeaders, "too many requests are waiting for the room\n")
 }
 
-// closedByNode cancels the request and replies to the node's Close.
+// closedByNode cancels and drops a request that the node has closed, and replies with a Close. After the node's timeout, the cause is
+// context.DeadlineExceeded. It logs a warning if the node has refused the body as too big.
 func (q *request) closedByNode(code wire.Code, reason []byte) {
 	if code == wire.CodeTooBig && len(reason) > 0 {
 		q.room.b.warnings.Warn("a node has refused a request's body", q.room.logArgs("reason", string(reason))...)
@@ -222,7 +225,8 @@ func (rs *roomRequests) dropAll() {
 	}
 }
 
-// respondAfterCommit sends the response when the room's changes so far are committed. If they never are, the request fails.
+// respondAfterCommit hurries the room's next commit, and sends a request's response when the changes so far are committed. If they never
+// are, it ends the request as undelivered.
 func (rs *roomRequests) respondAfterCommit(q *request) {
 	rs.uncommitted.Add(1)
 	rs.commits.Hurry()

@@ -33,8 +33,9 @@ func (s *Session) sendReliable(data []byte) {
 	}
 }
 
-// startChannel tells the node how many messages the session has been sent. A node without wire.FeatureResume is sent a gap
-// instead, if a message may be missing. The caller holds s.room.mu.
+// startChannel tells the node on a session's new channel the number of the next message and of the oldest kept one. A node without
+// wire.FeatureResume is sent a gap instead, if a message may be missing. If unacknowledged messages were dropped, the next Reconnect
+// reports a gap. The caller holds s.room.mu.
 func (s *Session) startChannel(att *attachment, channel uint32) {
 	if s.sent.First() > s.sent.Acked()+1 { // only the node knows whether the client has the dropped messages
 		s.presence.gapDue.Store(true)
@@ -49,7 +50,8 @@ func (s *Session) startChannel(att *attachment, channel uint32) {
 	}
 }
 
-// resend sends the session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
+// resend sends the session's kept messages from e.seq on again, on the event's channel. If some of those were dropped, the node reports a
+// gap, and Handlers.Disconnect and Handlers.Reconnect run with HadGap set.
 func (s *Session) resend(e *event) {
 	gap := false
 	_ = s.room.send(s, 0, false, func() { // fails only if the session has ended
@@ -64,7 +66,8 @@ func (s *Session) resend(e *event) {
 	}
 }
 
-// resendFrom sends the kept messages from seq on. The caller holds s.room.mu.
+// resendFrom sends a Sequence frame and then the session's kept messages on a channel, from seq on, or from the oldest kept one if that is
+// later. The caller holds s.room.mu.
 func (s *Session) resendFrom(channel uint32, seq uint64) {
 	seq = min(max(seq, s.sent.First()), s.sent.Last()+1)
 	s.room.up.Sequence(channel, seq, seq)

@@ -20,7 +20,8 @@ var errResponseTooBig = errors.New("the response exceeds 64 MiB; use sdk.Detach 
 // can follow.
 var droppedHeaders = map[string]bool{"Transfer-Encoding": true, "Trailer": true}
 
-// responseWriter behaves like the http.ResponseWriter of net/http's server. It buffers everything until streaming is set.
+// responseWriter is the http.ResponseWriter of a request to a room, and behaves like that of net/http's server. It buffers everything until
+// streaming is set, and sends the response through the tunnel as messages.
 type responseWriter struct {
 	out       *exchange
 	isHead    bool         // the request's method is HEAD
@@ -135,7 +136,8 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 // Flush implements http.Flusher. In Handlers.Request, it takes effect after the commit.
 func (w *responseWriter) Flush() { _ = w.FlushError() }
 
-// FlushError and the following methods serve http.ResponseController.
+// FlushError sends the head and the buffered body of a streaming response, and otherwise only notes that a flush is wanted. It and the
+// following methods serve http.ResponseController.
 func (w *responseWriter) FlushError() error {
 	w.WriteHeader(http.StatusOK)
 	w.flushWanted = true
@@ -155,7 +157,7 @@ func (w *responseWriter) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// fail replaces the response with an error, or breaks it off if it has begun.
+// fail replaces the response with a complete error of the given status and text. If the head has left, it marks the response as broken.
 func (w *responseWriter) fail(status int, text string) {
 	if w.headSent {
 		w.broken = true
@@ -167,7 +169,8 @@ func (w *responseWriter) fail(status int, text string) {
 }
 
 // complete ends the handler's writing. It collects the trailers and, if the head has not left yet, adds the headers that depend on the
-// whole body: Content-Length and Content-Type. Invalid headers or trailers turn the response into an error.
+// whole body: Content-Length and Content-Type. Invalid headers or trailers turn the response into an error, and a body that is shorter than
+// declared marks it as broken.
 func (w *responseWriter) complete() {
 	if w.completed {
 		return
@@ -225,7 +228,7 @@ func (w *responseWriter) isOneMessage() bool {
 	return w.extras.isEmpty() && responseHeadSize+len(w.lines)+len(w.body) <= w.out.chunkSize()
 }
 
-// finish sends the rest of the response, and ends the request.
+// finish sends the rest of the response and its trailers, and ends the request, with CodeInternal if it is broken or a send has failed.
 func (w *responseWriter) finish() {
 	w.complete()
 	hasTrailers := len(w.extras.trailers) > 0
@@ -238,7 +241,7 @@ func (w *responseWriter) finish() {
 	}
 }
 
-// send sends what is buffered, and completes the response if last is set.
+// send sends the head, unless it has left, and the buffered body, split into messages. If last is set, the final one ends the response.
 func (w *responseWriter) send(last bool) error {
 	if w.streaming {
 		defer w.out.att.flushOutput(!last || w.out.att.b.workers.busy.Load() > 0) // streams of one event share a write
@@ -278,7 +281,8 @@ func (w *responseWriter) send(last bool) error {
 	return w.out.send(message, last)
 }
 
-// firstMessage returns the head with the start of the body, and the rest of the body.
+// firstMessage returns the encoded head with as much of the body as fits into limit, and the rest of the body. It marks the head as sent,
+// and flags it if the message is the whole response or if trailers may follow.
 func (w *responseWriter) firstMessage(body []byte, limit int, last bool) (message, rest []byte) {
 	head := wire.ResponseHead{Status: uint16(w.status), Headers: wire.Headers(w.lines)}
 	headSize := responseHeadSize + len(w.lines)

@@ -42,7 +42,8 @@ func (e *responseExtras) sendInterim(out *exchange) {
 	e.interim = nil
 }
 
-// announce copies the header Trailer to the lines of the final head.
+// announce stores the names in a handler's header Trailer, and adds that header to the lines of the final head. It does nothing if no
+// trailers can be sent.
 func (e *responseExtras) announce(header http.Header, lines *headerLines) {
 	if e.limit == 0 {
 		return
@@ -62,7 +63,8 @@ func (e *responseExtras) reserveTrailers(hasUnknownLength bool) bool {
 	return e.limit > 0
 }
 
-// collectTrailers takes the trailers after the handler has returned. It reports whether they are valid and small enough.
+// collectTrailers gathers the trailers from the header of a handler that has returned: the announced names, and those with
+// http.TrailerPrefix. It reports whether they are valid and small enough.
 func (e *responseExtras) collectTrailers(header http.Header) bool {
 	if e.limit == 0 {
 		return true

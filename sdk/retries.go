@@ -22,7 +22,7 @@ const (
 	retryMemory = time.Hour
 )
 
-// retryKey names the work of one handler in one room.
+// retryKey identifies work whose handler may be retried: the room and the handler, and for posts also the other room and the post.
 type retryKey struct {
 	room    wire.RoomID
 	handler wire.Handler
@@ -54,7 +54,7 @@ func (rs *retries) find(key retryKey) retry {
 	return rs.byKey[key]
 }
 
-// fail records a failure, and starts a pause that doubles up to limit.
+// fail records a failure of the work under key, starts a pause that doubles with each failure up to limit, and returns the updated retry.
 func (rs *retries) fail(key retryKey, limit time.Duration) retry {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -77,7 +77,8 @@ func (rs *retries) forget(key retryKey) {
 	delete(rs.byKey, key)
 }
 
-// sweep forgets the work that has not been retried within retryMemory, because it was given up or has moved to another backend.
+// sweep deletes the entries whose pause has been over for retryMemory, because their work was given up or has moved to another backend. It
+// does so at most once per retryMemory, and creates the map if that is nil.
 func (rs *retries) sweep(now time.Time) {
 	if rs.byKey == nil {
 		rs.byKey = make(map[retryKey]retry)

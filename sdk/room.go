@@ -164,12 +164,12 @@ func (r *Room) Sessions() []*Session {
 // return [ErrGone] or [ErrTooBig].
 func (r *Room) Broadcast(data []byte) error { return r.broadcast(nil, data, false) }
 
-// BroadcastExcept is like [Room.Broadcast] but skips one session.
+// BroadcastExcept sends a copy of data to every session in the room but one. It blocks and fails like [Room.Broadcast].
 func (r *Room) BroadcastExcept(except *Session, data []byte) error {
 	return r.broadcast(except, data, false)
 }
 
-// BroadcastUnreliable is like [Room.Broadcast], but it never blocks and the message may be lost. See
+// BroadcastUnreliable sends data to every session in the room, like [Room.Broadcast], but it never blocks and the message may be lost. See
 // [Session.SendUnreliable].
 func (r *Room) BroadcastUnreliable(data []byte) error { return r.broadcast(nil, data, true) }
 
@@ -227,9 +227,9 @@ func (r *Room) Flush() {
 	}
 }
 
-// send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
-// cannot change. The recipient to is nil for Broadcast and SendUser. Unreliable messages never wait, and are dropped if the
-// tunnel is congested.
+// send waits until the tunnel has space for n bytes, calls write, and flushes the tunnel or schedules that. It holds r.mu during the call,
+// so that the uplink cannot change. It returns ErrTooBig, or ErrGone if the room or the recipient has left. The recipient to is nil for
+// Broadcast and SendUser. Unreliable messages never wait, and are dropped if the tunnel is congested.
 func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig

@@ -38,7 +38,7 @@ type roomEnv struct {
 // handlers returns the handlers of the room's kind.
 func (env *roomEnv) handlers() *Handlers { return &cmp.Or(env.kind.Load(), unselected).Handlers }
 
-// useTunnel makes att the room's tunnel. The caller holds env.mu, unless the room is new.
+// useTunnel makes att the room's tunnel, and takes the room's uplink from it. The caller holds env.mu, unless the room is new.
 func (env *roomEnv) useTunnel(att *attachment) {
 	env.att = att
 	env.uplinkAtt = att
@@ -57,7 +57,7 @@ func (env *roomEnv) isActiveOn(att *attachment) bool {
 	return env.life.phase == phaseActive && env.att == att
 }
 
-// withUplink calls write with the room's uplink if the room is still attached to att.
+// withUplink calls write with the room's uplink under env.mu, and schedules a flush. It does nothing unless the room is attached to att.
 func (env *roomEnv) withUplink(att *attachment, write func(up tunnel.Uplink)) {
 	env.mu.Lock()
 	defer env.mu.Unlock()
@@ -96,7 +96,8 @@ func (env *roomEnv) sendToAll(except *Session, data []byte, unreliable bool) {
 	}
 }
 
-// returnCredit returns the flow control credit for an n-byte message to the node, even if the room has ended.
+// returnCredit returns the flow control credit for an n-byte message to the node, even if the room has ended. It does nothing if the room
+// has moved from att to a newer tunnel.
 func (env *roomEnv) returnCredit(att *attachment, n int) {
 	env.mu.Lock()
 	up := env.up
@@ -118,7 +119,8 @@ func (env *roomEnv) reportUnsaved() {
 
 func (env *roomEnv) hasLease() bool { return env.b.lease.Held() }
 
-// regainLease blocks until the backend has a lease or the room leaves. Unlike worker.awaitLease, it neither acknowledges nor commits.
+// regainLease blocks until the backend has a lease or the room leaves, and records the wait as a stall. Unlike worker.awaitLease, it
+// neither acknowledges nor commits.
 func (env *roomEnv) regainLease() {
 	defer env.beginStall(&stallLease)()
 	env.b.lease.Wait(env.life.ctx.Done())

@@ -87,7 +87,7 @@ func (r *Room) handleDo(f func()) error {
 	return err
 }
 
-// startTicks starts the timer of a call of Every.
+// startTicks starts the timer that queues each tick of a call of Room.Every for the room's worker, and stops it when the loop ends.
 func (r *Room) startTicks(t *ticker, f func(elapsed time.Duration)) {
 	r.mu.Lock() // the first tick must find t.timer
 	defer r.mu.Unlock()
@@ -96,7 +96,8 @@ func (r *Room) startTicks(t *ticker, f func(elapsed time.Duration)) {
 	context.AfterFunc(t.ctx, func() { t.timer.Stop() })
 }
 
-// stepTick runs one tick of exactly the interval, and waits for it. A test calls it in place of the timer.
+// stepTick runs one tick of a game loop on the room's worker, with exactly the interval as the elapsed time, and waits for it. A test or a
+// rehearsal calls it in place of the timer.
 func (r *Room) stepTick(t *ticker, f func(elapsed time.Duration)) {
 	done := make(chan struct{})
 	queued := r.worker.post(event{kind: evTask, do: func() {
@@ -111,8 +112,8 @@ func (r *Room) stepTick(t *ticker, f func(elapsed time.Duration)) {
 	}
 }
 
-// tick runs the function of a call of Room.Every with the elapsed time, and sets the timer for the next tick. It does nothing once the loop
-// is stopped or the room is leaving.
+// tick runs the function of a call of Room.Every with the elapsed time, records how late and how long the tick was, and sets the timer for
+// the next one. It does nothing once the loop is stopped or the room is leaving.
 func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
 	active := r.worker.beginTask()
 	if !active || t.ctx.Err() != nil {
@@ -145,11 +146,11 @@ func (r *Room) callTimer(handler wire.Handler, f func()) {
 	}
 }
 
-// callError runs Handlers.Error, which must be set.
+// callError passes a failure to Handlers.Error, which must be set, and returns that handler's decision.
 func (r *Room) callError(f Failure) Recovery { return r.handlers().Error(r, f) }
 
-// callSave runs Handlers.Save, and returns the room's content. With a store, it also checks the content and records a failure, and reports
-// a panic to the node. Without a store it only returns the error, and the room goes on even after a panic.
+// callSave runs Handlers.Save, and returns the room's content. With a store, it also checks the content, records a failure, and reports to
+// the node a panic or a failure while the room loads. Without a store it only returns the error, and the room goes on even after a panic.
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
 	err = r.failures.callWithoutRecovery(wire.HandlerSave, func() (err error) {

@@ -54,8 +54,8 @@ func (f fetcher) fetch(target string, req *http.Request) (*http.Response, error)
 	return resp, err
 }
 
-// isInterruption reports whether a failed fetch is no fault of the application. A release that the application has asked for does not
-// count as an interruption, because it would happen again after a reload.
+// isInterruption reports whether a failed fetch is no fault of the application: the backend is stopping or has no lease, the tunnel is
+// down, or the room is evicted. A release that the application has asked for does not count, because it would happen again after a reload.
 func (f fetcher) isInterruption(err error) bool {
 	mayBeDelayed := f.lastTunnel().isStopping() || !f.hasLease()
 	return mayBeDelayed || errors.Is(err, ErrDetached) || f.inPhase(phaseGone)
@@ -98,8 +98,8 @@ func (f fetcher) roundTrip(target string, req *http.Request) (*http.Response, er
 	return httpconv.FetchResponse(req, response)
 }
 
-// limitContext returns a context that also ends at the time limit, and when the room begins to leave. If the room is already leaving, only
-// the time limit applies, so that its last handlers may still fetch.
+// limitContext returns a fetch's context, which also ends after fetchTimeout, or maxFetchTimeout if parent has a deadline, and when the
+// room begins to leave. If the room is already leaving, only the time limit applies, so that its last handlers may still fetch.
 func (f fetcher) limitContext(parent context.Context) (_ context.Context, stop func()) {
 	timeout := fetchTimeout
 	if _, hasDeadline := parent.Deadline(); hasDeadline {
@@ -118,7 +118,7 @@ func (f fetcher) limitContext(parent context.Context) (_ context.Context, stop f
 	}
 }
 
-// readFetchBody reads and closes the body of req.
+// readFetchBody reads, closes and returns the body of req. It returns an error that wraps ErrTooBig for more than 1 MiB.
 func readFetchBody(req *http.Request) ([]byte, error) {
 	if req.Body == nil {
 		return nil, nil

@@ -18,7 +18,7 @@ func (r *Room) resume(att *attachment) {
 	r.postSender.scheduleUpdate()
 }
 
-// suspend detaches the room from a closed tunnel. If the room is not active, suspend evicts it and returns false.
+// suspend detaches the room from a closed tunnel, and drops its requests. If the room is not active, suspend evicts it and returns false.
 func (r *Room) suspend() (keep bool) {
 	r.mu.Lock()
 	r.att = nil
@@ -31,8 +31,8 @@ func (r *Room) suspend() (keep bool) {
 	return keep
 }
 
-// startExpiry begins to measure the room's idle time. It does nothing under the agent, whose process for the room has an idle time of its
-// own, even after the process has refused its only client.
+// startExpiry starts the timer that makes the worker check whether the room is unused. It does nothing if the agent runs a process for each
+// room, because that process has an idle time of its own, even after it has refused its only client.
 func (r *Room) startExpiry() {
 	if r.b.runsProcesses() {
 		return
@@ -42,7 +42,8 @@ func (r *Room) startExpiry() {
 	r.expiry.start(func() { r.worker.post(event{kind: evUnused}) })
 }
 
-// releaseIfUnused releases the room if it has expired. It runs on the room's worker, so no handler can be about to accept a caller.
+// releaseIfUnused releases the room if it has expired, which depends on its callers, its posts, its alarm and its last write to the store.
+// It runs on the room's worker, so no handler can be about to accept a caller.
 func (r *Room) releaseIfUnused() {
 	sendsPosts := r.postSender.keepsRoom()
 	r.mu.Lock()
@@ -58,7 +59,8 @@ func (r *Room) releaseIfUnused() {
 	}
 }
 
-// handleMove saves the room, reports each client's last handled message, and releases the room.
+// handleMove saves the room for a move, reports each client's last handled message to the node, and releases the room. If the save fails,
+// it tells the node so, and the room stays unless it can never commit again.
 func (r *Room) handleMove(att *attachment) {
 	if !r.isActiveOn(att) {
 		return
@@ -162,7 +164,8 @@ func (r *Room) beginRelease() {
 }
 
 // handleRelease winds up a released room: it finishes its posts, makes its last commit, lets its open responses end, and then sends the
-// release to the node. That comes last, because the node repeats every request that is still open.
+// release to the node, with any deletion and the time at which the room must be loaded again. The release comes last, because the node
+// repeats every request that is still open.
 func (r *Room) handleRelease(att *attachment) {
 	r.beginRelease()
 	if !r.life.moving {
@@ -231,7 +234,7 @@ func (r *Room) restUntil() rest {
 	return rest{due: earlier(forPosts.due, forAlarm.due), retry: earlier(forPosts.retry, forAlarm.retry)}
 }
 
-// evict ends the room on this backend. It discards the sessions and queues the call to Gone.
+// evict ends the room on this backend. It cancels its context, drops its sessions and requests, stops its timers, and queues Gone.
 func (r *Room) evict() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -249,7 +252,8 @@ func (r *Room) evict() {
 	r.alarm.stop()
 }
 
-// handleGone stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
+// handleGone winds up an evicted room. It freezes the alarm and the posts, closes the commits, calls Gone if the room was initialized, and
+// stops the inbox. It then unblocks any new room with the same ID.
 func (r *Room) handleGone(initialized bool) {
 	r.alarm.freeze()
 	r.postSender.freeze()

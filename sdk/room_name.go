@@ -20,7 +20,8 @@ var errUnclaimed = &CloseError{
 	Reason: wire.ReasonUnknownKind + ", because it was stored without this name; see the backend's log, and run 'trunkline store claim'",
 }
 
-// roomName holds the name under which a room runs. It is safe for concurrent use, and takes no other lock.
+// roomName holds the name under which a room runs and, until that is settled, stands in with the first name that a caller has brought. It
+// is safe for concurrent use, and takes no other lock.
 type roomName struct {
 	mu      sync.Mutex
 	offered string // the first name that a caller has brought, or empty
@@ -90,7 +91,8 @@ func (r *Room) takeName(name string) (mayEnter bool) {
 	return false
 }
 
-// giveWay releases a room of which the store has nothing, so that it loads again under its name. Its clients return a little later.
+// giveWay releases a room of which the store has nothing, so that it loads again under its name. It first closes the sessions that have
+// joined by ID with CodeTryLater, so that their clients return a little later.
 func (r *Room) giveWay() {
 	for _, s := range r.copySessions() {
 		if s.byID {

@@ -40,8 +40,8 @@ func (r *Room) loadFor(o *tunnel.Session) {
 	r.startExpiry()
 }
 
-// checkLoader marks the room as unwanted if it has no handler for the request or post that has loaded it. Such a room is neither stored
-// nor kept.
+// checkLoader marks the room as unwanted if it lacks the handler for the request or post that has loaded it, or the store for a post, and
+// queues a check for its release. Such a room is neither stored nor kept.
 func (r *Room) checkLoader() {
 	h := r.handlers()
 	cannotTakeRequest := r.life.loader == byRequest && h.Request == nil
@@ -69,7 +69,8 @@ var (
 	errOnlyKnown = errors.New("a deleted room has only got posts that it has handled before")
 )
 
-// initialize starts the room for an evNew or evLoad event, and reports the result to the node.
+// initialize starts the room for an evNew or evLoad event, and then accepts or refuses it at the node. It releases the room instead if
+// there is nothing to load, its name is unknown, or its epoch is behind the store's.
 func (r *Room) initialize(e *event, data []byte) {
 	if !r.inPhase(phaseLoading) {
 		return
@@ -172,7 +173,7 @@ func closeStatus(err error, code wire.Code, reason string) (wire.Code, string) {
 }
 
 // start opens the room in the store, which fences its earlier backends, selects its kind, and runs Load or NewRoom. A room that the store
-// lacks then makes its first commit.
+// lacks then makes its first commit. If only duplicate posts have asked for a deleted room, start confirms them and returns errOnlyKnown.
 func (r *Room) start(loading bool, user string, data []byte) error {
 	state, err := r.restore(loading)
 	if err != nil {
@@ -253,8 +254,8 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 	return nil
 }
 
-// restore opens the room in the store, and takes over its stored name, alarm, posts and list of senders. Without a store it returns an
-// empty state, or an error if a wake loads the room.
+// restore opens the room in the store, takes over its stored name, alarm, posts and list of senders, and returns the stored state. Without
+// a store it returns an empty state, or an error if a wake loads the room.
 func (r *Room) restore(loading bool) (state store.State, err error) {
 	if r.stored == nil && r.life.loader == byWake { // the reminder must stay for a backend that has the store
 		r.logger().Error("cannot load a room for its alarm; set BackendConfig.Store")
@@ -288,7 +289,7 @@ func (r *Room) restore(loading bool) (state store.State, err error) {
 	return state, err
 }
 
-// commitFirst makes a room's first commit, if the backend has a store.
+// commitFirst starts a room's first commit, if the backend has a store. It waits for the commit only if the room is created or deleted.
 func (r *Room) commitFirst(loading bool) error {
 	if r.stored == nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// roomTable holds a backend's rooms. It is safe for concurrent use.
+// roomTable holds a backend's rooms by ID, and tracks the removed ones whose handlers are still running. It is safe for concurrent use.
 type roomTable struct {
 	mu           sync.Mutex                      // guards the fields below; taken before Room.mu
 	rooms        map[wire.RoomID]*Room           // each ID's newest room, until it is removed
@@ -32,8 +32,8 @@ func (t *roomTable) findRoom(id wire.RoomID, epoch wire.Epoch) *Room {
 	return nil
 }
 
-// findOrCreateRoom returns the room with the given ID and epoch, creating the room if necessary. An existing room with the
-// same ID but a different epoch is evicted.
+// findOrCreateRoom returns the room with the given ID and epoch, and creates it if necessary. A room with the same ID but another epoch is
+// evicted, and the new room's worker waits until its predecessor's last handler has returned.
 func (t *roomTable) findOrCreateRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Room, created bool) {
 	t.mu.Lock()
 	old := t.rooms[id]
@@ -97,15 +97,16 @@ func (t *roomTable) evictAll() {
 	}
 }
 
-// removeRoom removes r from the backend, unless a newer room has replaced it.
+// removeRoom removes r from the table, unless a newer room has replaced it. If r's handlers are still running, it lists r as closing, so
+// that the next room with its ID waits for them.
 func (t *roomTable) removeRoom(r *Room) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.removeRoomLocked(r)
 }
 
-// rejectRoom removes a room that failed to start, after refuse has notified the node. It holds t.mu across both steps. Otherwise
-// a new session could join the rejected room, or create a room on an uplink that is about to close.
+// rejectRoom calls refuse, which tells the node that a room has failed to start, and removes the room. It holds t.mu across both steps.
+// Otherwise a new session could join the rejected room, or create a room on an uplink that is about to close.
 func (t *roomTable) rejectRoom(r *Room, refuse func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -29,7 +29,8 @@ const (
 	postponedLogInterval = 10 * time.Minute
 )
 
-// nodeAddr is a configured address, or a learned one with the configured address whose name TLS verifies.
+// nodeAddr is a node's address: either a configured one (origin), or a learned IP address and port, together with the configured address
+// whose name TLS verifies.
 type nodeAddr struct {
 	origin  string
 	learned netip.AddrPort
@@ -42,7 +43,7 @@ func (a nodeAddr) String() string {
 	return a.origin
 }
 
-// probed is a connection to a node that is ready.
+// probed is the result of a probe: a connection to a node that is ready and its round trip, or an error.
 type probed struct {
 	dial.Result[net.Conn]
 	roundTrip time.Duration
@@ -73,8 +74,8 @@ func (s *seeker) start() {
 	s.postponed.Interval = postponedLogInterval
 }
 
-// stop ends the search for a nearer node, and must be called when the tunnel has ended. It tells returnWait whether the backend has moved
-// or has lost the tunnel.
+// stop ends the search for a nearer node, and must be called when the tunnel has ended. It lets the backend's region drop that tunnel, and
+// tells returnWait whether the backend has moved or has lost the tunnel.
 func (s *seeker) stop() {
 	s.timer.Stop()
 	s.region.release(s.old.tun)
@@ -85,7 +86,8 @@ func (s *seeker) stop() {
 	}
 }
 
-// round probes the nodes that are due. If one qualifies for a move, round pauses the tunnel's requests and returns a connection to it.
+// round probes the nodes that are due, and schedules the next round unless the backend has nothing to gain. If a node qualifies for a move,
+// round pauses the tunnel's requests and returns a connection to it.
 func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	if s.old.tun.LeastRTT() == 0 {
 		s.timer.Reset(nearer.Interval)
@@ -100,7 +102,9 @@ func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	return s.find(ctx, addrs, limit)
 }
 
-// candidates returns the nodes to consider, and the round trip that they must beat. limit is 0 if the backend has nothing to gain.
+// candidates returns the other configured and learned nodes, and the current round trip as the limit that they must beat. If the current
+// node is nearer than the one whose region the backend has, it returns only that node, with the other's round trip. Otherwise limit is 0 if
+// the node is near enough or StayAtNode is set.
 func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	own := s.old.tun.LeastRTT()
 	if nearer.Nearer(own, s.region.distance()) { // only another registration gives the backend this node's region

@@ -60,7 +60,8 @@ type clientKey = commit.ClientKey
 // User returns the user ID from the client's token.
 func (s *Session) User() string { return s.client.User }
 
-// Info describes a session's client. Any field may be empty.
+// Info describes a client: its user's name and token data, its address, region, transport and round trip, and its version. Any field may be
+// empty.
 type Info struct {
 	// Name is the user's display name from the token.
 	Name string
@@ -168,7 +169,8 @@ func (s *Session) send(data []byte, unreliable bool) error {
 	return s.room.send(s, len(data), unreliable, func() { s.sendLocked(data, unreliable) })
 }
 
-// sendLocked sends one message. The caller holds s.room.mu.
+// sendLocked sends a reliable message on all of the session's channels and keeps it for resends. It sends an unreliable one only on the
+// newest channel, and drops it without one. The caller holds s.room.mu.
 func (s *Session) sendLocked(data []byte, unreliable bool) {
 	if !unreliable {
 		s.sendReliable(data)
@@ -214,7 +216,8 @@ func (s *Session) closeLocked(code wire.Code, reason string) error {
 	return nil
 }
 
-// closeChannels marks the session as closed, and closes its channels. The caller holds s.room.mu.
+// closeChannels marks the session as closed by the backend, and closes its channels with the code and reason. It first resends the kept
+// messages if some from before the current channel are unacknowledged. The caller holds s.room.mu.
 func (s *Session) closeChannels(code wire.Code, reason string) {
 	s.kicked = true
 	for _, channel := range s.openChannels() {

@@ -29,7 +29,9 @@ func (s *Session) awaitTurn(att *attachment) bool {
 	return s.isCurrent(att)
 }
 
-// handleOpen runs Join for a new session, and confirms the join to the node.
+// handleOpen handles a session's new channel. For a new session, it accepts a WebSocket upgrade, runs Join, and then confirms the join to
+// the node or rejects the session. For one that has joined, it runs Reconnect if that is due. It calls Leave if the session or its tunnel
+// has closed during Join.
 func (s *Session) handleOpen(e *event) {
 	r := s.room
 	r.mu.Lock()
@@ -165,7 +167,8 @@ func (s *Session) acceptUpgrade() {
 	})
 }
 
-// reject closes a session whose Join has failed.
+// reject closes a session whose Join has failed: with CodeInternal after a panic, and otherwise with the error's own code or CodePolicy.
+// After a panic it also releases the room, unless Handlers.Error lets the room go on.
 func (s *Session) reject(err error) {
 	s.setConnected(false)
 	switch {
@@ -179,8 +182,9 @@ func (s *Session) reject(err error) {
 	}
 }
 
-// handleMessage calls the Message handler, unless the message is a duplicate or its session is no longer active. For a
-// reliable message, it also schedules the acknowledgement and returns the flow control credit.
+// handleMessage calls the Message handler, unless the message is a duplicate, has crashed backends, or its session is no longer active. For
+// a reliable message, it also schedules the acknowledgement and returns the flow control credit. After a panic, it reports the message as
+// lost and releases the room.
 func (s *Session) handleMessage(e *event, payload []byte) {
 	r := s.room
 	skipped := e.kind == evData && r.trace.skips(s.client, e.seq)
@@ -261,7 +265,8 @@ func (s *Session) reportLost(seq uint64) {
 	s.lost.add(seq)
 }
 
-// sendLost sends the notices of lost messages that must precede the acknowledgement of message acked. The caller holds s.room.mu.
+// sendLost sends, on all of the session's channels, the notices of lost messages that must precede the acknowledgement of message acked.
+// It skips them if the node does not support them. The caller holds s.room.mu.
 func (s *Session) sendLost(acked uint64) {
 	if len(s.lost.seqs) == 0 || !s.att.tun.SupportsOutcomes() {
 		s.lost.skipAll()
@@ -282,7 +287,8 @@ type withheldMessage struct {
 }
 
 // withhold keeps a copy of a reliable message that arrived after StopMessages, and drops an unreliable one. It does not return the
-// message's flow control credit, which makes the senders wait and limits the memory.
+// message's flow control credit, which makes the senders wait and limits the memory. An agent client's close message instead makes it
+// handle all withheld messages.
 func (s *Session) withhold(e *event, payload []byte) {
 	if e.kind != evData {
 		return
@@ -310,7 +316,8 @@ func (s *Session) handleWithheld(end *event) {
 	}
 }
 
-// handleClose closes the event's channel. It also ends the session, unless the client has resumed or may still resume.
+// handleClose closes the event's channel, after handling any withheld messages of a client that has left for good. If the client may
+// resume, it calls Disconnect and starts the wait for its return. Otherwise it ends the session, unless that has moved to another channel.
 func (s *Session) handleClose(e *event) {
 	r := s.room
 	s.handleWithheld(e)
@@ -336,8 +343,9 @@ func (s *Session) handleClose(e *event) {
 	s.remove(func() bool { return !s.kicked && (s.att != e.att || s.channel != e.channel) })
 }
 
-// remove ends the session and calls Leave if it had joined. It does nothing if the resumed callback returns true. The
-// callback runs with r.mu held, because the tunnel's reader can resume s concurrently.
+// remove ends the session and lists it among the room's ended ones. It calls Leave if the session had joined, and otherwise releases the
+// room if that is unused. It does nothing if the resumed callback returns true. The callback runs with r.mu held, because the tunnel's
+// reader can resume s concurrently.
 func (s *Session) remove(resumed func() bool) {
 	r := s.room
 	r.mu.Lock()
@@ -371,8 +379,8 @@ func (s *Session) callLeave() {
 	s.call(wire.HandlerLeave, wire.HandlerLeave, s.room.handlers().Leave)
 }
 
-// call runs a session's handler, such as Leave, unless it is nil or the room is leaving. After a panic, it releases the room. traced
-// names the handler to the node if the room is traced, and failed names it in the report of a panic.
+// call waits for the lease and runs a session's handler, such as Leave, unless it is nil or the room is leaving. After a panic, it releases
+// the room. traced names the handler to the node if the room is traced, and failed names it in the report of a panic.
 func (s *Session) call(traced, failed wire.Handler, handler func(*Room, *Session)) {
 	if handler == nil {
 		return

@@ -21,7 +21,8 @@ type roomSessions struct {
 	ended         endedSessions
 }
 
-// add records a session, in place of any earlier session of its client. It does nothing in a room that is gone.
+// add lists a session as open, in place of any earlier session of its client, and counts a new client in the backend's total. It does
+// nothing in a room that is gone.
 func (ss *roomSessions) add(s *Session) {
 	if ss.open == nil {
 		return
@@ -32,7 +33,8 @@ func (ss *roomSessions) add(s *Session) {
 	ss.open[s.client] = s
 }
 
-// remove forgets s. It returns false if a newer session of the same client has replaced s.
+// remove takes s out of the room's open sessions and the backend's total. It does nothing and returns false if s is not listed, as when a
+// newer session of the same client has replaced it.
 func (ss *roomSessions) remove(s *Session) (removed bool) {
 	if ss.open[s.client] != s {
 		return false
@@ -66,7 +68,8 @@ func (ss *roomSessions) lastHandled(yield func(client clientKey, seq uint64) boo
 	}
 }
 
-// endedSession has the state that a room needs to drop duplicate messages and report gaps when a client rejoins.
+// endedSession has an ended session's client, connection, last handled message and time of its end. With them, a room drops duplicate
+// messages and reports gaps when the client rejoins.
 type endedSession struct {
 	client      clientKey
 	conn        wire.ConnID
@@ -96,7 +99,7 @@ func (e *endedSessions) add(s endedSession) {
 	e.list = append(e.list, s)
 }
 
-// find returns the client's previous session.
+// find returns the client's most recently ended session. ok is false if the list has none.
 func (e *endedSessions) find(client clientKey) (_ endedSession, ok bool) {
 	for i := len(e.list) - 1; i >= 0; i-- {
 		if e.list[i].client == client {
@@ -125,8 +128,9 @@ func (r *Room) setJoining(s *Session) {
 	r.mu.Unlock()
 }
 
-// bindSession finds or creates a client's session and binds the session to o.Channel. If the session has already joined,
-// bindSession confirms the join to the node.
+// bindSession finds or creates a client's session, adds the channel o.Channel to it, and tells the node the session's message numbers. It
+// closes the oldest channel beyond maxChannels. If the backend has closed the client's session meanwhile, it repeats that close. Otherwise
+// it confirms the join of a session that has already joined.
 func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -183,8 +187,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	return s
 }
 
-// channelClosed records the code and reason with which the node has closed a channel of the session. If that was the session's current
-// channel, the session switches to another of its channels, if it has one.
+// channelClosed records the code and reason with which the node has closed a channel of the session, and may take them as the confirmation
+// of a pending close. If that was the session's current channel, the session switches to another of its channels, if it has one.
 func (s *Session) channelClosed(in *inboundChannel, code wire.Code, reason []byte) {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
@@ -198,7 +202,7 @@ func (s *Session) channelClosed(in *inboundChannel, code wire.Code, reason []byt
 	}
 }
 
-// skip discards a session that closed before its Join handler ran, and reports whether it did so. Only overloaded
+// skip discards a session that closed before its Join handler ran, closes its channel, and reports whether it did so. Only overloaded
 // rooms skip sessions, to bound their memory while a handler hangs.
 func (s *Session) skip(att *attachment, channel uint32) bool {
 	r := s.room

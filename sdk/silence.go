@@ -112,7 +112,8 @@ func (w *silenceWatch) startLocked() {
 }
 
 // tick runs on the watch's timer. If the client has waited in vain for input since the last tick, it sends a heartbeat, or counts down the
-// time for the answer to a pending one. It reports true, for a silent node, once that time is up.
+// time for the answer to a pending one. It reports true, for a silent node, once that time is up. Otherwise it sets the timer again, unless
+// the connection has become idle and no answer is pending.
 func (w *silenceWatch) tick() (silent bool) {
 	if !w.heard.Load() {
 		runtime.Gosched() // in an overloaded process, a timer can run ahead of the waiting writer or reader, so let them go first

@@ -10,14 +10,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sdk/js/backend/room/stalls.js has the same rules and times.
+// These times decide when a blocked room is reported, and how often that is checked. sdk/js/backend/room/stalls.js has the same ones.
 const (
 	// stallAfter is how long a room must stand still to be reported. The nodes take up to 750 ms more to tell its clients.
 	stallAfter         = time.Second
 	stallCheckInterval = 100 * time.Millisecond
 )
 
-// stallCause is something that can block a room, other than the room's own handlers.
+// stallCause is something that can block a room, other than its own handlers. It has a reason for clients, and a text for operators.
 type stallCause struct {
 	reason wire.WaitReason // for its clients
 	text   string          // for the log and for operators, at most wire.MaxReason bytes
@@ -178,14 +178,16 @@ const (
 	maxLoggedRooms = 10
 )
 
-// stallLog gathers the rooms that are blocked for the same cause into one log line. It has no clock and no I/O.
+// stallLog gathers the rooms that are blocked for the same cause into one log line, and limits each cause to one line per stallLogInterval.
+// It has no clock and no I/O.
 type stallLog struct {
 	pending    map[*stallCause]*stallLine // the stalls that no line has had yet
 	quietUntil map[*stallCause]time.Time  // the earliest time of the next line
 	warned     bool                       // a warning was written, and no later line has said that all rooms are running again
 }
 
-// stallLine is one line of the log. A line with a nil cause says that no room is waiting any more.
+// stallLine is one line of the log: a cause, how many rooms it has blocked, and the labels of up to maxLoggedRooms of them. A line with a
+// nil cause says that no room is waiting any more.
 type stallLine struct {
 	cause *stallCause
 	count int

@@ -28,7 +28,7 @@ import (
 
 const defaultTimeout = 3 * time.Second
 
-// Config describes a test's backend for [StartWith].
+// Config describes a test for [StartWith]: the backend's handlers and options, the timeout of each wait, and how failures and ticks work.
 type Config struct {
 	// Handlers returns the handlers of each backend, and is called again after each crash. Its argument leads [sdk.FetchRoom] to the
 	// test's other rooms. [sdk.Room.Fetch] does not need it.
@@ -44,7 +44,7 @@ type Config struct {
 	ManualTicks bool
 }
 
-// App is an app with one backend, which runs until its test ends.
+// App is a test's app with one backend, which runs until the test ends. Its methods join players, send requests and crash the backend.
 type App struct {
 	// Access has the node's URL and the app's secret.
 	Access sdk.FetchConfig
@@ -68,7 +68,7 @@ func Start(t testing.TB, handlers sdk.Handlers) *App {
 	return StartWith(t, Config{Handlers: func(sdk.FetchConfig) sdk.Handlers { return handlers }})
 }
 
-// StartWith is like [Start], with options.
+// StartWith runs a backend of a new app until the test ends, like [Start] but with options. It waits until the backend is attached.
 func StartWith(t testing.TB, cfg Config) *App {
 	t.Helper()
 	if cfg.Handlers == nil {
@@ -96,7 +96,7 @@ func StartWith(t testing.TB, cfg Config) *App {
 	return a
 }
 
-// Join connects a player whose ID and name are user, and waits for Handlers.Join.
+// Join connects and returns a player whose ID and name are user, and waits for Handlers.Join. A refusal ends the test.
 func (a *App) Join(room, user string) *Player {
 	a.t.Helper()
 	p, err := a.TryJoin(room, sdk.UserToken{User: user, Name: user})
@@ -104,7 +104,7 @@ func (a *App) Join(room, user string) *Player {
 	return p
 }
 
-// TryJoin is like [App.Join], but takes the claims of a token, and returns a refusal as a [*sdk.CloseError].
+// TryJoin connects a player like [App.Join], but takes the claims of a token, and returns a refusal as a [*sdk.CloseError].
 func (a *App) TryJoin(room string, user sdk.UserToken) (*Player, error) {
 	a.t.Helper()
 	p, err := newPlayer(a, room, user)
@@ -181,7 +181,8 @@ func (a *App) Do(room string, f func(r *sdk.Room)) {
 	a.check(fmt.Sprintf("run a function in room %q", room), failure)
 }
 
-// FireAlarm makes a room's alarm due, and waits for Handlers.Alarm and its commit. The clock does not move.
+// FireAlarm makes a room's alarm due, and waits for Handlers.Alarm and its commit. The clock does not move. It ends the test if the room
+// has no alarm.
 func (a *App) FireAlarm(room string) {
 	a.t.Helper()
 	b := a.backend()

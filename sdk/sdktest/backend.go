@@ -138,7 +138,7 @@ func (b *backend) flush() {
 	b.journal.until("the backend's heartbeat", func() bool { return b.passed >= target })
 }
 
-// crash cuts the backend off from its node, its store and its handlers.
+// crash cuts the backend off from its node, its store and its handlers, waits until it has noticed the end of its tunnel, and stops it.
 func (b *backend) crash() {
 	b.relay.cut()
 	b.crashed.Store(true)
@@ -147,8 +147,8 @@ func (b *backend) crash() {
 	b.stop()
 }
 
-// dispose waits until a crashed backend has stopped. It then calls Gone for the lost rooms, so that Gone can stop the goroutines that the
-// end of a real process would have stopped.
+// dispose waits until a crashed backend has stopped, or fails the test, and closes its relay. It calls Gone for the rooms that the crash
+// has ended, so that Gone can stop the goroutines that the end of a real process would have stopped.
 func (b *backend) dispose() {
 	j := b.journal
 	j.t.Helper()

@@ -10,7 +10,7 @@ import (
 
 var errCrashed = errors.New("the backend has crashed")
 
-// bucketUntilCrash is one backend's view of the store. Each call fails once that backend has crashed.
+// bucketUntilCrash is one backend's view of the store. It records which rooms are written, and fails each call after the backend's crash.
 type bucketUntilCrash struct {
 	bucket  store.Bucket
 	crashed *atomic.Bool

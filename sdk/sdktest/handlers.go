@@ -24,7 +24,7 @@ func (b *backend) observedHandlers() sdk.Handlers {
 	return h
 }
 
-// handlersOf returns the user's handlers for a room.
+// handlersOf returns the user's unwrapped handlers for a room: those of its kind, or the ones outside Kinds if it has none.
 func (b *backend) handlersOf(r *sdk.Room) sdk.Handlers {
 	if r.Kind() == "" {
 		return b.handlers
@@ -68,7 +68,8 @@ func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
 		}
 	}
 
-	// Record whether the session is connected only in a later event of its room. If Join has closed the session, it has left by then.
+	// Record whether the session is connected, in a later event of its room, and send it the latest marker. If Join has closed the session,
+	// it has left by then.
 	go r.Do(func() {
 		b.setConnected(s, s.Connected())
 		b.markers.sendTo(s) // App.deliver may be waiting for a player whose room a tick has released
@@ -125,7 +126,7 @@ func (b *backend) save(r *sdk.Room) ([]byte, error) {
 }
 
 // handleFailure is the kit's Handlers.Error. It returns the decision of the user's handler Error, or Reload without one, and records the
-// failure in the journal unless the room goes on.
+// failure in the journal unless the room goes on. After a failed Reconnect, Disconnect or Leave, it still records the session's new state.
 func (b *backend) handleFailure(r *sdk.Room, f sdk.Failure) (recovery sdk.Recovery) {
 	if b.crashed.Load() {
 		return sdk.Reload

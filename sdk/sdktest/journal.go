@@ -15,7 +15,8 @@ import (
 // A transcript shows this many lines of each section, and this many bytes of each message.
 const shownLines, shownBytes = 50, 500
 
-// journal records what happens in one test, and lets the test wait for it. Its lock guards all state that a wait depends on.
+// journal keeps a test's transcript and its handlers' failures, and lets the test wait for conditions. Its lock guards all state that a
+// wait depends on.
 type journal struct {
 	t             testing.TB
 	timeout       time.Duration
@@ -64,7 +65,8 @@ func (j *journal) noteLocked(s *section, line string) {
 
 func (j *journal) log(line string) { j.note(j.backend, line) }
 
-// handlerFailed records a handler's failure, which ends the test unless Config.AllowFailures is set.
+// handlerFailed adds a handler's failure to the transcript and the list of failures. The first one ends the test at its next wait, unless
+// Config.AllowFailures is set.
 func (j *journal) handlerFailed(r *sdk.Room, f sdk.Failure) {
 	problem := fmt.Sprintf("%s of room %q has failed: %v", f.Handler, r.Name(), f.Err)
 	j.log(problem)
@@ -111,7 +113,7 @@ func (j *journal) await(what string, work func() error) {
 	}
 }
 
-// wait reports whether a condition has come to hold before the deadline.
+// wait blocks until a condition holds or the deadline passes, and reports whether it holds. It calls the condition with the lock held.
 func (j *journal) wait(deadline time.Time, condition func() bool) bool {
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
@@ -156,7 +158,7 @@ func (j *journal) transcript() string {
 	return strings.Join(lines, "\n")
 }
 
-// quote returns the beginning of a message on one line, and without control characters.
+// quote returns a message as a quoted Go string on one line. It cuts the message after shownBytes, and says how many bytes follow.
 func quote(message string) string {
 	if len(message) > shownBytes {
 		return fmt.Sprintf("%#q... %d more bytes", message[:shownBytes], len(message)-shownBytes)

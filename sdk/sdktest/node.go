@@ -25,7 +25,7 @@ const pollInterval = 5 * time.Millisecond
 // ports has the addresses on which the test's node listens, as read from its --ports-file.
 type ports struct{ Client, Tunnel, TCP, Admin []string }
 
-// awaitNoTunnel returns when the node has noticed the end of all tunnels of an app.
+// awaitNoTunnel polls the node's admin API until no backend of an app is connected, or returns the API's error.
 func (p ports) awaitNoTunnel(ctx context.Context, app string) error {
 	client, err := admin.NewClient(p.Admin[0], "", &http.Transport{DisableKeepAlives: true})
 	if err != nil {
@@ -40,7 +40,8 @@ func (p ports) awaitNoTunnel(ctx context.Context, app string) error {
 	}
 }
 
-// sharedNode starts the node that all tests of the process share. Each test has its own app on it.
+// sharedNode starts the `trunkline dev` node that all tests of the process share, at its first call, and returns its addresses once it is
+// ready. Each test has its own app on it.
 var sharedNode = sync.OnceValues(func() (ports, error) {
 	dir, err := os.MkdirTemp("", "trunkline-test-")
 	if err != nil {
@@ -72,7 +73,8 @@ var sharedNode = sync.OnceValues(func() (ports, error) {
 	}
 })
 
-// nodeConfig returns the settings of `trunkline dev` on free ports. Their defaults are in the struct's tags, which only the parser reads.
+// nodeConfig returns the settings of `trunkline dev` on free loopback ports, without TLS and QUIC, and with the given file for those ports.
+// It parses them as flags, because their defaults are in the struct's tags, which only the parser reads.
 func nodeConfig(portsFile string) (*server.DevConfig, error) {
 	var cfg server.DevConfig
 	parser, err := kong.New(&cfg)

@@ -68,19 +68,20 @@ func newPlayer(a *App, room string, user sdk.UserToken) (p *Player, err error) {
 	return p, nil
 }
 
-// Received returns all messages so far, including those that the test has read.
+// Received returns all messages that the player has received so far, including those that the test has read. It does not wait.
 func (p *Player) Received() (messages []string) {
 	p.journal.update(func() { messages = slices.Clone(p.messages) })
 	return messages
 }
 
-// Next waits for the next unread message.
+// Next waits for the player's next unread message and returns it. It ends the test if the session is closed or the wait times out.
 func (p *Player) Next() string {
 	p.app.t.Helper()
 	return p.NextWhere(func(string) bool { return true })
 }
 
-// NextWhere skips messages until one matches, and returns it.
+// NextWhere reads and skips the player's messages until one matches, and returns it. It waits for further messages, and ends the test if
+// the session is closed or the wait times out.
 func (p *Player) NextWhere(match func(message string) bool) string {
 	p.app.t.Helper()
 	deadline := p.journal.deadline()
@@ -218,7 +219,7 @@ func (p *Player) require(action string, wanted ...status) {
 
 func (p *Player) note(line string) { p.journal.note(p.section, line) }
 
-// dial delays the client until the test lets it connect.
+// dial is the client's dialer. It waits until the test lets the player connect, then dials, and keeps the connection for Drop to close.
 func (p *Player) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if !chans.Wait(ctx, p.mayDial) {
 		return nil, ctx.Err()

@@ -35,8 +35,9 @@ func (a *App) AwaitPosts() {
 	})
 }
 
-// arePostsDelivered reports whether no stored room has unsent posts. It reads one room after another, so a post could pass to a room that
-// it has already read. That takes a commit, so the result is false if any room was written meanwhile.
+// arePostsDelivered hurries the commits of the rooms that have posts, and reports whether no loaded or stored room has unsent ones. It
+// reads one room after another, so a post could pass to a room that it has already read. That takes a commit, so the result is false if
+// any room was written meanwhile.
 func (a *App) arePostsDelivered(ctx context.Context, b *backend) (bool, error) {
 	_, before := a.written.get()
 	if b.hurry() > 0 {
@@ -58,7 +59,8 @@ func (a *App) arePostsDelivered(ctx context.Context, b *backend) (bool, error) {
 	return after == before, nil
 }
 
-// writtenRooms records the writes of a test's backends to their rooms. It is safe for concurrent use, and its zero value is empty.
+// writtenRooms holds the IDs of the rooms that a test's backends have written to the store, and counts those writes. It is safe for
+// concurrent use, and its zero value is empty.
 type writtenRooms struct {
 	mu     sync.Mutex
 	ids    map[string]bool

@@ -13,7 +13,8 @@ type relay struct {
 	cut context.CancelFunc
 }
 
-// startRelay starts a relay to node. The relay calls onPassed whenever it has passed data from the backend to the node.
+// startRelay listens on a free loopback port, and forwards each connection to node until the relay is cut. The relay calls onPassed
+// whenever it has passed data from the backend to the node.
 func startRelay(node string, onPassed func()) (*relay, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -61,7 +61,8 @@ type gameLoop struct {
 // gameLoops are the loops of one room, in the order of their start. sdk/js/backend/testing/ticks.js is its twin.
 type gameLoops []*gameLoop
 
-// tick moves the room's time by its shortest interval. A slower loop runs in the tick that is nearest to its own time.
+// tick advances the room's time by the shortest interval of its loops, and runs each loop that is due. A slower loop runs in the tick that
+// is nearest to its own time.
 func (loops gameLoops) tick() {
 	step := slices.MinFunc(loops, func(a, b *gameLoop) int { return cmp.Compare(a.Interval, b.Interval) }).Interval
 	for _, loop := range loops {
@@ -80,7 +81,8 @@ func (b *backend) takeOverLoop(room any, loop stepping.Loop) {
 	b.journal.update(func() { b.loops[r] = append(b.loops[r], &gameLoop{Loop: loop}) })
 }
 
-// runningLoops returns a room's loops that have not stopped. It returns a copy, so that a loop which a tick starts waits for the next tick.
+// runningLoops drops a room's stopped loops, and returns the others. It returns a copy, so that a loop which a tick starts waits for the
+// next tick.
 func (b *backend) runningLoops(r *sdk.Room) (running gameLoops) {
 	b.journal.update(func() {
 		b.loops[r] = slices.DeleteFunc(b.loops[r], func(loop *gameLoop) bool { return loop.Context.Err() != nil })

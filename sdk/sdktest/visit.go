@@ -30,7 +30,8 @@ func (b *backend) newVisit() *visit {
 	return v
 }
 
-// request sends the visit's HTTP request. It returns when the visit has ended and the room is committed.
+// request sends the visit's POST to the room, with the visit's ID in a header. It returns when the visit has ended and the room is
+// committed, and returns an error for any status but 200.
 func (v *visit) request(ctx context.Context, access sdk.FetchConfig, room string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", nil)
 	if err != nil {
