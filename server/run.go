@@ -33,7 +33,8 @@ const (
 
 var errForced = errors.New("shutdown forced by a second signal before the drain finished")
 
-// Process holds the output, logger and signal channels that the main program provides to a node.
+// Process holds what the main program provides to a node: its version, its output and logger, the channels for stop and reload signals, and
+// the functions that reread the configuration and find the cache directory.
 type Process struct {
 	Version string
 	// Stdout receives the startup banner of Dev.
@@ -51,8 +52,8 @@ type Process struct {
 	CacheDir func() (string, error)
 }
 
-// Serve runs a node until it receives a stop signal, leaves the cluster or fails. The caller must validate cfg with
-// [Config.CheckServe].
+// Serve runs a production node until it receives a stop signal, leaves the cluster or fails. If the node's lease expires, Serve restarts
+// the node within the process. The caller must validate cfg with [Config.CheckServe].
 func Serve(ctx context.Context, cfg *Config, proc Process) error {
 	cfg.QUIC = cfg.QUIC && cfg.TLS != "off" // QUIC requires a certificate
 	r, err := newRunner(cfg, proc)
@@ -62,7 +63,8 @@ func Serve(ctx context.Context, cfg *Config, proc Process) error {
 	return r.run(ctx)
 }
 
-// runner holds the state that survives the restarts of a node within one process.
+// runner holds the state that survives the restarts of a node within one process: its configuration, the Process, the logger, the source of
+// its certificate, and what dev nodes share.
 type runner struct {
 	cfg    *Config
 	proc   Process
@@ -176,8 +178,9 @@ func (n *node) waitForStop(ctx context.Context, startFailed <-chan error) (reque
 	}
 }
 
-// shutdownOrForce calls shutdown, and reports whether a signal has arrived meanwhile. Such a signal cuts the drain short. No context can
-// interrupt a write to a hung disk, so shutdownOrForce gives up with errStuck after the sum of all steps' timeouts.
+// shutdownOrForce calls shutdown, and reports whether a signal has arrived meanwhile. A signal after duplicateSignalWindow cuts the drain
+// short: shutdownOrForce then waits at most forceTimeout, and returns errForced. No context can interrupt a write to a hung disk, so
+// without such a signal it gives up with errStuck after the sum of all steps' timeouts.
 func (r runner) shutdownOrForce(ctx context.Context, shutdown func(drainCtx context.Context) error) (signaled bool, _ error) {
 	drainCtx, force := context.WithCancel(ctx)
 	defer force()
@@ -212,7 +215,8 @@ func (r runner) shutdownOrForce(ctx context.Context, shutdown func(drainCtx cont
 	}
 }
 
-// reload rereads the certificate files, admin token, location database and log level. Other settings require a restart.
+// reload rereads the certificate files, admin token, location database and log level, and logs the result. What cannot be read keeps its
+// previous value. Other settings require a restart.
 func (n *node) reload() {
 	failed := []error{n.certs.Files.Reload()}
 	if file := n.cfg.AdminTokenFile; file != "" {

@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/static"
 )
 
-// checkStatic refuses a --static that is no folder, or that would publish one of the node's own files.
+// checkStatic refuses a --static that is no readable folder, or that would publish the node's data directory, its configuration file, or a
+// file with its keys or secrets.
 func (s *Config) checkStatic() error {
 	if s.Static == "" {
 		return nil
@@ -41,8 +42,8 @@ func (s *Config) checkStatic() error {
 	return nil
 }
 
-// staticWarnings returns the faults of a site that do not stop the node. A bad line in _headers is only a warning, because a build can
-// add such a line while the node runs, and the node's next start must not fail because of it.
+// staticWarnings returns a warning if the --static folder has no index.html, and one for each bad line in its _headers file. Such a line is
+// only a warning, because a build can add it while the node runs, and the node's next start must not fail because of it.
 func (s *Config) staticWarnings() (warnings []string) {
 	if s.Static == "" || static.Check(s.Static) != nil {
 		return nil

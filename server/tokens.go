@@ -14,8 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// initTokens sets up tokens and login providers. It generates a new signing key on each start, and keeps the private key
-// only in memory.
+// initTokens creates the data plane's issuer and verifier of user tokens, and its login providers, which log a warning for rejected ID
+// tokens. It generates a new signing key on each start, and keeps the private key only in memory.
 func (n *node) initTokens(p *dataPlane) error {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -50,12 +50,14 @@ func (n *node) initTokens(p *dataPlane) error {
 	return err
 }
 
-// keyLifetime returns how long a key verifies tokens after its node's lease has ended. By then, all its tokens have expired.
+// keyLifetime returns how long a key verifies tokens after its node's lease has ended: an hour more than --token-ttl, and at least the
+// cluster's default. By then, all its tokens have expired.
 func (s *Config) keyLifetime() time.Duration {
 	return max(cluster.Default().KeyLifetime, s.TokenTTL.Duration()+time.Hour)
 }
 
-// tokenKeys selects the table's keys that verify tokens. The table keeps older ones too, which only renew guests' logins.
+// tokenKeys looks up the nodes' public signing keys in the table. A key verifies tokens until lifetime after its retirement. The table
+// keeps older keys too, which only renew guests' logins.
 type tokenKeys struct {
 	cluster  *cluster.Node
 	lifetime time.Duration

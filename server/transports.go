@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// newQUICPort returns a port that passes QUIC and WebTransport clients to clients.
+// newQUICPort returns a port that passes native QUIC clients and WebTransport clients, with their datagrams, to the client server.
 func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *tls.Config) (*quicport.Port, error) {
 	// Disable the quic-go warning about small UDP buffers, because quic-go prints it without using the node's logger. See
 	// docs/operations/sizing.md for the buffer settings.
@@ -38,7 +38,8 @@ func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *
 	})
 }
 
-// serveQUICStream serves a QUIC or WebTransport client and starts to forward its datagrams until the connection closes.
+// serveQUICStream passes the stream of a QUIC or WebTransport client to the client server. If that takes datagrams from the client, it
+// starts a goroutine that forwards them until the connection closes.
 func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.Stream, info client.StreamInfo) {
 	receive := clients.ServeStream(ctx, s, info)
 	if receive == nil {

@@ -28,7 +28,7 @@ func (s Duration) String() string {
 	return time.Duration(s).String()
 }
 
-// UnmarshalText implements [encoding.TextUnmarshaler].
+// UnmarshalText parses a Go duration, or whole days such as 365d, between 0 and 100 years. It implements [encoding.TextUnmarshaler].
 func (s *Duration) UnmarshalText(text []byte) error {
 	value := string(text)
 	d, err := time.ParseDuration(value)
@@ -73,8 +73,8 @@ const maxSize = 1 << 40
 // sizeText matches a number, the prefix of its unit, and the i that makes that prefix a power of 1024.
 var sizeText = regexp.MustCompile(`(?i)^(\d+(?:\.\d+)?) *(?:([KMG])(i?))?B?$`)
 
-// UnmarshalText implements [encoding.TextUnmarshaler]. It refuses MB and M, which are powers of 1000 in some programs and of 1024 in
-// others.
+// UnmarshalText parses a number of bytes, or a size in KiB, MiB or GiB, of at most 1024GiB. It refuses units such as MB and M, which are
+// powers of 1000 in some programs and of 1024 in others. It implements [encoding.TextUnmarshaler].
 func (s *Size) UnmarshalText(text []byte) error {
 	parts := sizeText.FindStringSubmatch(strings.TrimSpace(string(text)))
 	if parts == nil {
@@ -106,7 +106,7 @@ type Percent float64
 
 func (p Percent) String() string { return strconv.FormatFloat(float64(p), 'f', -1, 64) + "%" }
 
-// UnmarshalText implements [encoding.TextUnmarshaler].
+// UnmarshalText parses a number with a percent sign, which only 0 may omit. It implements [encoding.TextUnmarshaler].
 func (p *Percent) UnmarshalText(text []byte) error {
 	digits, hasSign := strings.CutSuffix(string(text), "%")
 	n, err := strconv.ParseFloat(digits, 64)
@@ -130,7 +130,7 @@ func (s ConnLimit) String() string {
 	return strconv.Itoa(int(s))
 }
 
-// UnmarshalText implements [encoding.TextUnmarshaler].
+// UnmarshalText parses a non-negative number, or "half" for half of the file descriptor limit. It implements [encoding.TextUnmarshaler].
 func (s *ConnLimit) UnmarshalText(text []byte) error {
 	if string(text) == "half" {
 		*s = halfOfDescriptors
@@ -144,7 +144,8 @@ func (s *ConnLimit) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// resolve returns the maximum number of connections, given the process's file descriptor limit.
+// resolve returns the maximum number of connections: the flag's own number, or for "half", half of the given file descriptor limit but at
+// least 1.
 func (s ConnLimit) resolve(descriptors uint64) int {
 	if s == halfOfDescriptors {
 		return int(max(1, min(descriptors/2, math.MaxInt32)))

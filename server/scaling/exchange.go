@@ -30,7 +30,8 @@ type report struct {
 	received time.Time
 }
 
-// ledger holds the latest report of each node. A new leader has all of them after one reportInterval.
+// ledger holds, on the leader, each node's latest report of what waits there for a backend. A new leader has all of them after one
+// reportInterval.
 type ledger struct {
 	mu      sync.Mutex
 	reports map[string]report
@@ -61,7 +62,7 @@ func (l *ledger) add(r report) demands {
 	return total
 }
 
-// Run reports this node's demand to the leader, while there is any, until ctx ends.
+// Run tells the leader at each reportInterval what waits for a backend on this node, unless nothing does. It returns when ctx ends.
 func (s *Signal) Run(ctx context.Context) error {
 	for tick := time.Tick(reportInterval); chans.Wait(ctx, tick); {
 		if local := s.localDemand(); len(local) > 0 {
@@ -79,7 +80,8 @@ func (s *Signal) localDemand() demands {
 	return local
 }
 
-// clusterDemand returns the demand of all nodes. If the leader does not respond, it returns this node's demand and true.
+// clusterDemand sends the leader what waits for a backend on this node, and returns the leader's sum over all nodes, by app. If the leader
+// does not respond, it returns only this node's demand, and true for partial.
 func (s *Signal) clusterDemand(ctx context.Context) (_ demands, partial bool) {
 	local := s.localDemand()
 	total, err := s.send(ctx, report{Node: s.cfg.Node, Apps: local, WantTotal: true})

@@ -18,7 +18,8 @@ import (
 // maxUnlisted limits the unlisted apps in the metrics, because anyone can make them up.
 const maxUnlisted = 100
 
-// config connects a Signal to its node. All fields are required.
+// config gives a Signal its node's name, and the functions that list the apps, their backends and the local demand, and that reach the
+// leader. All fields are required.
 type config struct {
 	Node string
 	// Apps returns all apps.

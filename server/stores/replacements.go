@@ -19,7 +19,7 @@ type replacement struct {
 	Former, By wire.StoreID
 }
 
-// Handlers returns the RPC handler by which this node learns that a node has replaced an app's store.
+// Handlers returns the RPC handler by which this node learns that a node has replaced an app's store. It keeps each app's last replacement.
 func (w *Watcher) Handlers() []rpc.Handler {
 	return []rpc.Handler{methodReplaced.Action(func(_ context.Context, r replacement) error {
 		w.replacements.Store(r.App, r)
@@ -27,8 +27,8 @@ func (w *Watcher) Handlers() []rpc.Handler {
 	})}
 }
 
-// announce tells all nodes about a replacement, and ignores those that do not answer. A rollback through such a node needs
-// 'trunkline apps adopt-store'.
+// announce tells all nodes that an app's store has been replaced by another, and ignores those that do not answer. A rollback to the former
+// store through such a node needs 'trunkline apps adopt-store'.
 func (w *Watcher) announce(ctx context.Context, r replacement) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

@@ -25,7 +25,8 @@ const (
 	answerTimeout = 10 * time.Second
 )
 
-// Watcher adopts a store whose ID has changed. It does so only if the store contains the app's rooms, and no backend serves the old ID.
+// Watcher watches the stores of this node's backends, and makes one with a new ID the store of its app. It does so only if no backend
+// serves the old ID, and the store contains the app's rooms or is the app's former store.
 type Watcher struct {
 	Cluster *cluster.Node
 	Router  *edge.Router
@@ -40,7 +41,9 @@ type Watcher struct {
 	running      sync.WaitGroup
 }
 
-// Run watches the node's backends until ctx ends.
+// Run checks the node's backends at each interval, until ctx ends. If no backend serves an app's store, it examines the other stores of the
+// app's backends, and may adopt one. While a backend with rooms is unhealthy, it makes the app's backends check their store. It also drops
+// the replacements of deleted apps.
 func (w *Watcher) Run(ctx context.Context) error {
 	defer w.running.Wait()
 	for tick := time.Tick(interval); chans.Wait(ctx, tick); {
@@ -146,8 +149,9 @@ func (w *Watcher) examine(ctx context.Context, b placement.Backend, conn tunnel.
 	return false
 }
 
-// adopt makes a backend's store the store of its app. It returns false if it must be retried. former is the store whose return may undo
-// the adoption, or 0.
+// adopt makes a backend's store the store of its app, logs message as a warning, and tells all nodes about the replacement. It does nothing
+// if a backend serves the app's store again. It returns false if it must be retried. former is the store whose return may undo the
+// adoption, or 0.
 func (w *Watcher) adopt(ctx context.Context, b placement.Backend, former wire.StoreID, message string) bool {
 	app, _ := w.Cluster.Table().App(b.App)
 	if !stateOf(app.Store, w.Cluster.Loads.Candidates(b.App)).lacksStore { // the right store has returned meanwhile
@@ -162,7 +166,8 @@ func (w *Watcher) adopt(ctx context.Context, b placement.Backend, former wire.St
 	return true
 }
 
-// isSameStore reports whether the rooms that a store has found show it to be the app's store.
+// isSameStore reports whether the rooms that a store has found show it to be the app's store: either one room has exactly the expected
+// epoch, or more than half of the asked rooms have no expected epoch and were stored under this cluster's generation.
 func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 	present := 0
 	for _, room := range asked {

@@ -29,7 +29,8 @@ func newClock(wall func() time.Time) clock {
 	return clock{wall: wall, current: span{t, t}}
 }
 
-// now returns the current time. After a small step back of the wall clock, the result stands still until the clock has caught up.
+// now returns the current time. After a small step back of the wall clock, the result stands still until the clock has caught up. After a
+// jump of more than maxStep, it follows the wall clock at once, remembers the span before the jump, and begins a new era if it went back.
 func (c *clock) now() time.Time {
 	t := c.wall().Round(0) // without the monotonic reading, which would hide a jump
 	switch step := t.Sub(c.current.last); {

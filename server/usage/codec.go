@@ -61,7 +61,7 @@ func (d *decoder) text() (s string) {
 	return s
 }
 
-// source names the node that has created a record.
+// source holds the name and region of the node that has created a usage record.
 type source struct{ node, region string }
 
 func (s source) encoder() *encoder {
@@ -73,7 +73,7 @@ func (s source) encoder() *encoder {
 
 func (d *decoder) source() source { return source{d.text(), d.text()} }
 
-// label returns the node's label in a query that is split by node or region, and "" in other queries.
+// label returns the node's name for a query that is split by node, its region for one that is split by region, and otherwise "".
 func (s source) label(by string) string {
 	switch by {
 	case "node":

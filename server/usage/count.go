@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These constants bound the recorder's memory: the number of apps, the bytes of unwritten events, and the size and time span of a chunk.
+// These constants bound the recorder's memory: the number of apps, the bytes of unwritten events per app and in all, and the number of
+// events and the time span of a chunk, which is a batch of events that is stored as one record.
 const (
 	maxApps            = 10_000
 	maxUnwrittenPerApp = 16 << 20 // bytes of events
@@ -26,7 +27,8 @@ const (
 // the events of a day that is too full.
 const keptOnAnyDay = math.MaxUint32 << 32
 
-// app holds what the recorder has in memory for one app: the totals of the current minute, hour and day, and the unwritten events.
+// app holds what the recorder has in memory for one app: its open sessions, the totals of the current minute, hour and day and since the
+// node's start, the latest samples of the gauges, and the unwritten events.
 type app struct {
 	players map[string]uint64 // open sessions, by transport
 
@@ -131,7 +133,8 @@ func (r *Recorder) userHash(app wire.AppID, user string) uint64 {
 	return r.hash(app, events.OfUser, user)
 }
 
-// Record is a subscriber for the scope [events.Counted]. It counts an event, and adds it to the log if its scope allows.
+// Record adds an event to its app's totals and, if its scope is [events.Logged], queues it for the app's log. It ignores the event if the
+// recorder has too many apps. The node subscribes Record to its event stream with the scope [events.Counted].
 func (r *Recorder) Record(e events.Event) {
 	kind, name := e.Subject()
 	hash := r.hash(e.AppID, kind, name)
@@ -152,7 +155,8 @@ func (r *Recorder) Record(e events.Event) {
 	}
 }
 
-// RecordRequest counts an HTTP request to a room. Requests are too many for the stream of events, and are never logged.
+// RecordRequest counts an HTTP request to a room in its app's totals, by status class, and adds its time until the response to a histogram.
+// Requests are too many for the stream of events, and are never logged.
 func (r *Recorder) RecordRequest(id wire.AppID, statusClass string, untilResponse time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -277,7 +281,8 @@ func (a *app) addTraffic(transport, backend string, m pipe.Stats) {
 	}
 }
 
-// Backend describes a backend as this node sees it.
+// Backend holds what the recorder samples of a backend: its app and name, the sessions of this node's clients on it and, if its tunnel ends
+// at this node, its rooms and the tunnel's queue and round trip.
 type Backend struct {
 	App      wire.AppID
 	Name     string

@@ -55,7 +55,8 @@ func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
 
 func isKept(hash uint64, halvings int) bool { return bits.TrailingZeros64(hash) >= halvings }
 
-// deletedAt returns when an app or a user was last deleted, or 0. It reads the deletion records of kind k with from <= At <= to.
+// deletedAt returns when an app or a user was last deleted, in Unix nanoseconds, or 0. It takes the latest time in the app's deletion
+// records of kind k with from <= At <= to.
 func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 	for r := range t.records(app, k, from, to) {
 		at = max(at, numberOf(r.Data))
@@ -242,7 +243,8 @@ func hasUser(r record, hash uint64) bool {
 	return sum == hash>>32
 }
 
-// rewrite replaces the data of the records in a range with the result of f, in small transactions.
+// rewrite replaces the data of an app's records of kind k, between the keys from and to, with the result of f. It writes only the records
+// that have changed, in small transactions.
 func (s *store) rewrite(app wire.AppID, k kind, from, to uint64, f func(tx, record) []byte) error {
 	for more := true; more; {
 		var changed []record
@@ -282,7 +284,8 @@ func (t tx) putAll(records []record) error {
 	return nil
 }
 
-// updateOrTrim runs f. If the file is full, it deletes old records and retries.
+// updateOrTrim runs f in a write transaction. If the file is full, it deletes old records, more of them each time, and retries. It gives up
+// after six attempts.
 func (s *store) updateOrTrim(f func(tx) error) (err error) {
 	for attempt := range 6 {
 		if err = s.update(f); !errors.Is(err, bolterrors.ErrMaxSizeReached) {

@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// A loggedEvent has the keyed hash of its user, room or backend. The upper half of the hash identifies a user in a sample. The
-// lower half decides whether the log keeps the event on a day that exceeds its budget.
+// A loggedEvent is an event of an app's log, together with the keyed hash of its user, room or backend. The upper half of the hash
+// identifies a user in a sample. The lower half decides whether the log keeps the event on a day that exceeds its budget.
 type loggedEvent struct {
 	admin.Event
 	hash uint64
@@ -60,7 +60,8 @@ func (e *loggedEvent) decode(from *decoder) {
 	}
 }
 
-// decodeEvents iterates over the well-formed events of a chunk. It reuses the event.
+// decodeEvents decodes the events of a stored chunk one by one, and stops at the first malformed one. It yields the same event value each
+// time, with new content.
 func decodeEvents(data []byte) iter.Seq[*loggedEvent] {
 	return func(yield func(*loggedEvent) bool) {
 		d := newDecoder(data)

@@ -16,7 +16,8 @@ var metricLabels = map[string]string{
 	"ends": "fault", "refusals": "fault", "requests": "status",
 }
 
-// Collect emits this node's totals by app. Labels alternate between keys and values.
+// Collect emits Prometheus metrics: the size of the usage file, the dropped events and failed writes, and then each app's totals since this
+// node's start and its current gauges. Labels alternate between keys and values.
 func (r *Recorder) Collect(emit func(name string, value float64, labels ...string)) {
 	file := metrics.UsageFile{Bytes: r.store.usedBytes()}
 

@@ -101,7 +101,8 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 	return q, nil
 }
 
-// Usage returns the metrics of the whole cluster. A zero app selects all apps.
+// Usage returns the query's metrics for the whole cluster as time series by minute, hour or day, one for each metric, label and statistic.
+// The result also names the nodes that were silent, and whose records may be missing. A zero app selects all apps.
 func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuery) (admin.Usage, error) {
 	now := r.cfg.Now()
 	q, err := parseQuery(in, now)
@@ -140,7 +141,8 @@ func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuer
 	return out, err
 }
 
-// keptFrom returns the time from which the file has all records of a metric.
+// keptFrom returns the time from which the file has all records of a metric for the given apps. Earlier ones may have expired, been trimmed
+// from a full file, or been deleted with their app.
 func (t tx) keptFrom(apps []wire.AppID, q *query, m admin.Metric, now time.Time) time.Time {
 	k := q.step.kind
 	until := nanosOf(now.Add(-q.step.retention - time.Hour))

@@ -64,7 +64,7 @@ func parseEventQuery(q admin.EventQuery, now time.Time) (eventFilter, error) {
 	return eventFilter{q}, nil
 }
 
-// room returns the ID of the filter's room in an app, or "".
+// room returns the ID that the filter's room has in the given app, as text, or "" if the filter names no room.
 func (f *eventFilter) room(app wire.AppID) string {
 	if f.Room == "" {
 		return ""
@@ -73,7 +73,8 @@ func (f *eventFilter) room(app wire.AppID) string {
 	return id.String()
 }
 
-// chunks returns the chunks that may have matching events, oldest first, and the cursor for the end of the range.
+// chunks returns the apps' stored batches of events that lie beyond the cursor after and may have events that match the filter, oldest
+// first. It also returns the cursor for the end of the filter's time range.
 func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []record, end cursor) {
 	end = maps.Clone(after)
 	name := strings.ToLower(f.User)
@@ -150,7 +151,9 @@ func (f *eventFilter) next(chunks []record, c cursor) (events []admin.Event, mor
 	return events, false
 }
 
-// Events returns the matching events of the whole cluster. A zero app selects all apps.
+// Events returns one page of the whole cluster's logged events that match the query, oldest first: the newest ones, or those after the
+// query's cursor. The result has a cursor to continue from, and says what may be missing because nodes were silent, days were thinned out,
+// or old events are gone. A zero app selects all apps.
 func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuery) (out admin.EventList, err error) {
 	f, err := parseEventQuery(q, r.cfg.Now())
 	if err != nil {

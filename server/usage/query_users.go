@@ -98,7 +98,7 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 	}
 }
 
-// returned estimates the size of a cohort, and how many of its users played on a later day.
+// returned estimates, from the daily samples of users, the size of a cohort of new users, and how many of them played on the day later.
 func (t tx) returned(app wire.AppID, cohort *userSample, later uint64) (size, returned float64) {
 	then, _ := t.readDay(app, later, "")
 	limit := min(cohort.limit, then.limit)

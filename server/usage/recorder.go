@@ -27,7 +27,7 @@ const (
 	expireInterval = time.Hour
 )
 
-// Config configures a Recorder.
+// Config gives a Recorder the path and size limit of its file, its node's name and region, and its access to the backends and peers.
 type Config struct {
 	// Path names the file. If it is empty, the recorder uses a temporary file.
 	Path     string
@@ -50,7 +50,8 @@ type Config struct {
 	Spread *spread.Node
 }
 
-// Recorder records the usage of one node, and holds the records of all nodes. It is safe for concurrent use.
+// Recorder counts the usage and logs the events of one node, keeps them in a file together with the records of all other nodes, and answers
+// queries from that file. It is safe for concurrent use.
 type Recorder struct {
 	cfg     Config
 	source  source
@@ -78,7 +79,8 @@ type Recorder struct {
 	replication
 }
 
-// Open opens or creates the file. The caller must call Run, which closes it.
+// Open opens or creates the usage file, or a temporary one if cfg.Path is empty, and returns a Recorder that shares its records through
+// cfg.Spread. It replaces a damaged file, with a warning. The caller must call Run, which closes the file.
 func Open(cfg Config) (*Recorder, error) {
 	path := cfg.Path
 	if path == "" {
@@ -107,8 +109,8 @@ func Open(cfg Config) (*Recorder, error) {
 	return r, nil
 }
 
-// Run samples the gauges, writes the records and copies those of the peers. When ctx ends, it passes its last records to a
-// peer and closes the file.
+// Run regularly samples the gauges, writes the records to the file, copies those of the peers, and deletes expired ones. When ctx ends, it
+// writes its last records, passes them to a peer and closes the file.
 func (r *Recorder) Run(ctx context.Context) error {
 	var loops sync.WaitGroup
 	loops.Go(func() { r.every(ctx, sampleInterval, func(time.Time) { r.sampleGauges(r.cfg.Backends()) }) })
@@ -216,7 +218,8 @@ func (r *Recorder) flush(scope flushScope) error {
 	return nil
 }
 
-// latestOf returns the records that no later one replaces. It drops the oldest records beyond maxUnwritten.
+// latestOf keeps only the last of the records that have the same app, kind and time, in their order. It drops the oldest records beyond
+// maxUnwritten bytes.
 func latestOf(records []record) (latest []record) {
 	seen := map[string]bool{}
 	size := 0
@@ -309,7 +312,7 @@ func (r *Recorder) DeleteUser(app wire.AppID, user string) error {
 	return r.delete(record{App: app, Kind: kindDeletedUser, At: hash, Data: keyOf(nil, until)})
 }
 
-// DeleteApp is like DeleteUser, but deletes all past records of an app.
+// DeleteApp deletes all past usage records and events of an app. Each other node does the same when it copies this node's records.
 func (r *Recorder) DeleteApp(app wire.AppID) error {
 	return r.delete(record{App: app, Kind: kindDeletedApp, Data: keyOf(nil, nanosOf(r.cfg.Now()))})
 }
