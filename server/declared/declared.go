@@ -115,7 +115,8 @@ func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slo
 }
 
 // find returns the listed app that has the declaration's ID. If the settings give no ID, find also searches by secret, by the recorded
-// ID and by name, because the operator may have changed the secret or the name. recorded is the ID that an earlier start has found, or empty.
+// ID and by name, because the operator may have changed the secret or the name. recorded is the ID that an earlier start has found,
+// or empty.
 func (a *App) find(table *placement.Table, recorded string) (placement.App, bool) {
 	candidates := []wire.AppID{a.id}
 	if !a.namesID {
