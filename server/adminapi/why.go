@@ -19,8 +19,8 @@ import (
 
 var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
 
-// roomReport is one node's answer when explain asks what it knows about a room, such as the room's former backends and the round trips
-// on the way to it. An unmeasured time is 0.
+// roomReport is one node's answer when explain asks what it knows about a room: the room's name, former backends and processes, its alarm,
+// wait, failures and activity, its sessions on that node, and the round trips on the way to it. An unmeasured time is 0.
 type roomReport struct {
 	Node      string
 	History   admin.RoomHistory
@@ -92,7 +92,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 		processes.RemoveOutput(&out)
 	}
 
-	// The alarm that the room has reported to its owner node overrides the table's reminder. nil means no report, and 0 no alarm.
+	// Replace the table's reminder with the alarm that the room has reported to its owner node, if it has. A report of 0 means no alarm.
 	switch at := byNode[out.Room.NodeID].Alarm; {
 	case at == nil:
 	case *at == 0:
@@ -186,7 +186,7 @@ func pathOf(s admin.Session, room admin.Room, reports map[string]roomReport) adm
 	return path
 }
 
-// sumIfMeasured adds round trips in milliseconds. It returns 0 if one of them is 0.
+// sumIfMeasured returns the sum of round trips in milliseconds, to three decimals. It returns 0 if one is 0, which means unmeasured.
 func sumIfMeasured(hops ...float64) (sum float64) {
 	if slices.Contains(hops, 0) {
 		return 0

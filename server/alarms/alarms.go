@@ -30,18 +30,18 @@ const (
 	warningInterval = time.Hour
 )
 
-// Config holds the dependencies of a Waker.
+// Config holds the dependencies of a Waker: the table, a log, and functions that test leadership, load a room and name its awaited version.
 type Config struct {
 	Table    *placement.Table
 	IsLeader func() bool
-	// Wake loads a room, and returns the epoch in which it was loaded.
+	// Wake loads a room, and returns the epoch in which it was loaded, or the refusal that says why it was not.
 	Wake func(context.Context, wire.AppID, wire.RoomID) (wire.Epoch, *entrance.Refusal)
-	// KeptVersion returns the version that a room without a backend waits for.
+	// KeptVersion returns the backend version that a room without a backend waits for, and when that wait lapses.
 	KeptVersion func(wire.AppID, wire.RoomID) edge.KeptVersion
 	Log         *slog.Logger
 }
 
-// Waker wakes rooms while its node leads. It is safe for concurrent use.
+// Waker loads the rooms whose reminder is due, with one queue for each app, while its node is the leader. It is safe for concurrent use.
 type Waker struct {
 	cfg      Config
 	warnings *loglimit.Logger
@@ -164,7 +164,8 @@ func (w *Waker) forgetAll() {
 	clear(w.apps)
 }
 
-// AddDemand adds the rooms that are due, and whose app has no backend, to the router's demand.
+// AddDemand adds to each app's demand in all, which is the router's signal for autoscalers, the number of its due rooms that wait for a
+// backend that can take them. It changes all, and returns it.
 func (w *Waker) AddDemand(all map[wire.AppID]edge.Demand) map[wire.AppID]edge.Demand {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -177,14 +178,15 @@ func (w *Waker) AddDemand(all map[wire.AppID]edge.Demand) map[wire.AppID]edge.De
 	return all
 }
 
-// Overdue is a room whose alarm is due, and that has failed to load.
+// Overdue names a room whose alarm is due but that has failed to load or waits for a backend, and gives the reason.
 type Overdue struct {
 	App    wire.AppID
 	Room   wire.RoomID
 	Reason string
 }
 
-// Overdue lists the overdue rooms of one app, or of all apps for the zero ID. On any node but the leader, the list is empty.
+// Overdue lists the rooms whose alarm is due but that have failed to load or wait for a backend, each with the reason. It covers one app,
+// or all apps for the zero ID. On any node but the leader, the list is empty.
 func (w *Waker) Overdue(app wire.AppID) (list []Overdue) {
 	now := time.Now()
 	w.mu.Lock()
@@ -218,7 +220,8 @@ func (q *queue) countOverdue(waiting *metrics.WaitingWakes) {
 	}
 }
 
-// Collect emits the metrics of wakes.
+// Collect emits the metrics of loading rooms for their reminders: the successful and failed loads, their lateness, and how many overdue
+// rooms now wait for a backend or have failed.
 func (w *Waker) Collect(emit metrics.Emit) {
 	var waiting metrics.WaitingWakes
 	w.mu.Lock()

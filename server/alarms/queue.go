@@ -30,7 +30,8 @@ const (
 	quietAttempts = 2
 )
 
-// queue wakes the rooms of one app. Its methods require Waker.mu.
+// queue schedules the loading of one app's rooms that have a reminder, and loads them when they are due: alarms before retries, and only
+// a limited number at once. Its methods require Waker.mu.
 type queue struct {
 	waker *Waker
 	ctx   context.Context // ends with the leadership
@@ -125,7 +126,8 @@ func (q *queue) findBackend() {
 	q.hasBackend = slices.ContainsFunc(q.waker.cfg.Table.Candidates(q.app, nil), func(c placement.Candidate) bool { return !c.Draining })
 }
 
-// backendsChanged reschedules the due rooms after the app's backends have changed, and asks for a round, which makes all retries due.
+// backendsChanged runs after the app's backends have changed. It looks up whether one takes new rooms, and asks for a round, which makes
+// all retries due. It also ends the backoff of failed rooms whose alarm is due, and reschedules the rooms that were woken or are waiting.
 func (q *queue) backendsChanged() {
 	q.findBackend()
 	q.rounds.backendsChanged(time.Now())
@@ -140,8 +142,9 @@ func (q *queue) backendsChanged() {
 	}
 }
 
-// beginRound makes all retries due, because a deploy may have fixed the cause of their failures. A room that is loaded now may still
-// fail on the old code, so it is woken once more if it is later unloaded with a pending retry.
+// beginRound makes all of the app's retries due now and ends the backoff of rooms that have failed to load, because a deploy may have
+// fixed the cause. It also starts the pause before the next round. A room that is loaded now may still fail on the old code, so it is
+// woken once more if it is later unloaded with a pending retry.
 func (q *queue) beginRound(now time.Time) {
 	q.rounds.begin(now)
 	for id, r := range q.rooms {
@@ -175,8 +178,8 @@ func (q *queue) setFailure(r *room, code wire.Code) {
 	}
 }
 
-// advance starts to load the app's rooms that are due, and sets the timer for the next one. If the queue has no rooms left, it removes the
-// queue from the Waker.
+// advance makes all retries due if a change of the backends calls for that, starts to load as many of the app's due rooms as the limits
+// allow, and sets the timer for the next one. If the queue has no rooms left, it removes the queue from the Waker.
 func (q *queue) advance() {
 	q.timer.Stop()
 	now := time.Now()
@@ -195,7 +198,8 @@ func (q *queue) advance() {
 	q.timer.Reset(q.sleepTime(now))
 }
 
-// nextToWake returns the next room that is due, or nil if no wake may start now. Alarms come before retries.
+// nextToWake returns the app's next room that is due for loading, with alarms before retries. It returns nil if none is due, or if too
+// many loads are running.
 func (q *queue) nextToWake(now time.Time) *room {
 	if r := q.alarms.firstDue(now.UnixMilli()); r != nil && q.running < maxWakes {
 		return r
@@ -271,7 +275,8 @@ func (q *queue) park(r *room, reason string, now time.Time) {
 	q.parked++
 }
 
-// wake loads a room and records the result. It runs without Waker.mu.
+// wake loads a room within wakeTimeout, records the success or failure, and schedules the room's next load. It frees its slot among the
+// app's concurrent loads when it ends, or already after slowWake. It runs without Waker.mu.
 func (q *queue) wake(r *room, before placement.Row, wasEarly bool) {
 	ctx, cancel := context.WithTimeout(q.ctx, wakeTimeout)
 	defer cancel()

@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	// The pause between a room's wakes doubles. Successful wakes count too, because an alarm may crash each backend that loads the room.
+	// minPause and maxPause bound the pause between two loads of a room, which doubles each time. Successful loads count too, because an
+	// alarm may crash each backend that loads the room.
 	minPause = 100 * time.Millisecond
 	maxPause = 5 * time.Minute
-	// A loaded room is woken again after recheckAfter, because an app that serves without a quorum may unload it without a trace in the
-	// table.
+	// A loaded room whose reminder is still due is woken again after recheckAfter, plus up to recheckSpread that depends on its ID. An app
+	// that serves without a quorum may have unloaded it without a trace in the table.
 	recheckAfter  = time.Minute
 	recheckSpread = 10 * time.Second
 )
@@ -25,7 +26,8 @@ type room struct {
 	held  bool                // the reminder is due at once
 	times placement.RestTimes // from the last reminder that was not held
 
-	// A scheduled room has one of these entries or both. Whichever entry is served first wakes the room.
+	// These are the room's entries in its queue's schedules of alarms and of retries. A scheduled room is in one or both, and whichever
+	// entry is served first wakes the room.
 	forAlarm, forRetry entry
 
 	isWaking bool
@@ -39,7 +41,8 @@ type room struct {
 	reason      string    // explains failure or isParked
 	failsToLoad bool      // the room has failed to load since its alarm was due, so its further wakes count as retries
 
-	// The room counts as loaded while its row has this epoch and generation. Otherwise epoch is 0.
+	// epoch and gen are the epoch and tunnel generation in which the last wake has loaded the room. The room counts as loaded while its row
+	// still has both. Otherwise epoch is 0.
 	epoch wire.Epoch
 	gen   wire.Gen
 }
@@ -71,7 +74,8 @@ func (r *room) isOverdue(now time.Time) bool {
 	return (r.isParked || r.failure != 0) && r.isAlarmDue(now)
 }
 
-// hasRested reports whether the reminder shows that the room was unloaded again since its last wake. That resets the room's backoff.
+// hasRested reports whether the reminder shows that the room was unloaded again since its last wake: it is not due at once, and its times
+// have changed or still lie ahead. The caller then resets the room's backoff.
 func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
 	switch {
 	case reminder.Held():
@@ -83,7 +87,8 @@ func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
 	return reminder.At > now.Add(headStart).UnixMilli() && !hasFailedEarly
 }
 
-// plan returns when to wake the room for its alarm and for a retry, allowing for the pause after its last wake. Each may be never.
+// plan returns when to load the room for its alarm and for a retry, and each time may be never. It postpones the times to the end of the
+// backoff after the last load, or to the next recheck if the room is loaded. The due alarm of a room that fails to load becomes a retry.
 func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	alarmAt, retryAt = r.dueTimes(row, now)
 	if r.epoch != 0 {

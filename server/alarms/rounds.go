@@ -6,7 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 )
 
-// The pause between two rounds doubles. It is reset once the app's backends have not changed for maxRoundPause.
+// These constants bound the pause between two rounds, in each of which a change of an app's backends makes all its retries due. The pause
+// doubles each time, and is reset once the app's backends have not changed for maxRoundPause.
 const (
 	minRoundPause = time.Second
 	maxRoundPause = 2 * time.Minute

@@ -5,7 +5,7 @@ import "container/heap"
 // never stands in place of the time at which to load a room, and means that no such load is needed.
 const never = -1
 
-// entry is a room's place in one schedule.
+// entry is a room's element in one heap of rooms to load: the time at which to load it, and its position while it is in the heap.
 type entry struct {
 	room        *room // constant
 	isScheduled bool
@@ -35,7 +35,7 @@ func (s schedule) firstDue(now int64) *room {
 	return s[0].room
 }
 
-// next returns the first time of the schedule if that is between now and limit, and otherwise limit.
+// next returns the earliest time at which the schedule loads a room, if that is after now and before limit, and otherwise limit.
 func (s schedule) next(now, limit int64) int64 {
 	if len(s) == 0 || s[0].at <= now {
 		return limit

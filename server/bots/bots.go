@@ -37,7 +37,7 @@ const (
 
 var playerNames = []string{"Ada", "Bao", "Cleo", "Dara", "Emil", "Femi", "Gita", "Hugo", "Ines", "Jun", "Kofi", "Lena", "Mateo"}
 
-// Node holds the addresses at which the bots reach one node.
+// Node holds the addresses of one node's client port and tunnel port for the bots, and whether they use TLS.
 type Node struct {
 	ClientAddr, TunnelAddr string
 	TLS                    bool
@@ -54,7 +54,7 @@ type backend struct {
 	stopFor chan time.Duration
 }
 
-// New returns a group with one backend per node, and at least two backends.
+// New returns a group with the given number of players and one backend per node, but at least two backends. It starts nothing.
 func New(players, nodes int) *Group {
 	g := &Group{players: players}
 	for i := range max(nodes, minBackends) {
@@ -85,7 +85,8 @@ func (g *Group) Run(ctx context.Context, nodes []Node) error {
 	return running.Wait()
 }
 
-// startingAt rotates the nodes for the bot with the given index. The bot uses the first one, and the others after a drain.
+// startingAt returns a copy of nodes that is rotated by a bot's index, so that the bots spread over the nodes. The bot uses the first one,
+// and the others after a drain.
 func startingAt(nodes []Node, index int) []Node {
 	first := index % len(nodes)
 	return slices.Concat(nodes[first:], nodes[:first])

@@ -36,7 +36,8 @@ type ACMEConfig struct {
 	Domains []string // lowercase names, each with its own certificate
 	Server  string   // URL of the ACME directory
 	// Hosts returns the names of apps, which change while the node runs. Only wildcards among them may be in Domains or in Zone.
-	// A name with a new version, never 0, is ordered without a pause if it lacks a certificate. Hosts may be nil.
+	// The result maps each name to a version, never 0. A name with a new version is ordered without a pause if it lacks a certificate.
+	// Hosts may be nil.
 	Hosts func() map[string]uint64
 	// Zone is the DNS zone that the nodes serve, if any. Domains in the zone use DNS-01 challenges, the only kind that can
 	// validate a wildcard. A wildcard outside the zone needs a CNAME record that leads to ChallengeName(Zone).
@@ -48,8 +49,8 @@ type ACMEConfig struct {
 	Log               *slog.Logger
 }
 
-// ACME manages certificates that all nodes share. One node orders each certificate, and any node can respond to the ACME
-// challenge.
+// ACME orders, renews and serves certificates from an ACME server, and stores them in the table so that all nodes share them. One node
+// orders each certificate, and any node can respond to the ACME challenge.
 type ACME struct {
 	cfg           ACMEConfig
 	files         Files            // from NewSet; a wildcard of cfg.Hosts that they cover is not ordered
@@ -167,8 +168,9 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 	return r, nil
 }
 
-// setIssuer makes config order from the template's server alone. By default, certmagic retries a failed order at the staging
-// server of Let's Encrypt, and stores that challenge under a name at which the other nodes do not look.
+// setIssuer creates an ACME issuer from the template, makes it config's only issuer, and returns it. It turns off certmagic's default of
+// retrying a failed order at the staging server of Let's Encrypt, which stores that challenge under a name at which the other nodes do
+// not look.
 func setIssuer(config *certmagic.Config, template certmagic.ACMEIssuer) *certmagic.ACMEIssuer {
 	issuer := certmagic.NewACMEIssuer(config, template)
 	issuer.TestCA = "" // in the template, an empty value selects the default
@@ -211,7 +213,8 @@ func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) err
 	return nil
 }
 
-// obtainCertificate orders a certificate for the domain, and retries until it succeeds or ctx is canceled.
+// obtainCertificate orders a certificate for the domain unless the table has one, and loads it into the cache. It records and logs each
+// failure, and retries after retryInterval until it succeeds or ctx is canceled.
 func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, domain string) {
 	for {
 		err := config.ObtainCertAsync(ctx, domain) // does nothing if the table already has a certificate
@@ -235,7 +238,8 @@ func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, 
 	}
 }
 
-// renewCheckInterval returns the time between renewal checks: ten minutes, or less if a certificate is short-lived.
+// renewCheckInterval returns the time between checks for certificates to renew: ten minutes, or a fiftieth of the shortest certificate's
+// lifetime if that is less, but at least a second.
 func (a *ACME) renewCheckInterval() time.Duration {
 	every := certmagic.DefaultRenewCheckInterval
 	for _, domain := range a.names() {
@@ -264,7 +268,7 @@ func (a *ACME) expiry(domain string) time.Time {
 	return time.Time{}
 }
 
-// Certificates returns one entry per domain and host, including those that still await a certificate.
+// Certificates returns the name and certificate expiry of each configured domain and app's host. The expiry is zero until one is issued.
 func (a *ACME) Certificates() (out []Info) {
 	for _, domain := range a.names() {
 		out = append(out, Info{Names: []string{domain}, Expires: a.expiry(domain)})
@@ -272,7 +276,8 @@ func (a *ACME) Certificates() (out []Info) {
 	return out
 }
 
-// FailedOrders returns the names whose last order by this node has failed, unless they have got a certificate since.
+// FailedOrders returns the name, time and error of each certificate whose last order by this node has failed, unless that name has got a
+// certificate since.
 func (a *ACME) FailedOrders() (out []FailedOrder) {
 	for _, domain := range a.names() {
 		if order, failed := a.failures.get(domain, a.expiry(domain)); failed {
@@ -313,7 +318,8 @@ func (a *ACME) certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
 	return pair
 }
 
-// challengeConfig returns the TLS configuration for a TLS-ALPN-01 challenge, or nil for ordinary clients.
+// challengeConfig returns the TLS configuration that answers a TLS-ALPN-01 challenge, or nil for ordinary clients. It fails for a challenge
+// if the ACME client is not running, or does not manage the requested name.
 func (a *ACME) challengeConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if len(hello.SupportedProtos) != 1 || hello.SupportedProtos[0] != challengeALPN {
 		return nil, nil

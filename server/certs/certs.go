@@ -47,7 +47,7 @@ func isSameVersion(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// Load reads a certificate and its private key from PEM files.
+// Load reads a certificate and its private key from PEM files, and returns a Reloader that holds them.
 func Load(certFile, keyFile string, log *slog.Logger) (*Reloader, error) {
 	r := &Reloader{certFile: certFile, keyFile: keyFile, log: log}
 	seen, err := r.stat()
@@ -104,7 +104,8 @@ func (r *Reloader) Reload() (bool, error) {
 	return true, nil
 }
 
-// Run calls Reload on every tick until ctx is canceled.
+// Run reloads the certificate files on every tick if they have changed, until ctx is canceled. It logs each replacement, and each error
+// that differs from the previous one.
 func (r *Reloader) Run(ctx context.Context, ticks <-chan time.Time) error {
 	var last string
 	for {
@@ -159,7 +160,7 @@ func (f Files) covers(host string) bool {
 	return slices.ContainsFunc(f, func(r *Reloader) bool { return r.pair.Load().Leaf.VerifyHostname(host) == nil })
 }
 
-// Reload calls [Reloader.Reload] on every certificate and joins the errors.
+// Reload reloads each certificate whose files have changed, as [Reloader.Reload] does, and returns the joined errors.
 func (f Files) Reload() error {
 	var failed []error
 	for _, r := range f {
@@ -185,7 +186,7 @@ func (f Files) Certificates() (out []Info) {
 	return out
 }
 
-// Info describes a certificate that the node serves.
+// Info holds the names and the expiry time of a certificate that the node serves.
 type Info struct {
 	Names   []string
 	Expires time.Time // zero until the certificate is issued
@@ -201,13 +202,14 @@ func (f Files) Collect(emit metrics.Emit) {
 	metrics.Collect(emit, &sum)
 }
 
-// Source selects a certificate for a ClientHello.
+// Source selects the certificate for a TLS handshake from the client's hello. [Files] and [DevCA] implement it.
 type Source interface {
 	GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 }
 
-// ServerConfig returns the TLS configuration for a node's listeners. At least one of files and acme must be non-nil. An
-// issued ACME certificate takes precedence for its domain.
+// ServerConfig returns the TLS configuration for a node's listeners. At least one of files and acme must be non-nil. An issued ACME
+// certificate takes precedence for its domain. Without files, a temporary self-signed certificate stands in until one is issued. With
+// acme, the configuration also answers TLS-ALPN-01 challenges.
 func ServerConfig(files Source, acme *ACME) *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
 	if acme == nil {

@@ -35,8 +35,8 @@ const (
 	renewBefore = 24 * time.Hour
 )
 
-// DevCA is the certificate authority of `trunkline dev`. It is stored on disk, so clients that trust it keep working after a
-// restart.
+// DevCA is the certificate authority of `trunkline dev`, which issues and renews the certificates that the node serves. It is stored on
+// disk, so clients that trust it keep working after a restart.
 type DevCA struct {
 	// File is the path of the CA certificate in PEM format.
 	File string
@@ -50,8 +50,8 @@ type DevCA struct {
 	pair  *tls.Certificate
 }
 
-// OpenDevCA opens the CA in dir. If the CA is missing, corrupt or about to expire, OpenDevCA creates a new one. The leaf
-// certificate is valid for localhost and the given hosts.
+// OpenDevCA opens the CA in dir, under a lock against other processes. If the CA is missing, corrupt or about to expire, OpenDevCA creates
+// a new one. It then issues a leaf certificate for localhost, the loopback addresses and the given hosts.
 func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 	err := os.MkdirAll(filepath.Dir(dir), 0o700)
 	if err == nil {
@@ -124,7 +124,7 @@ func (d *DevCA) load(keyFile string) bool {
 	return true
 }
 
-// create generates a CA and overwrites the previous files.
+// create generates a self-signed CA, makes it d's CA, and writes its key and certificate to their PEM files in place of any previous ones.
 func (d *DevCA) create(keyFile string) error {
 	ca := newCertTemplate("Trunkline dev", time.Now())
 	ca.IsCA = true
@@ -154,7 +154,8 @@ func writePEM(path, kind string, der []byte) error {
 	return errors.Join(pem.Encode(f, &pem.Block{Type: kind, Bytes: der}), f.Close())
 }
 
-// GetCertificate returns the leaf certificate, reissuing it if it is about to expire.
+// GetCertificate returns the leaf certificate, and first issues it if it is missing or about to expire. With HasRoomHosts, a handshake for
+// a name under .localhost instead gets a new certificate for that name.
 func (d *DevCA) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if d.HasRoomHosts && hello != nil && strings.HasSuffix(strings.ToLower(hello.ServerName), ".localhost") {
 		return d.issueLeaf([]string{hello.ServerName})
@@ -197,7 +198,7 @@ func (d *DevCA) issueLeaf(hosts []string) (*tls.Certificate, error) {
 	return newCertificate(leaf, d.ca)
 }
 
-// newCertificate generates a key and its certificate. The certificate is self-signed if ca is nil.
+// newCertificate generates an ECDSA P-256 key and a certificate for it from the template, signed by ca, or self-signed if ca is nil.
 func newCertificate(template *x509.Certificate, ca *tls.Certificate) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

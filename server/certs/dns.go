@@ -34,17 +34,17 @@ func isStaleChallenge(record string) bool {
 	return err != nil || time.Since(time.Unix(0, put)) > challengeTTL
 }
 
-// dnsSolver solves DNS-01 challenges through the nodes' own name servers.
+// dnsSolver solves ACME's DNS-01 challenges by storing them in the table, from which the nodes' own name servers answer with TXT records.
 type dnsSolver struct {
 	Table
 	zone string
 }
 
-// ChallengeName returns the name at which an ACME server looks for the DNS-01 challenges of a domain and of its wildcard.
+// ChallengeName returns _acme-challenge.DOMAIN, where an ACME server looks for the DNS-01 challenges of a domain and of its wildcard.
 func ChallengeName(domain string) string { return "_acme-challenge." + domain }
 
-// recordRoot returns the place of a challenge in the table. A domain outside the zone uses the zone's own TXT record, because the
-// domain's owner has added a CNAME record that points there.
+// recordRoot returns the prefix acme-dns/_acme-challenge.DOMAIN, under which the table stores a DNS-01 challenge. A domain outside the zone
+// uses the zone's name instead, because the domain's owner has added a CNAME record that points there.
 func (s dnsSolver) recordRoot(c acme.Challenge) string {
 	domain := c.Identifier.Value
 	if !InZone(domain, s.zone) {

@@ -9,7 +9,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// FailedOrder describes the last attempt to obtain or renew a certificate.
+// FailedOrder describes the last failed attempt to obtain or renew a certificate: the certificate's name, the time and the error's text.
 type FailedOrder struct {
 	Name  string
 	At    time.Time

@@ -13,8 +13,8 @@ import (
 // forgetTimeout limits the deletion of a host's stored certificate, which waits for a quorum.
 const forgetTimeout = 10 * time.Second
 
-// hostOrders keeps a certificate for each of ACMEConfig.Hosts. Each host has its own goroutine, lock and backoff, so an order
-// that fails delays no other. Only ACME.Run uses the value.
+// hostOrders loads or orders an ACME certificate for each of the apps' hosts in ACMEConfig.Hosts, and deletes it when the host is gone.
+// Each host has its own goroutine, lock and backoff, so an order that fails delays no other. Only ACME.Run uses the value.
 type hostOrders struct {
 	acme   *ACME
 	state  *certmagicState
@@ -32,8 +32,8 @@ func (o hostOrder) stop() {
 	<-o.done
 }
 
-// update loads or orders the certificates of new hosts, restarts the orders of hosts with a new version, and forgets the hosts
-// that are gone.
+// update loads or orders the certificates of new hosts, and restarts the orders of hosts with a new version. For a host that is gone, it
+// stops the order and deletes the certificate, and the next call tries again if that fails.
 func (h *hostOrders) update(ctx context.Context) {
 	hosts := h.acme.hosts()
 	for host, order := range h.orders {
@@ -74,7 +74,8 @@ func (h *hostOrders) start(ctx context.Context, host string, version uint64) hos
 	return order
 }
 
-// forget ends the renewal of a host's certificate, and frees its records. It reports whether it has succeeded.
+// forget drops a host's certificate from the cache, which ends its renewal, clears its failed order, and deletes its records from the
+// table. It keeps the records while the host still has a route. It reports false if it must be tried again.
 func (h *hostOrders) forget(ctx context.Context, host string) bool {
 	h.acme.failures.forget(host)
 	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
@@ -114,7 +115,7 @@ func (a *ACME) ordersHost(host string) bool {
 	return !isWildcard(host) || !slices.Contains(a.cfg.Domains, host) && !a.files.covers(host)
 }
 
-// hosts returns the hosts that need an order of their own, with their versions.
+// hosts returns the apps' hosts for which this node must order a certificate of their own, each with its version.
 func (a *ACME) hosts() map[string]uint64 {
 	if a.cfg.Hosts == nil {
 		return nil
@@ -124,7 +125,7 @@ func (a *ACME) hosts() map[string]uint64 {
 	return hosts
 }
 
-// names returns the domains, and then the hosts of apps.
+// names returns all names with an ACME certificate of their own, issued or not: the configured domains, and then the sorted hosts of apps.
 func (a *ACME) names() []string {
 	return slices.Concat(a.cfg.Domains, slices.Sorted(maps.Keys(a.hosts())))
 }

@@ -38,8 +38,8 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	})}, nil
 }
 
-// optionalTLSConn detects whether the client uses TLS. Detection waits until the first Read or Write, so that a silent
-// client cannot block Accept.
+// optionalTLSConn is a connection that reads and writes either through TLS or in plain, depending on the client's first byte. It looks at
+// that byte only at the first Read or Write, so that a silent client cannot block Accept.
 type optionalTLSConn struct {
 	net.Conn
 	detect func() net.Conn

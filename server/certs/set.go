@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 )
 
-// Set holds all certificates of a node.
+// Set holds all certificates of a node, from files, ACME or the dev CA, with the TLS configuration and session ticket keys that use them.
 type Set struct {
 	Config *tls.Config // shared by all listeners; nil if the node has no certificate
 	Files  Files       // nil without certificate files
@@ -41,7 +41,7 @@ func NewSet(source Source, acme *ACME) *Set {
 	return s
 }
 
-// Certificates describes the certificates from files and from ACME.
+// Certificates returns the names and expiry of each certificate from files and from ACME. It omits the dev CA's.
 func (s *Set) Certificates() []Info {
 	if s.ACME == nil {
 		return s.Files.Certificates()
@@ -56,7 +56,8 @@ func (s *Set) Covers(host string) bool {
 		s.devCA != nil && slices.Contains(s.devCA.hosts, host)
 }
 
-// PlainHandler serves HTTP-01 challenges, and redirects other requests for the set's host names to HTTPS.
+// PlainHandler returns the handler for plain HTTP. It serves ACME's HTTP-01 challenges, redirects other requests for the set's host names
+// to HTTPS, and answers 404 for any other host.
 func (s *Set) PlainHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		authority := url.URL{Host: req.Host}
@@ -102,7 +103,8 @@ func (s *Set) Run(ctx context.Context, keys TicketSource) error {
 	}
 }
 
-// Collect emits the metrics of all certificates.
+// Collect emits the metrics of certificates: the reloads of files, the ACME orders, each certificate's expiry, and the number that are not
+// issued yet.
 func (s *Set) Collect(emit metrics.Emit) {
 	if s.Files != nil {
 		s.Files.Collect(emit)
@@ -111,7 +113,8 @@ func (s *Set) Collect(emit metrics.Emit) {
 		s.ACME.Collect(emit)
 	}
 
-	// The expiry metric is labeled with a certificate's first name. Of several certificates with that name, the earliest expiry counts.
+	// Count the certificates that are not issued yet, and record the expiry of the others under their first name. Of several certificates
+	// with that name, the earliest expiry counts.
 	all := metrics.Certificates{Expiry: map[string]int64{}}
 	for _, c := range s.Certificates() {
 		if at, known := all.Expiry[c.Names[0]]; c.Expires.IsZero() {

@@ -17,7 +17,7 @@ type Table interface {
 	Record(name string) (data []byte, ok bool)
 	// Records returns the names of the records at or below root.
 	Records(root string) []string
-	// PutRecord and DeleteRecords block until the change is committed.
+	// PutRecord stores a record, and DeleteRecords deletes those at or below root. Both block until the change is committed.
 	PutRecord(ctx context.Context, name string, data []byte) error
 	DeleteRecords(ctx context.Context, root string) error
 	// CatchUp blocks until this node has every record that was committed before the call.
@@ -28,7 +28,7 @@ type Table interface {
 	Unlock(ctx context.Context, name string) error
 }
 
-// storage implements certmagic.Storage on a Table.
+// storage implements certmagic.Storage on the cluster's Table, so that all nodes share certmagic's certificates, challenges and locks.
 type storage struct{ Table }
 
 var _ certmagic.Storage = storage{}
@@ -53,7 +53,8 @@ func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
 		data, ok = s.Record(key)
 	}
 
-	// A certificate's files vanish when its host's route is deleted. ErrNoRetry then makes certmagic end the renewal and free its lock.
+	// Wrap the error for a missing certificate file in ErrNoRetry, which makes certmagic end the renewal and free its lock. These files
+	// vanish when their host's route is deleted.
 	if !ok && strings.HasPrefix(key, "certificates/") {
 		return nil, certmagic.ErrNoRetry{Err: fs.ErrNotExist}
 	}
