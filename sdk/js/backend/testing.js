@@ -28,7 +28,7 @@ function expect(condition, problem) {
 }
 
 /**
- * Runs WRITERS calls concurrently. Unlike Promise.all, it waits for all of them even if one fails.
+ * Runs WRITERS calls concurrently, and returns their results. Unlike Promise.all, it waits for all of them before it rejects.
  * @template T @param {(writer: number) => Promise<T>} call
  */
 async function concurrently(call) {
@@ -190,8 +190,8 @@ const RULES = {
 };
 
 /**
- * Rejects with an error that names each rule that a bucket breaks. It works in new folders named test-*, and deletes their files.
- * It cannot test that a file survives a crash of the storage.
+ * Tests a bucket against all rules that a store relies on, and rejects with an error that names each broken one. It works in new folders
+ * named test-*, and deletes their files. It cannot test that a file survives a crash of the storage.
  * @param {Bucket} first @param {Bucket} second another instance on the same storage, as another backend would have
  */
 export async function testBucket(first, second) {

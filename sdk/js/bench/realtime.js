@@ -43,7 +43,10 @@ function openPostgres() {
   return postgresBucket(pool, { prefix: game.Directory });
 }
 
-/** Counts and delays the calls of a bucket. @param {Bucket} inner @param {number} delay @returns {Bucket} */
+/**
+ * Wraps a bucket so that it counts the calls to rooms' folders by kind, and delays each call by `delay` or until a stall has ended.
+ * @param {Bucket} inner @param {number} delay @returns {Bucket}
+ */
 function metered(inner, delay = 0) {
   /** @param {string} kind @param {string} folder */
   async function begin(kind, folder) {

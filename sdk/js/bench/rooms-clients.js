@@ -1,4 +1,4 @@
-// The clients of rooms.js. Each function joins a room of one server.
+// The clients of the benchmark rooms.js. Each exported function joins a room of one kind of server, and returns a Client that calls it.
 
 import { createHash } from "node:crypto";
 import { issueToken } from "@trunkline/backend";

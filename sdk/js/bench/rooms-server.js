@@ -21,7 +21,11 @@ function totalMicros() {
   return user + system;
 }
 
-/** Counts a function's time as a world's own. It may await only promises that need no I/O. @template T @param {() => T} work */
+/**
+ * Runs a function, returns its result, and adds its processor time to that of the worlds' own code. The function may await only promises
+ * that need no I/O.
+ * @template T @param {() => T} work
+ */
 function asOwn(work) {
   const start = totalMicros(), end = () => ownMicros += totalMicros() - start, result = work();
   if (result instanceof Promise) result.then(end, end);
@@ -36,7 +40,7 @@ const metered = (handlers) => ({
   save: (room) => asOwn(() => handlers.save?.(room)),
 });
 
-/** Returns a state of 100 KB as JSON. All viewers can see the units with odd IDs. */
+/** Returns a new world of UNITS units, which takes about 100 KB as JSON. All viewers can see the units with odd IDs. */
 function newWorld() {
   const newUnit = (/** @type {number} */ id) => ({
     id, owner: VIEWERS[(id >> 1) % VIEWERS.length], x: 100, y: 100, health: 100, isVisible: id % 2 === 1, orders: "hold the bridge",
@@ -63,7 +67,11 @@ class FilteredWorld extends World {
   }
 }
 
-/** These handlers validate nothing, and keep no reply for a client that has missed it. @type {Record<string, Handlers>} */
+/**
+ * The plain handlers of a counter and a world, which apply a call and reply once it is committed. Unlike typed rooms, they validate
+ * nothing, and keep no reply for a client that has missed it.
+ * @type {Record<string, Handlers>}
+ */
 const plainKinds = {
   counter: {
     load: (room) => room.data = { count: 0 },

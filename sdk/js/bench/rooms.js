@@ -30,7 +30,11 @@ const { values: options } = parseArgs({
 });
 const node = await startBinary(options.binary, LONG_GRACE);
 
-/** Each server has a process and an app of its own. @param {keyof typeof CLIENTS} kind @param {"directory" | "memory"} [store] */
+/**
+ * Forks a server with an app of its own, which is killed when this process exits. It returns functions that join one of its rooms, and
+ * that ask for its processor usage.
+ * @param {keyof typeof CLIENTS} kind @param {"directory" | "memory"} [store]
+ */
 async function startServer(kind, store) {
   const secret = `secret of the ${kind} server with ${store}`;
   const folder = store === "directory" ? mkdtempSync(join(tmpdir(), "trunkline-rooms-")) : "";
@@ -67,7 +71,10 @@ async function repeat(server, atOnce, call) {
   return { calls, rate, total: (after.total - before.total) / calls, own: (after.own - before.own) / calls };
 }
 
-/** Returns a function that measures calls to a counter, and checks each result. @param {Server} server */
+/**
+ * Joins a server's counter room, and returns a function that measures calls to it, a given number at once, and checks each result.
+ * @param {Server} server
+ */
 async function counterOf(server) {
   const client = await server.join("counter", VIEWERS[0]);
   let count = 0;
@@ -77,7 +84,11 @@ async function counterOf(server) {
   });
 }
 
-/** Returns a function that measures moves of one unit at a time, and checks that all viewers see the last. @param {Server} server @param {string} kind */
+/**
+ * Joins all viewers to a world, and returns a function that measures moves of one unit at a time: their speed, and the bytes that each
+ * sends to the viewers. It waits until all viewers see the last move.
+ * @param {Server} server @param {string} kind
+ */
 async function worldOf(server, kind) {
   const viewers = await Promise.all(VIEWERS.map((user) => server.join(kind, user))), [caller] = viewers;
   const countBytes = () => viewers.map(({ received }) => received?.bytes ?? NaN);
@@ -97,7 +108,7 @@ async function worldOf(server, kind) {
 /** @template Sample @param {string[]} labels @param {() => Promise<Sample>} measure @param {Row<Sample>} [baseline] @returns {Row<Sample>} */
 const rowOf = (labels, measure, baseline) => ({ labels, measure, baseline, samples: [] });
 
-/** Returns the median and the range. @param {number[]} values */
+/** Formats the median and the range of the values as "median (min–max)", with three significant digits. @param {number[]} values */
 function summarize(values) {
   const sorted = values.toSorted((a, b) => a - b), show = (/** @type {number} */ value) => value.toLocaleString("en", { maximumSignificantDigits: 3 });
   return `${show(sorted[sorted.length >> 1])} (${show(sorted[0])}–${show(sorted[sorted.length - 1])})`;

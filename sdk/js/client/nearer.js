@@ -23,7 +23,10 @@ const gaugeOf = (key) => gauges[key] ??= { samples: [], probedAt: 0 };
 /** @param {string} node */
 const rttOf = (node) => Math.min(...gaugeOf(node).samples);
 
-/** Reports whether a node is known to be no nearer than the connection's node. @param {string} node @param {Connection} connection */
+/**
+ * Reports whether a full set of probes shows a node to be no nearer than the connection's node. It first drops samples older than SEARCH.
+ * @param {string} node @param {Connection} connection
+ */
 function isFar(node, connection) {
   const gauge = gaugeOf(node);
   if (Date.now() - gauge.probedAt > SEARCH) gauge.samples = []; // the client may be in another network by now
@@ -50,11 +53,15 @@ function ask(url, gauge = gaugeOf(url)) {
     });
 }
 
-/** Returns the URLs of the regions that `node` has listed. @param {{ host: string, port: number, path?: string }[]} list @param {string} node */
+/**
+ * Returns a URL for each region that `node` has listed: the URL `node`, with the region's host and port, and its path if it has one.
+ * @param {{ host: string, port: number, path?: string }[]} list @param {string} node
+ */
 const urlsOf = (list, node) => list.map(({ host, port, path = "$1" }) => node.replace(/\/\/[^/]*(.*)/, `//${host}:${port}${path}`));
 
 /**
- * Decides when one session moves, and where to.
+ * Returns one session's search for a nearer node. The search probes the other nodes in rounds, and calls `move` once the nearest has been
+ * ready for enough rounds in a row, which double after a move that failed or did not last. It ends if the node is near, or time is up.
  * @param {(string | string[]) & { nearest?: unknown }} nodes a list from `auto` has `nearest`, and grows later
  * @param {(node: string) => Promise<void>} move tries to replace the current connection
  * @returns {(connection: Connection, own: string) => Promise<void>} looks for a nearer node than `own` while the connection lasts
@@ -103,7 +110,8 @@ export function seeker(nodes, move) {
 }
 
 /**
- * Returns the candidates that are ready and may be nearer than the connection's node, or none if the session cannot move.
+ * Measures the current connection's round trip, probes each candidate's /readyz, and returns those that are ready and may be nearer than
+ * the connection's node. It returns none if the session cannot move.
  * @param {Connection} connection @param {string[]} candidates
  */
 async function survey(connection, candidates) {
@@ -115,7 +123,8 @@ async function survey(connection, candidates) {
 }
 
 /**
- * Resolves with whether `next` is nearer than `current`, and can replace it without loss.
+ * Measures a new connection, and resolves with whether `next` is nearer than `current`, and can replace it without loss. It resolves
+ * with false at a gap, a go-away or a close, after SAMPLES answers that are not nearer, and after TRIAL.
  * @param {Connection} next @param {Connection} current @param {Frame[]} frames gets the frames of `next` meanwhile
  */
 export async function passesTrial(next, current, frames) {

@@ -52,7 +52,7 @@ export class RoomSessions {
   /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
   #pendingCloses = new Map();
   /**
-   * The messages that were sent to each session in `#pendingCloses`. They are kept for `rejoinWait`, so that a resuming client still gets them.
+   * The messages sent to each session in `#pendingCloses`. They are kept for `rejoinWait`, so that a resuming client still gets them.
    * @type {Map<string, SessionState["sent"]>}
    */
   #lastMessages = new Map();

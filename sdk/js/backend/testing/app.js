@@ -34,11 +34,14 @@ const USER_TOKEN_SECONDS = 3600;
  * @property {boolean} [allowFailures] whether the test goes on after an exception in a handler
  * @property {boolean} [manualTicks] whether the functions of `room.every` run only in `app.tick`
  */
-/** The kit replaces the options of `serve` that lead to a node. @typedef {KitOptions & Partial<Options>} TestOptions */
+/**
+ * The options of `startApp`: the kit's own, and those of `serve`. The kit replaces the options of `serve` that lead to a node.
+ * @typedef {KitOptions & Partial<Options>} TestOptions
+ */
 
 /**
- * Runs handlers as the backend of a new app on a real node, until the test ends. If there is a handler `save`, the default store is in
- * memory.
+ * Runs handlers as the backend of a new app on a real node, until the test ends, and resolves with the TestApp once the backend is ready.
+ * If there is a handler `save`, the default store is in memory.
  * @template [RoomData=any]
  * @param {TestContext} t the argument of the test's function
  * @param {Handlers<RoomData> | ((access: Access) => Handlers<RoomData>)} handlers a function is called again after each crash
@@ -60,7 +63,11 @@ export async function startApp(t, handlers, options = {}) {
   return new TestApp(stage, messages);
 }
 
-/** Stops everything at the test's end, and prints the transcript if the test has failed. @param {TestContext} t @param {Promise<Stage>} started */
+/**
+ * Registers a hook for the test's end, which stops the backends and players, and fails the test if a handler has failed. The transcript
+ * is printed for a failed test. Under node:test, the hook first turns mock timers off.
+ * @param {TestContext} t @param {Promise<Stage>} started
+ */
 function closeAfterTest(t, started) {
   /** @type {Journal | undefined} */
   let journal;
@@ -90,7 +97,7 @@ function closeAfterTest(t, started) {
   });
 }
 
-/** What one test runs: its app, the app's store, and one backend after another. */
+/** The state of one test: its app's secret, store and players, and its backends, which it starts, crashes and closes. */
 export class Stage {
   /** @type {Actions} */
   actions = new Map();
@@ -175,7 +182,10 @@ export class TestApp {
     this.failures = stage.journal.failures;
   }
 
-  /** Connects a player, and waits for the handler `join`. A refusal rejects with a CloseError. @param {string} room @param {User} user */
+  /**
+   * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
+   * @param {string} room @param {User} user
+   */
   async join(room, user) {
     const { ports, roster } = this.#stage;
     checkText("room", room, 1, 64);
@@ -196,7 +206,8 @@ export class TestApp {
   }
 
   /**
-   * Sends an HTTP request to a room, and follows no redirect. Without `user`, the handler sees `caller.server`.
+   * Sends an HTTP request to a room, as `user` if that is given, and returns the response. It follows no redirect. Without `user`, the
+   * handler sees `caller.server`.
    * @param {string} room @param {string} [path] @param {RequestInit & { user?: User }} [init] as for `fetch`
    */
   async request(room, path = "", { user, ...init } = {}) {
@@ -231,7 +242,10 @@ export class TestApp {
     return result;
   }
 
-  /** Makes a room's alarm due, and waits for the handler `alarm` and its commit. The clock does not move. @param {string} room */
+  /**
+   * Makes a room's alarm due, and waits for the handler `alarm` and its commit. The clock does not move. It rejects if the room has no alarm.
+   * @param {string} room
+   */
   async fireAlarm(room) {
     const { alarmRuns } = this.#stage;
     const { loaded, earlierRuns } = await this.do(room, (loaded) => {

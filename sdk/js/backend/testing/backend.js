@@ -21,7 +21,7 @@ import { realSleep } from "./timers.js";
  */
 
 export const ACTION_HEADER = "x-test-action";
-/** The shortest time after which a node gives a crashed backend's rooms away. */
+/** The grace period of a test's backend, after which the node gives a crashed backend's rooms away. It is the shortest possible one. */
 const GRACE_MS = 200;
 /** How long `dispose` waits for the backend to stop. A crashed backend stops sooner, unless it waits for a fake timer. */
 const STOP_MS = 3000;
@@ -43,15 +43,18 @@ export function memoryBucket() {
   };
 }
 
-/** One life of a test's backend, from its start to its crash. */
+/** One real backend of a test, from its start to its crash, with wrapped handlers that tell the test what has run. */
 export class TestBackend {
   /** Under `manualTicks`, the game loops of each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
   loops = new WeakMap();
   /** The rooms whose handler `release` has ended. @type {WeakSet<Room>} */
   released = new WeakSet();
-  /** The sessions that the handlers know to be connected. @type {Map<Session, Room>} */
+  /** The sessions that the handlers know to be connected, each with its room. @type {Map<Session, Room>} */
   #connected = new Map();
-  /** The rooms that were lost in the crash. @type {{ room: Room, handlers: Handlers }[]} */
+  /**
+   * The rooms that were lost in the crash, with their handlers. Their handler `release` is put off until `dispose`.
+   * @type {{ room: Room, handlers: Handlers }[]}
+   */
   #lostRooms = [];
   #crashed = false;
   /** @type {Backend | undefined} */
@@ -114,7 +117,7 @@ export class TestBackend {
     await this.#journal.until("the backend's heartbeat", () => this.#relay.reads >= reads);
   }
 
-  /** Waits until the connected players have all that the backend has sent them. */
+  /** Sends a new marker to each connected player, and waits until all have it, and so have all that the backend has sent before. */
   async deliver() {
     this.#roster.markers.latest++;
     for (const session of this.#connected.keys()) this.#sendMarker(session);
@@ -127,7 +130,7 @@ export class TestBackend {
     if (markers.latest && this.#roster.has(session.user)) session.send(markers.encode());
   }
 
-  /** Cuts the backend off from its node, its store and its handlers. */
+  /** Simulates a crash: it cuts the backend off from its node, its store and its handlers, and then begins to close it. */
   crash() {
     this.#crashed = true;
     this.#posts.rooms.clear();
@@ -135,7 +138,10 @@ export class TestBackend {
     this.#backend?.close().catch(() => {}); // `closed` has the same error
   }
 
-  /** Crashes the backend, and lets `release` stop the timers that the end of a process would have stopped. */
+  /**
+   * Crashes the backend, waits up to STOP_MS for it to stop, and closes its relay. It then calls the handler `release` of each lost room,
+   * so that this stops the timers that the end of a process would have stopped.
+   */
   async dispose() {
     this.crash();
     await Promise.race([this.#backend?.close().catch(() => {}), realSleep(STOP_MS)]);
@@ -169,7 +175,11 @@ export class TestBackend {
     return { ...others && this.#observe(others), kinds };
   }
 
-  /** Returns handlers that tell the test what has run, and call none of the user's after the crash. @param {Handlers} set @returns {Handlers} */
+  /**
+   * Wraps one set of the user's handlers. The wrappers report sessions, alarms, exceptions and releases to the test, hide the kit's
+   * markers, run the functions of `app.do`, and call none of the user's handlers after the crash.
+   * @param {Handlers} set @returns {Handlers}
+   */
   #observe(set) {
     const handlers = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (set);
     const guarded = HANDLER_NAMES.filter((name) => this.#kinds.has(set, name)).map((name) => {
@@ -233,7 +243,8 @@ export class TestBackend {
   }
 
   /**
-   * Counts a session as connected in a later task of its room. If `join` has closed the session, it has left by then.
+   * Counts a session as connected in a later task of its room, and sends it the latest marker. If `join` has closed the session, it has
+   * left by then, and is not counted.
    * @param {Room} room @param {Session} session
    */
   #confirmJoin(room, session) {
@@ -245,7 +256,8 @@ export class TestBackend {
   }
 
   /**
-   * Records an exception as a failure, unless the user's handler `error` lets the room go on.
+   * Calls the user's handler `error`, and returns its answer. It records the exception as a failure of the test, unless that answer lets
+   * the room go on or the backend has crashed.
    * @param {Handlers} own @param {Parameters<Required<Handlers>["error"]>} args
    */
   async #recover(own, ...args) {

@@ -9,10 +9,10 @@ const SHOWN_LINES = 50, SHOWN_CHARACTERS = 500;
 /** After a wait has lasted this long, the journal checks whether fake timers have stopped the backend. */
 const SUSPICIOUS_MS = 100;
 
-/** Returns a text in quotes, on one line and without control characters. @param {string} text */
+/** Returns a text in quotes, on one line, with control characters escaped, and cut after SHOWN_CHARACTERS. @param {string} text */
 export const quote = (text) => inspect(text, { maxStringLength: SHOWN_CHARACTERS, breakLength: Infinity });
 
-/** Records what happens in one test, and lets the test wait for it. */
+/** Keeps one test's transcript and its handlers' failures, and lets the test wait for a condition with a timeout. */
 export class Journal {
   /** @type {HandlerFailure[]} */
   failures = [];
@@ -49,7 +49,10 @@ export class Journal {
     this.#backend(format(...parts));
   }
 
-  /** Records a handler's exception, which fails the test unless `allowFailures` is set. @param {HandlerFailure} failure */
+  /**
+   * Adds a handler's exception to `failures` and the transcript. Unless `allowFailures` is set, the first one fails all waits and the test.
+   * @param {HandlerFailure} failure
+   */
   handlerFailed(failure) {
     const { handler, room, error } = failure;
     const problem = `exception in ${handler} of room ${quote(room)}: ${error instanceof Error ? error.message : inspect(error)}`;
@@ -99,7 +102,11 @@ export class Journal {
     }
   }
 
-  /** Fails a wait that takes too long or cannot end. It returns a function that stops this. @param {Error} timedOut @param {(error: Error) => void} fail */
+  /**
+   * Starts two timers for a wait, and returns a function that cancels them. One calls `fail` at the timeout, and the other after
+   * SUSPICIOUS_MS if fake timers have stopped the backend.
+   * @param {Error} timedOut @param {(error: Error) => void} fail
+   */
   #watch(timedOut, fail) {
     const timeOut = async () => {
       const stopped = await stoppedTimers();
@@ -109,7 +116,10 @@ export class Journal {
     return () => cancels.forEach((cancel) => cancel());
   }
 
-  /** Waits for a promise, with the same limits as `until`. @template T @param {string} what @param {Promise<T>} work */
+  /**
+   * Waits for a promise, and returns its result. Like `until`, it rejects at the timeout, or if a handler fails.
+   * @template T @param {string} what @param {Promise<T>} work
+   */
   async result(what, work) {
     let settled = false;
     void Promise.allSettled([work]).then(() => {
@@ -120,7 +130,7 @@ export class Journal {
     return work;
   }
 
-  /** Returns what the backend has logged, and what each player has sent and received. */
+  /** Returns the last SHOWN_LINES lines of what the backend has logged, and of what each player has sent and received, as one text. */
   transcript() {
     return this.#sections.flatMap(({ title, lines }) => {
       const omitted = lines.length > SHOWN_LINES ? [`  (${lines.length - SHOWN_LINES} earlier lines)`] : [];

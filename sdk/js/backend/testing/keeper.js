@@ -29,7 +29,7 @@ async function findInPackage() {
 }
 
 /**
- * Returns the path of the trunkline program that `trunkline new` has left in a folder or above it.
+ * Returns the path of the trunkline program that `trunkline new` has left in .trunkline of a folder or its ancestors, or undefined.
  * @param {string} folder @returns {string | undefined}
  */
 function findInStarter(folder) {

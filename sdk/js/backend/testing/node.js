@@ -1,4 +1,4 @@
-// The node that all tests of a process share. Each test has its own app on it.
+// Starts the node that all tests of a process share, and asks it about an app's backends. Each test has its own app on it.
 
 import { spawn } from "node:child_process";
 import { dirname, join } from "node:path";
@@ -17,7 +17,7 @@ const POLL_MS = 5;
 /** @type {Promise<Ports> | undefined} */
 let running;
 
-/** Starts the node unless it is running. The node ends with this process, and does not keep the process alive. */
+/** Starts the node unless it is running, and resolves with its ports. The node ends with this process, and does not keep it alive. */
 export function sharedNode() {
   running ??= startNode();
   return running;
@@ -51,7 +51,10 @@ async function startNode() {
   return { client: port("client"), tunnel: port("tunnel"), tcp: port("tcp"), admin: port("admin") };
 }
 
-/** Resolves when the node has noticed the end of all tunnels of an app. @param {Ports} ports @param {string} app */
+/**
+ * Polls the node's admin API, and resolves when it lists no connected backend of an app.
+ * @param {Ports} ports @param {string} app
+ */
 export async function awaitNoTunnel(ports, app) {
   for (;;) {
     const response = await fetch(`http://${HOST}:${ports.admin}/v1/backends?app=${app}`);

@@ -128,7 +128,7 @@ export class Player {
   }
 
   /**
-   * Waits for the next unread message. With `match`, it skips messages until one matches.
+   * Waits for the next unread message, and returns it. With `match`, it skips messages until one matches. It rejects if the session ends.
    * @param {string | RegExp | object | ((message: any) => unknown)} [match] a function, a pattern for the text, or an equal message
    * @returns {Promise<any>}
    */
@@ -204,7 +204,11 @@ export class Player {
     return this.#journal.until(`${quote(this.user)} to ${action}`, () => this.#roster.isSettled(this.user));
   }
 
-  /** Returns the bytes of a message, and records it. @param {unknown} message @param {number} limit */
+  /**
+   * Returns the bytes of a player's message, as JSON if that is the test's format, and adds it to the transcript as sent. It throws if the
+   * message exceeds `limit`.
+   * @param {unknown} message @param {number} limit
+   */
   #prepare(message, limit) {
     const needsJSON = this.#format === "json" && typeof message !== "string" && !ArrayBuffer.isView(message);
     const data = Buffer.from(checkMessage(needsJSON ? JSON.stringify(message) : /** @type {Data} */ (message), limit));

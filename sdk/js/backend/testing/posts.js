@@ -10,10 +10,14 @@ const POLL_MS = 2;
 export class PostWatch {
   /** The rooms of the running backend that the user's code has seen. @type {Set<Room>} */
   rooms = new Set();
-  /** The folders whose newest state or tombstone has unsent posts. @type {Set<string>} */
+  /** The store's folders whose newest state or tombstone has unsent posts. @type {Set<string>} */
   #folders = new Set();
 
-  /** Notes whether a file that a backend has just created leaves its room with unsent posts. @param {string} folder @param {string} name @param {Buffer} data */
+  /**
+   * Decodes a record that a backend has just created, and adds its folder to `#folders` if it has unsent posts, or else removes the folder.
+   * It ignores other files, and seals that only point to an earlier state.
+   * @param {string} folder @param {string} name @param {Buffer} data
+   */
   created(folder, name, data) {
     const record = /^\d+$/.test(name) ? decodeRecord(data, folder) : undefined;
     if (!record || record.kind === SEAL && record.base) return;
@@ -21,7 +25,11 @@ export class PostWatch {
     else this.#folders.delete(folder);
   }
 
-  /** Commits the rooms that have posts, until no post is left. @param {Journal} journal */
+  /**
+   * Waits until neither a loaded room nor the store has an unsent post, within the journal's timeout. Meanwhile it keeps hurrying the
+   * commits of the rooms that have posts.
+   * @param {Journal} journal
+   */
   async settle(journal) {
     let waits = true;
     const poll = async () => {

@@ -3,7 +3,7 @@ import { connect, createServer } from "node:net";
 import { HOST } from "./node.js";
 /** @import { AddressInfo, Socket } from "node:net" */
 
-/** Carries a backend's tunnel to the node, until it is cut. */
+/** A local TCP proxy that carries a test backend's tunnel to the node, and counts the backend's data, until it is cut to fake a crash. */
 export class Relay {
   /** The number of reads from the backend. It keeps rising, because the backend sends heartbeats. */
   reads = 0;

@@ -38,14 +38,14 @@ export class ClientSession {
   /** @type {Socket | undefined} */
   #socket;
   #joined = false;
-  /** The unacknowledged messages. @type {{ seq: number, data: Buffer }[]} */
+  /** The sent messages that the backend has not acknowledged, kept for a resend. @type {{ seq: number, data: Buffer }[]} */
   #kept = [];
   #lastSent = 0;
   #lastUnreliable = 0;
   /** Whether no reliable message has followed the last unreliable one. */
   #endsUnreliably = false;
   #lastReceived = 0;
-  /** The message that is arriving. @type {Uint8Array[]} */
+  /** The fragments so far of the message that is arriving. @type {Uint8Array[]} */
   #fragments = [];
 
   /** @param {Address} address @param {SessionEvents} events @param {Markers} markers */
@@ -100,7 +100,10 @@ export class ClientSession {
     this.#finish(new CloseError(1000, "Left"));
   }
 
-  /** Sends a message, or keeps it for the next connection. It returns the message's number. @param {Buffer} data */
+  /**
+   * Numbers a reliable message, keeps it until it is acknowledged, and writes it now if the session is connected. It returns the number.
+   * @param {Buffer} data
+   */
   send(data) {
     const message = { seq: ++this.#lastSent, data };
     this.#kept.push(message);
@@ -128,7 +131,7 @@ export class ClientSession {
     return this.status !== "connected" || this.completed >= this.#lastSent;
   }
 
-  /** Makes the backend commit the messages so far without waiting for its `saveEvery`. */
+  /** Sends a heartbeat that makes the backend commit and acknowledge the messages so far, without waiting for its `saveEvery`. */
   askForAck() {
     if (this.status === "connected") this.#write({ type: HEARTBEAT, index: this.#lastSent });
   }

@@ -10,7 +10,7 @@ export class GameLoops {
    */
   #loops = [];
 
-  /** Takes over all later calls of `room.every`. @param {Room} room */
+  /** Takes over the room's later calls of `room.every`, so that their ticks run only in `tick`. @param {Room} room */
   constructor(room) {
     steppedRooms.set(room, (ticker) => this.#loops.push({ ticker, waited: 0 }));
   }
@@ -19,7 +19,10 @@ export class GameLoops {
     return this.#loops.some(({ ticker }) => ticker.isRunning);
   }
 
-  /** Advances the room's simulated time by its shortest interval. A slower loop runs in the tick that is nearest to its due time. */
+  /**
+   * Advances the room's simulated time by its shortest interval, and runs one tick of each loop that is due. A slower loop runs in the
+   * step that is nearest to its due time.
+   */
   async tick() {
     this.#loops = this.#loops.filter(({ ticker }) => ticker.isRunning);
     const step = Math.min(...this.#loops.map(({ ticker }) => ticker.interval));

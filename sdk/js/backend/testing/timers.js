@@ -14,7 +14,10 @@ const PAUSE_MS = 100;
 /** The difference between clocks that a node allows for in a token. */
 const LEEWAY_SECONDS = 30;
 
-/** Each function starts a timer that is due at once, and may return a function that clears it. @type {Record<string, (fire: () => void) => unknown>} */
+/**
+ * A probe for each kind of timer, by name. Each starts a timer that is due at once, and may return a function that clears it.
+ * @type {Record<string, (fire: () => void) => unknown>}
+ */
 const PROBES = {
   "setTimeout": (fire) => clearTimeout.bind(null, setTimeout(fire, 1)),
   "setInterval": (fire) => clearInterval.bind(null, setInterval(fire, 1)),
@@ -24,7 +27,7 @@ const PROBES = {
   "node:timers/promises": (fire) => nextTurn().then(fire),
 };
 
-/** The clock of a new context, which no runner has replaced. @type {() => number} */
+/** The real `Date.now`, taken from a new context, which no test runner has replaced. @type {() => number} */
 export const realNow = runInNewContext("Date.now");
 
 /**
@@ -46,7 +49,10 @@ export function realSleep(ms) {
   return new Promise((resolve) => realTimeout(resolve, ms));
 }
 
-/** Returns the names of those timers that do not fire. @param {string[]} [names] */
+/**
+ * Starts a timer of each named kind, or of all kinds, and returns the names of those that have not fired after two PAUSE_MS.
+ * @param {string[]} [names]
+ */
 export async function stoppedTimers(names = Object.keys(PROBES)) {
   const stopped = new Set(names), keepAlive = new MessageChannel().port1.on("message", () => {});
   /** @type {unknown[]} */
@@ -68,13 +74,16 @@ export class FakeTimersError extends Error {
   }
 }
 
-/** Throws if one of these timers does not fire. @param {string[]} names */
+/** Probes the named kinds of timers, and throws a FakeTimersError if one does not fire. @param {string[]} names */
 export async function checkTimers(names) {
   const stopped = await stoppedTimers(names);
   if (stopped.length) throw new FakeTimersError(`fake timers have stopped ${stopped.join(", ")}`);
 }
 
-/** Throws if fake timers would keep a backend from starting. That includes setInterval, for the heartbeats that renew its lease. */
+/**
+ * Points the SDK's timer imports at the real timers if those are back, and then throws if fake timers would keep a backend from starting.
+ * That includes setInterval, for the heartbeats that renew its lease.
+ */
 export async function checkTimersForStart() {
   // If the real timers work, update the SDK's imports to them. Those imports keep the fake timers that were on when the SDK was loaded,
   // even after the runner has restored the real ones.

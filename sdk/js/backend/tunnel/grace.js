@@ -16,7 +16,10 @@ const STEP_MS = 100;
  * @typedef {{ roundTrip: number, from: number, to: number }} GraceChange
  */
 
-/** Decides which grace period a backend asks for on one tunnel. Infinity stands for the node's period. It has no clock and no I/O. */
+/**
+ * Decides from measured round trips which grace period a backend asks for on one tunnel: a longer one at once if two round trips no longer
+ * fit, and a shorter one after SHORTEN_AFTER measurements. Infinity stands for the node's period. It has no clock and no I/O.
+ */
 export class GraceFitter {
   #least;
   #asked;
@@ -67,7 +70,11 @@ export class GraceFitter {
     return { roundTrip, from: this.#asked, to: this.#asked };
   }
 
-  /** Returns the grace period for a round trip. Two round trips suffice, and the third leaves space for growth. @param {number} roundTrip */
+  /**
+   * Returns the grace period for a round trip: the least period if two round trips fit into it, and otherwise three, rounded up to STEP_MS.
+   * The third leaves space for growth.
+   * @param {number} roundTrip
+   */
   #needed(roundTrip) {
     return 2 * roundTrip <= this.#least ? this.#least : Math.ceil(3 * roundTrip / STEP_MS) * STEP_MS;
   }

@@ -20,7 +20,10 @@ const PERIOD_MS = 30_000;
  * queue, but the answer to a heartbeat confirms all bytes before it. internal/network/pipe/stale.go has the same times.
  */
 export class StaleFilter {
-  /** The unanswered heartbeats, oldest first. `offset` counts the bytes before one. @type {{ at: number, offset: number, alone: boolean }[]} */
+  /**
+   * The unanswered heartbeats, oldest first. Each has its time, the bytes queued before it, and whether no other was unanswered then.
+   * @type {{ at: number, offset: number, alone: boolean }[]}
+   */
   #heartbeats = [];
   #last = { at: -Infinity, offset: 0 };
   #queued = 0;
@@ -51,7 +54,10 @@ export class StaleFilter {
     this.#queued += size;
   }
 
-  /** Whether the tunnel should end its batch with a heartbeat. */
+  /**
+   * Whether the tunnel should end its batch with a heartbeat: there was an unreliable message since the last one, and PROBE_BYTES and
+   * PROBE_MS have passed.
+   */
   get needsHeartbeat() {
     return this.#wantsHeartbeat && this.#queued - this.#last.offset >= PROBE_BYTES && performance.now() - this.#last.at >= PROBE_MS;
   }
@@ -65,7 +71,10 @@ export class StaleFilter {
     if (this.#isBehind()) this.#strictUntil = this.#last.at + STRICT_MS;
   }
 
-  /** Records the answer to the oldest open heartbeat. The node answers every heartbeat, in order. */
+  /**
+   * Takes the answer to the oldest open heartbeat, as the node answers all in order. It updates the shortest round trip, counts the bytes
+   * before that heartbeat as confirmed, and recomputes the capacity.
+   */
   heartbeatAnswered() {
     const heartbeat = this.#heartbeats.shift();
     if (!heartbeat) return;
@@ -80,7 +89,11 @@ export class StaleFilter {
     this.#confirmed = heartbeat.offset;
   }
 
-  /** Returns whether to drop an unreliable message now. */
+  /**
+   * Returns whether to drop an unreliable message now, which is so if the tunnel was behind or dropping within STRICT_MS, and has more
+   * unconfirmed bytes than it can deliver in time. The verdict lasts for VERDICT_MS. The call also asks for a heartbeat, and calls
+   * `onDropping` when drops begin.
+   */
   drops() {
     const now = performance.now();
     this.#wantsHeartbeat = true;

@@ -10,13 +10,13 @@ const MAX_WINDOW = 3 << 20;
  */
 const MIN_ROUND_TRIP_MS = 30, MAX_ROUND_TRIP_MS = 400;
 
-/** The bytes that a receiver has taken lately. */
+/** Sums the bytes that a receiver has taken within a sliding period, and derives a window size from them. */
 export class Deliveries {
   /** @type {Queue<{ at: number, size: number }>} */
   #recent = new Queue();
   #total = 0;
 
-  /** Records a delivery, and returns the total of the last `ms`. @param {number} size @param {number} ms */
+  /** Adds a delivery's bytes, drops the deliveries older than `ms`, and returns the rest's total. @param {number} size @param {number} ms */
   add(size, ms) {
     const now = performance.now();
     this.#recent.push({ at: now, size });
@@ -26,7 +26,8 @@ export class Deliveries {
   }
 
   /**
-   * Records a delivery, and returns the new window size: twice the bytes that were delivered in the last round trip.
+   * Records a delivery, and returns the new window size: twice the bytes that were delivered in the last round trip, at most MAX_WINDOW.
+   * For a round trip below MIN_ROUND_TRIP_MS, it records nothing and returns 0.
    * @param {number} size @param {number} roundTrip
    */
   windowAfter(size, roundTrip) {
@@ -44,7 +45,10 @@ const MESSAGE_COST = 64;
 /** The bytes that a response may have in flight before they count against MAX_BORROWED. It allows for one message beyond the window. */
 const FREE = RESPONSE_WINDOW + (32 << 10) + MESSAGE_COST;
 
-/** Counts the unacknowledged messages of one response, which are numbered from 1. */
+/**
+ * The flow-control window of one HTTP response. It sums the bytes of the unacknowledged messages, which are numbered from 1, and says
+ * when the sender must wait. If allowed, it grows for a distant receiver, and borrows from a budget that the tunnel's responses share.
+ */
 export class ResponseWindow {
   #uplink;
   #grows;
