@@ -243,7 +243,7 @@ export class TestApp {
   }
 
   /**
-   * Makes a room's alarm due, and waits for the handler `alarm` and its commit. The clock does not move. It rejects if the room has no alarm.
+   * Makes a room's alarm due, and waits for the handler `alarm` and its commit. The clock does not move. It rejects if no alarm is set.
    * @param {string} room
    */
   async fireAlarm(room) {

@@ -16,7 +16,7 @@ export class Deliveries {
   #recent = new Queue();
   #total = 0;
 
-  /** Adds a delivery's bytes, drops the deliveries older than `ms`, and returns the rest's total. @param {number} size @param {number} ms */
+  /** Adds a delivery's bytes, drops those older than `ms`, and returns the remaining total. @param {number} size @param {number} ms */
   add(size, ms) {
     const now = performance.now();
     this.#recent.push({ at: now, size });
