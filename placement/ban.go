@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These constants limit bans. Expired bans count until ExpireBans removes them.
+// These constants limit the number of bans and the sizes of their texts. Expired bans count until ExpireBans removes them.
 const (
 	MaxBans       = 100_000 // in the whole table
 	MaxBansPerApp = 10_000
@@ -21,7 +21,7 @@ const (
 // banLevel is the feature level that introduced bans.
 const banLevel = 2
 
-// Ban excludes a user from all rooms of an app.
+// Ban excludes a user from all rooms of an app until it expires, and may give a reason.
 type Ban struct {
 	App     wire.AppID
 	User    string

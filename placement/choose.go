@@ -10,7 +10,7 @@ import (
 // defaultCapacity is the number of rooms assumed for a backend that declares no capacity.
 const defaultCapacity = 1000
 
-// Candidate is a live backend that Choose may select.
+// Candidate describes a live backend that Choose may select for a room: its region, version and store, and how full it is.
 type Candidate struct {
 	ID           wire.BackendID
 	BackendName  string
@@ -138,7 +138,8 @@ func withSpace(cs []Candidate) []Candidate {
 	return filterOrAll(cs, func(c *Candidate) bool { return c.ReportedLoad != wire.LoadNoPlace })
 }
 
-// nearest returns the candidates that are nearest to Region, or else to Fallback. It returns all candidates if no distance is known.
+// nearest returns the candidates in the regions nearest to Region, or else to Fallback. Without Distances, only that very region counts.
+// It returns all candidates if neither yields any.
 func (in *Inputs) nearest(cs []Candidate) []Candidate {
 	regions := make([]string, 0, 8)
 	for i := range cs {
@@ -183,7 +184,7 @@ func filterOrAll(cs []Candidate, want func(*Candidate) bool) []Candidate {
 	return cs
 }
 
-// pickTwo picks two distinct candidates at random. If cs has a single candidate, b is nil.
+// pickTwo picks two distinct candidates by the two halves of the number random. If cs has a single candidate, b is nil.
 func pickTwo(cs []Candidate, random uint64) (a, b *Candidate) {
 	n := uint64(len(cs))
 	i := (random >> 32) % n

@@ -7,7 +7,7 @@ import (
 )
 
 // SetApp creates an app on behalf of an operator, or replaces all secrets and settings of an existing app. In both cases it
-// sets App.Listed.
+// sets App.Listed. The outcome is Stale unless the app has the expected version.
 type SetApp struct {
 	App      wire.AppID
 	Expect   uint64   // expected App.Version, or 0 if the app is not listed yet
@@ -46,8 +46,8 @@ func (s *SetApp) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DeleteApp marks an app's backends as gone, removes its bans, routes and reminders, and blocks new registrations. The app stays
-// in the table until its last row is removed.
+// DeleteApp marks an app's backends as gone, and blocks new registrations. It removes the app's secrets, settings, bans, routes, reminders,
+// memos and homes. The app stays in the table until its last row is removed. The outcome is Stale unless the app has the expected version.
 type DeleteApp struct {
 	App    wire.AppID
 	Expect uint64 // expected App.Version
@@ -209,7 +209,7 @@ func (c *tableState) servesWithoutQuorum(app wire.AppID) bool {
 	return e != nil && !e.deleting && e.settings.ServeWithoutQuorum
 }
 
-// AnyAppServesWithoutQuorum scans all apps for AppSettings.ServeWithoutQuorum.
+// AnyAppServesWithoutQuorum reports whether any app that is not being deleted has AppSettings.ServeWithoutQuorum. It scans all apps.
 func (t *Table) AnyAppServesWithoutQuorum() bool {
 	return len(t.apps(func(e *appEntry) bool { return !e.deleting && e.settings.ServeWithoutQuorum })) > 0
 }

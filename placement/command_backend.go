@@ -39,8 +39,9 @@ func (g *Register) layout(c *codec) {
 
 func (g *Register) apply(c *tableState, index uint64) Result { return g.attach(c, index, "", 0) }
 
-// attach adds the registering backend to the table with the given version, or reattaches it if the table has it as a live backend.
-// attempt is the backend's own number for this registration, and becomes its Gen. With 0, the table counts the Gen itself.
+// attach adds the registering backend to the table with the given version, and creates its app if that is unknown. If the table has it as
+// a live backend, attach reattaches it instead. attempt is the backend's own number for this registration, and becomes its Gen. With 0,
+// the table counts the Gen itself.
 func (g *Register) attach(c *tableState, index uint64, version string, attempt wire.Gen) Result {
 	switch {
 	case g.BackendName == "" || g.Native == (g.Incarnation == [16]byte{}):
@@ -110,7 +111,7 @@ func (g *Register) reattach(c *tableState, slot uint32, version string, attempt 
 }
 
 // MarkGone records that a backend has ended, so that its rooms can move to other backends. The rows themselves are not
-// rewritten.
+// rewritten. The outcome is Stale if the backend has another Gen, and NoBackend if it is already gone.
 type MarkGone struct {
 	Backend wire.BackendID
 	Gen     wire.Gen // must match the backend's current Gen
@@ -135,7 +136,8 @@ func (g *MarkGone) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// markGone removes the backend in slot from its app's live backends. The backend stays in the table while rows refer to it.
+// markGone marks the backend in slot as gone, takes it off its app's live backends, and reports its end. The app keeps the login
+// configuration of its last backend. The backend is removed from the table, unless rows still refer to it.
 func (c *tableState) markGone(slot uint32) {
 	backend := *c.backends.get(slot)
 	backend.Gone = true

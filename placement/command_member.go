@@ -2,8 +2,8 @@ package placement
 
 import "slices"
 
-// checkNodeKey checks key against the node's pinned key. It returns Denied if the keys differ or the node is revoked, and
-// Full if the table has no space for a new node. On Done, the caller pins the key by storing the returned record.
+// checkNodeKey returns the node's record with key in it, or a new record with the next number for an unknown node. The caller pins the key
+// by storing that record. The outcome is Denied if another key is pinned or the node is revoked, and Full if a new node does not fit.
 func (c *tableState) checkNodeKey(id string, key [32]byte) (NodeInfo, Outcome) {
 	rec, known := c.nodes[id]
 	switch {
@@ -75,8 +75,8 @@ func (v *Revoke) apply(c *tableState, _ uint64) Result {
 // ExcludeLevel is the feature level that adds Exclude.
 const ExcludeLevel = 2
 
-// Exclude is like Revoke, but leaves the node's leases open. The node cannot renew them, and its backends keep their rooms until
-// the leases expire.
+// Exclude marks a node as revoked, but unlike Revoke leaves the node's leases open. The node cannot renew them, and its backends keep their
+// rooms until the leases expire.
 type Exclude struct{ NodeID string }
 
 func (*Exclude) Kind() Kind { return KindExclude }

@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Form initializes the table of a new cluster. It is valid only as the first command of a log.
+// Form initializes the table of a new cluster with its name, profile, first region, generation, ID and secret key. It is valid only as the
+// first command of a log.
 type Form struct {
 	Generation  uint32   // upper 24 bits of every epoch, never 0
 	Incarnation [16]byte // random ID of the cluster
@@ -34,7 +35,7 @@ func (f *Form) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// setIdentity stores the cluster's identity, and derives the seed of the row hash from macKey.
+// setIdentity stores the cluster's identity and its secret macKey, and derives the seed of the row hash from that key.
 func (c *tableState) setIdentity(cluster ClusterInfo, macKey [32]byte) {
 	c.cluster = cluster
 	c.macKey = macKey
@@ -44,8 +45,8 @@ func (c *tableState) setIdentity(cluster ClusterInfo, macKey [32]byte) {
 	}
 }
 
-// OpenLease opens a node lease, and uses the entry's index as the lease ID. Older leases of the node stay open. If the node
-// has no pinned key yet, OpenLease pins Key. The outcome is Denied if the node is revoked or has a different pinned key.
+// OpenLease opens a node lease, with the entry's index as the lease ID, and counts one more boot of the node. Older leases of the node stay
+// open. If the node has no pinned key yet, OpenLease pins Key. The outcome is Denied if the node is revoked or has a different pinned key.
 type OpenLease struct {
 	NodeID string
 	Region string
@@ -110,7 +111,8 @@ func (e *EndLease) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// endLeases applies the effects of [EndLease] to every lease for which match returns true. at is the proposer's Unix time.
+// endLeases ends every lease for which match returns true. As for [EndLease], it marks the lease's backends as gone, retires its token
+// keys, and drops its locks and request results. at is the proposer's Unix time, which is stored as the time of the end.
 func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 	ended := map[wire.LeaseID]bool{}
 	for _, s := range c.leases {

@@ -16,7 +16,8 @@ type Record struct {
 
 func (r *Record) size() int { return len(r.Name) + len(r.Data) }
 
-// PutRecord creates or replaces a record. The outcome is Full if the table would exceed MaxRecords or MaxRecordBytes.
+// PutRecord creates or replaces a record. The outcome is Stale if Expect is set and differs from the record's version, and Full if the
+// table would exceed MaxRecords or MaxRecordBytes.
 type PutRecord struct {
 	Name   string
 	Expect uint64 // expected Record.Version, or 0 to write unconditionally

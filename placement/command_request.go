@@ -35,7 +35,8 @@ func (*Request) Kind() Kind { return KindRequest }
 
 func (q *Request) layout(c *codec) { c.lease(&q.Lease).u64(&q.Counter) }
 
-// requestGroup tracks the current Request while the table applies the commands that follow it.
+// requestGroup tracks the current Request while the table applies the commands that follow it: whether their results are being recorded
+// or replayed, and which are left to replay.
 type requestGroup struct {
 	mode      groupMode
 	request   Request
@@ -120,8 +121,8 @@ func (q *requestLog) add(m appliedRequest) {
 	q.list = slices.Delete(q.list, 0, over)
 }
 
-// An encoded Result starts with one byte that holds the outcome and these flags. The flagged fields follow as u64 backend,
-// u32 gen and u64 node. The epoch is stored only once, in appliedRequest.epoch.
+// These constants lay out the first byte of an encoded Result: the outcome in its low bits, and flags for the other fields. The flagged
+// fields follow as u64 backend, u32 gen and u64 node. The epoch is stored only once, in appliedRequest.epoch.
 const (
 	resultOutcome = 0x0f
 	resultEpoch   = 0x10

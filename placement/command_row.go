@@ -12,7 +12,8 @@ const (
 	TentativeRow             // a client has asked for the room, which may not exist
 )
 
-// Create assigns a new room to a backend. The outcome is Stale if the room already has a row.
+// Create adds a row that assigns a new room to a live backend, and returns its epoch. The outcome is Stale if the room already has a row,
+// and Full if the app is at its room limit.
 type Create struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -53,8 +54,8 @@ func (n *Create) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Epoch: epoch}
 }
 
-// Move reassigns a room after its backend is gone. The row's epoch must equal Expect. A pending or tentative row keeps that
-// state. Row.Taint records the old backend's name, unless the new backend has the same name.
+// Move assigns a room to another backend in a new epoch, after its backend is gone. The row's epoch must equal Expect. A pending or
+// tentative row keeps that state. Row.Taint records the old backend's name, unless the new backend has the same name.
 type Move struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -95,7 +96,8 @@ func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index u
 	return epoch
 }
 
-// assignRow is like moveRow, but leaves the row's taint unchanged.
+// assignRow assigns row to the backend in slot, reports the move, and returns the new epoch. Unlike moveRow, it leaves the taint unchanged.
+// It updates the room's memo and home, ends the need for a version if that changes, and drops the old backend if it is gone and now empty.
 func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
 	c.reportRow(Unassigned, row)
 	from := row.backend
@@ -117,7 +119,7 @@ func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index
 	return row.epoch
 }
 
-// Confirm records that the backend has accepted the room. It clears the row's pending or tentative state.
+// Confirm clears a row's pending or tentative state, because the backend has accepted the room. The outcome is Stale for another epoch.
 type Confirm struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -164,7 +166,8 @@ func (m *Remove) apply(c *tableState, index uint64) Result {
 	return c.removeRow(m.App, row, known, leavesMemo, m.Epoch, index)
 }
 
-// Release records that a backend has given up a room. Unlike Remove, it deletes the row in any state.
+// Release deletes the row of a room that its backend has given up, and leaves a memo unless the row was pending. Unlike Remove, it takes a
+// row in any state. The outcome is Stale if the row has another epoch.
 type Release struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -180,8 +183,9 @@ func (l *Release) apply(c *tableState, index uint64) Result {
 	return c.removeRow(l.App, row, known, row.flags&flagPending == 0, l.Epoch, index)
 }
 
-// removeRow deletes a row that has the expected epoch. It returns Again if the current entry assigned the row, because
-// recreating the row in this entry would reuse its epoch.
+// removeRow deletes a row that has the expected epoch, and keeps the room's memo and home if leavesMemo is set. It returns Done also for a
+// missing row, and Stale for another epoch. It returns Again if the current entry assigned the row, because recreating the row in this
+// entry would reuse its epoch.
 func (c *tableState) removeRow(app wire.AppID, row storedRow, known, leavesMemo bool, expect wire.Epoch, index uint64) Result {
 	switch {
 	case !known:
@@ -230,8 +234,8 @@ func (u *Untaint) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Claim gives a room back to a native backend that still has the room in memory. The claim succeeds if the row's backend is
-// gone and the row's epoch equals Held. It also succeeds if the row is missing and Held belongs to an earlier cluster
+// Claim gives a room back, in a new epoch, to a native backend that still has the room in memory. The claim succeeds if the row's backend
+// is gone and the row's epoch equals Held. It also succeeds, and adds a row, if the row is missing and Held belongs to an earlier cluster
 // generation.
 type Claim struct {
 	App     wire.AppID

@@ -74,8 +74,9 @@ func (c *tableState) fillStore(slot uint32, store wire.StoreID, isOlderBackend b
 	}
 }
 
-// AdoptStore makes the store of a live backend the app's store, and declares that this store has all of the app's stored rooms. If the
-// backend has no store, any backend may take any room. The outcome is NoBackend if the backend is gone or belongs to another app.
+// AdoptStore makes the store of a live backend the app's store, and declares that this store has all of the app's stored rooms: memos and
+// gone backends that name a store now name this one. If the backend has no store, any backend may take any room. The outcome is NoBackend
+// if the backend is gone or belongs to another app.
 type AdoptStore struct {
 	App     wire.AppID
 	Backend wire.BackendID

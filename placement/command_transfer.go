@@ -5,8 +5,8 @@ import "github.com/trunkline-edge/trunkline/wire"
 // TransferLevel is the feature level from which rooms can move on command.
 const TransferLevel = 2
 
-// Transfer reassigns a firm row after its live backend has saved and released the room. The row's epoch must equal Expect.
-// Gen must be the backend's generation, because a backend that has reattached may have loaded the room again.
+// Transfer assigns a firm row to another backend in a new epoch, after its live backend has saved and released the room. The row's epoch
+// must equal Expect. Gen must be the old backend's generation, because a backend that has reattached may have loaded the room again.
 // The old backend keeps no copy, so Row.Taint does not change. The outcome is NoBackend if the target is gone, belongs to
 // another app or lacks the room's required version.
 type Transfer struct {

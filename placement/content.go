@@ -111,8 +111,9 @@ func (c *tableState) dropApp(e *appEntry) {
 	c.report(Event{Kind: AppDropped, App: e.id})
 }
 
-// retireIfUnused removes an unlisted app that has no backends or rows left. An app with a login configuration, reminders,
-// a store, memos or homes is marked as idle instead, so that these keep working. An app that is being deleted is always removed.
+// retireIfUnused removes an unlisted app that has no backends or rows left. An app with a login configuration, reminders, a store, memos or
+// homes is marked as idle instead, so that these keep working. Above maxIdle such apps, those idle longest are evicted. An unused app that
+// is being deleted is always removed.
 func (c *tableState) retireIfUnused(e *appEntry) {
 	switch {
 	case !e.isUnused() || e.idleSince != 0:
@@ -225,7 +226,8 @@ type appEntry struct {
 	gone    int      // number of backends that are gone but still have rows
 }
 
-// appData is the part of an appEntry that snapshots store.
+// appData is the part of an appEntry that snapshots store: the app's status, secrets, settings, last login configuration and store, and
+// its rooms' reminders, memos and homes.
 type appData struct {
 	listed    bool
 	deleting  bool

@@ -10,7 +10,8 @@ import (
 // format1 is the version byte of both snapshots and entries.
 const format1 = 1
 
-// upgradeFormat1Section returns the tag and payload that a snapshot section has in the format oldestVersion.
+// upgradeFormat1Section converts a snapshot section of format 1 to the tag and payload that it has in the format oldestVersion. Only the
+// last section gets another tag, and only the apps are encoded anew, with a zero public key for each secret.
 func upgradeFormat1Section(tag byte, payload []byte) (byte, []byte) {
 	switch {
 	case tag >= sectionRecords: // format 1 has no section of records, so its last section uses that section's tag
@@ -49,7 +50,7 @@ func (c *codec) format1Secrets(v *[]Secret) *codec {
 	return c
 }
 
-// ApplyFormat1 is like Apply for an entry of format 1.
+// ApplyFormat1 decodes a log entry of format 1 and applies its commands as Apply does, but returns no results.
 func (t *Table) ApplyFormat1(index uint64, entry []byte) error {
 	_, err := t.decodeAndApply(index, entry, nil, func(entry []byte) ([]Command, error) {
 		return decodeEntry(entry, format1, newFormat1Command)

@@ -9,7 +9,8 @@ import (
 // HomesLevel is the feature level from which the table knows the homes of rooms.
 const HomesLevel = 5
 
-// Home is the region in which a room belongs. The room runs elsewhere while that region has no backend for it.
+// Home is the region in which a room belongs, together with who has chosen it. The room runs elsewhere while that region has no backend
+// for it.
 type Home struct {
 	Region string // empty if the table knows none
 	Source HomeSource
@@ -111,7 +112,8 @@ func (c *tableState) destination(app wire.AppID, room wire.RoomID, ask Ask) (reg
 	return last.ranIn, last.Home
 }
 
-// KeepsHome reports whether the table would remember a room's home after its release.
+// KeepsHome reports whether the table would remember a room's home after its release. From HomesLevel on, it does so if the room has a home
+// record or the cluster spans regions.
 func (t *Table) KeepsHome(app wire.AppID, room wire.RoomID) bool {
 	c, done := t.readLock()
 	defer done()
@@ -137,8 +139,8 @@ func (c *tableState) spansRegions() bool {
 	return false
 }
 
-// CreateWithHome assigns a new room to a backend as Create does, and also sets the room's home. With the mode FirmRow, the create needs
-// no second commit to confirm the row.
+// CreateWithHome assigns a new room to a backend as Create does, and also sets the room's home and whether it requires its backend's
+// version. With the mode FirmRow, the create needs no second commit to confirm the row, and is listed as the change RoomCreated.
 type CreateWithHome struct {
 	Create
 	Home            Home

@@ -17,7 +17,8 @@ const (
 	maxSectionHomes = 1 << 12
 )
 
-// homeRecord is a room's home as the table stores it. A room with a row needs no record while it runs in its players' region.
+// homeRecord is a room's home as the table stores it, with the region in which the room last ran and whether the room was deleted. A room
+// with a row needs no record while it runs in its players' region.
 type homeRecord struct {
 	Home
 	ranIn string // the region of the backend that has released the room last
@@ -37,14 +38,15 @@ func (c *tableState) setHome(e *appEntry, row storedRow, home Home) {
 	}
 }
 
-// keepHomeOnMove records a room's home before the room moves to another region, which would otherwise be mistaken for its home.
+// keepHomeOnMove records a room's home before the room moves to a backend outside it, whose region would otherwise pass for the home.
 func (c *tableState) keepHomeOnMove(e *appEntry, row storedRow, to *Backend) {
 	if home := c.homeOf(e, row); home.Region != to.Region {
 		c.putHome(e, row, home)
 	}
 }
 
-// keepHomeOnRelease records a room's home, or drops it if the room was deleted. Call it before removing the row of a room that has existed.
+// keepHomeOnRelease records a room's home if the room already has a record or the cluster spans regions. It drops the record if the room
+// was deleted. Call it before removing the row of a room that has existed.
 func (c *tableState) keepHomeOnRelease(e *appEntry, row storedRow) {
 	switch {
 	case e.homes[row.room].ends:
@@ -59,7 +61,7 @@ func (c *tableState) keepsHome(e *appEntry, room wire.RoomID) bool {
 	return c.level >= HomesLevel && (recorded || c.spansRegions())
 }
 
-// endHome marks the home record of a deleted room, so that the room's release drops the record.
+// endHome writes a home record for a deleted room and marks it, so that the room's release drops the record.
 func (c *tableState) endHome(e *appEntry, row storedRow) {
 	c.putHome(e, row, c.homeOf(e, row))
 	if record, ok := e.homes[row.room]; ok {
@@ -91,8 +93,8 @@ func (c *tableState) putHome(e *appEntry, row storedRow, home Home) {
 	}
 }
 
-// evictOldestHomes removes an app's oldest home records, beginning with the homes that nobody has chosen. It keeps the records of rooms
-// with a row or a reminder.
+// evictOldestHomes removes an app's oldest home records until three quarters of MaxHomes are left, beginning with the homes that nobody has
+// chosen. It neither removes nor counts the records of rooms with a row or a reminder.
 func (c *tableState) evictOldestHomes(e *appEntry) {
 	type aged struct {
 		source HomeSource
@@ -114,7 +116,7 @@ func (c *tableState) evictOldestHomes(e *appEntry) {
 	}
 }
 
-// writeHomes writes sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
+// writeHomes writes the rooms' home records in sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
 //
 //	u32 app | n times: u64 room, homeRecord
 func (s *Snapshot) writeHomes(o *sectionWriter, apps []uint32) {

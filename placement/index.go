@@ -123,7 +123,7 @@ func (s *slots[T]) add(v *T) uint32 {
 	return s.next
 }
 
-// grow publishes a list of twice the size. Concurrent readers may finish with the old list.
+// grow copies the slots into a list of twice the size, at least 16, and publishes it. Concurrent readers may finish with the old list.
 func (s *slots[T]) grow() {
 	var old []atomic.Pointer[T]
 	if list := s.list.Load(); list != nil {

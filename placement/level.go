@@ -49,7 +49,8 @@ func CheckLevel(level, known uint16) error {
 		"install a newer version (see docs/operations/upgrade.md)", ErrLevel, level, known)
 }
 
-// LevelAdvice ends each message that says that a feature needs a higher level. It is short enough for a WebSocket's close reason.
+// LevelAdvice tells an operator how to reach a higher feature level, and ends each message that says that a feature needs one. It is short
+// enough for a WebSocket's close reason.
 const LevelAdvice = "upgrade all nodes, wait an hour, and see 'trunkline status'"
 
 // Level returns the table's feature level, which starts at 1 and never decreases.
@@ -59,8 +60,8 @@ func (t *Table) Level() uint16 {
 	return c.level
 }
 
-// RaiseLevel raises the table's feature level. A node that does not support the new level fails to apply the entry. The
-// outcome is Stale unless the level increases.
+// RaiseLevel raises the table's feature level. A node that does not support the new level fails to apply the entry. The outcome is Stale
+// unless the level increases. When a MultiRegion cluster with open leases reaches ShortLeasesLevel, its profile becomes ShorteningLeases.
 type RaiseLevel struct{ Level uint16 }
 
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }

@@ -23,7 +23,8 @@ func (m appsBy[K]) remove(key K, app wire.AppID) {
 	}
 }
 
-// listedApps indexes the listed apps. Remove an app before its name or its secret hashes change, and add it afterwards.
+// listedApps indexes the listed apps by name and by the hashes of their secrets. Remove an app before its name or its secret hashes change,
+// and add it afterwards.
 type listedApps struct {
 	byName   appsBy[string]
 	bySecret appsBy[[32]byte]

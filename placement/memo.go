@@ -40,7 +40,8 @@ func (c *tableState) memoOf(e *appEntry, row storedRow) memo {
 	return m
 }
 
-// leaveMemo stores the room's memo, or deletes it if there is nothing to remember. Call it before removing the row.
+// leaveMemo stores the version and store that a room's next backend should have as the room's memo, or deletes the memo if there is
+// neither. It does nothing below MemosLevel or for an app that is being deleted. Call it before removing the row.
 func (c *tableState) leaveMemo(e *appEntry, row storedRow) {
 	if c.level < MemosLevel || e.deleting {
 		return
@@ -84,7 +85,8 @@ func (e *appEntry) putMemo(room wire.RoomID, m memo) {
 	}
 }
 
-// evictOldestMemos removes the app's oldest memos. It keeps the memos of rooms with a reminder.
+// evictOldestMemos removes the app's oldest memos until three quarters of MaxMemos are left, not counting those of rooms with a reminder,
+// which it keeps. If a removed memo has named a store, the app is marked as having rooms without a memo.
 func (e *appEntry) evictOldestMemos() {
 	type aged struct {
 		index uint64
@@ -107,7 +109,7 @@ func (e *appEntry) evictOldestMemos() {
 // maxSectionMemos keeps a section of memos below 512 KiB.
 const maxSectionMemos = 1 << 12
 
-// writeMemos writes sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
+// writeMemos writes the rooms' memos in sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
 //
 //	u32 app | n times: u64 room, memo
 func (s *Snapshot) writeMemos(o *sectionWriter, apps []uint32) {

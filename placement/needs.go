@@ -25,13 +25,14 @@ type Needs struct {
 	AppStore wire.StoreID
 }
 
-// AllowsStore reports whether a backend with the given store may take the room. The app's own store may take any room, so that no
-// room stays locked to a store that was deployed by mistake.
+// AllowsStore reports whether a backend with the given store may take the room: the room needs no store, or that store is the room's or
+// the app's own. The app's store may take any room, so that no room stays locked to a store that was deployed by mistake.
 func (n Needs) AllowsStore(store wire.StoreID) bool {
 	return n.Store == 0 || store == n.Store || store == n.AppStore
 }
 
-// Needs returns what a room needs from its next backend, whether or not the room has a row.
+// Needs returns the version and the store that a room requires or prefers in its next backend. They come from the backend of the room's
+// row, or from the room's memo if it has no row.
 func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 	c, done := t.readLock()
 	defer done()

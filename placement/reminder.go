@@ -68,7 +68,8 @@ func (t *Table) Reminders(app wire.AppID) iter.Seq[Reminder] {
 	}
 }
 
-// RestingRooms is like Rooms, for the rooms that have only a reminder. Their rows are zero.
+// RestingRooms returns an app's rooms that have a reminder but no row: the first limit of them from the ID from on, in the order of
+// their IDs. The Row of each is zero.
 func (t *Table) RestingRooms(app wire.AppID, from wire.RoomID, limit int) []Room {
 	return firstRooms(limit, func(yield func(Room) bool) {
 		for r := range t.Reminders(app) {
@@ -85,7 +86,8 @@ func (e *appEntry) atRoomLimit(room wire.RoomID) bool {
 	return e.reminders[room] == 0 && e.rooms+e.resting >= e.roomLimit()
 }
 
-// putReminder sets a room's reminder and drops its retry. Like removeReminder, it leaves the update of appEntry.resting to its caller.
+// putReminder sets a room's reminder, drops its retry, and lists the change for Table.Changes. Like removeReminder, it leaves the update of
+// appEntry.resting to its caller.
 func (c *tableState) putReminder(e *appEntry, room wire.RoomID, value int64) {
 	if e.reminders == nil {
 		e.reminders = reminderSet{}
@@ -208,10 +210,10 @@ func (r *CancelReminder) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// maxSectionReminders keeps a section of reminders at 256 KiB.
+// maxSectionReminders is the most reminders in one section of a snapshot, which keeps that section at 256 KiB.
 const maxSectionReminders = 1 << 14
 
-// writeReminders writes sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
+// writeReminders writes the reminders in sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
 //
 //	u32 app | n times: u64 room, i64 value of reminderSet
 func (s *Snapshot) writeReminders(o *sectionWriter, apps []uint32) {

@@ -10,7 +10,8 @@ import (
 // RetriesLevel is the feature level from which a reminder distinguishes the time of an alarm from the time of a retry.
 const RetriesLevel = 6
 
-// RestTimes says when a released room must be loaded again. Both times are Unix milliseconds, or 0 for none.
+// RestTimes says when a released room must be loaded again: for its alarm, and for the retry of a failed post or alarm. Both times are Unix
+// milliseconds, or 0 for none.
 type RestTimes struct {
 	Alarm int64 // of an alarm that has not failed
 	Retry int64 // of the next try of a failed post or alarm
@@ -73,7 +74,8 @@ func (r *RestWithRetry) apply(c *tableState, index uint64) Result {
 	return r.applyWithRetry(c, index, r.Retry)
 }
 
-// writeRetries writes sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
+// writeRetries writes the times of the rooms that await a retry in sections of this form, sorted by app and room. apps maps slots to
+// positions in the snapshot.
 //
 //	u32 app | n times: u64 room, i64 alarm, i64 retry
 func (s *Snapshot) writeRetries(o *sectionWriter, apps []uint32) {
@@ -93,7 +95,8 @@ func (s *Snapshot) writeRetries(o *sectionWriter, apps []uint32) {
 	}
 }
 
-// readRetries restores a section that writeRetries has written. The app's reminders must have been restored first.
+// readRetries restores the alarm and retry times of an app's rooms from a section of a snapshot. It fails unless each entry matches its
+// room's reminder, so the app's reminders must have been restored first.
 func (s *restorer) readRetries(in *codec) error {
 	var app uint32
 	in.u32(&app)

@@ -50,14 +50,14 @@ type CreateRequest struct {
 // MaxRefusedBy limits the number of agents that one create asks, because each refusal costs two commits.
 const MaxRefusedBy = 16
 
-// Placed identifies a newly created room and the backend that was chosen for it.
+// Placed identifies a newly created room, the backend that was chosen for it, and the epoch of that assignment.
 type Placed struct {
 	Room    wire.RoomID // never 0
 	Backend wire.BackendID
 	Epoch   wire.Epoch
 }
 
-// PlaceRequest asks for a room to be assigned to a live backend.
+// PlaceRequest asks for a room to be assigned to a live backend, with hints for the region and the version, and a backend to avoid.
 type PlaceRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -91,7 +91,7 @@ type RegisterRequest struct {
 	ReplaceGen wire.Gen
 }
 
-// Attached is the result of a successful backend registration.
+// Attached is the result of a successful backend registration: the backend's ID and generation, and whether it was already in the table.
 type Attached struct {
 	Backend    wire.BackendID
 	Gen        wire.Gen

@@ -17,8 +17,8 @@ import (
 // ErrSnapshot is returned by Restore for a truncated, corrupt or unsupported snapshot.
 var ErrSnapshot = errors.New("invalid snapshot")
 
-// Restore verifies a snapshot and then atomically replaces the table's state. After an error the table is unchanged. After
-// success, [Table.Changes] can no longer return earlier changes.
+// Restore verifies a snapshot and then atomically replaces the table's state. After an error the table is unchanged. After success, the
+// observer gets the event Skipped, the callers of Changed are woken, and [Table.Changes] can no longer return earlier changes.
 func (t *Table) Restore(r io.Reader) error {
 	c, err := readSnapshot(r, t.maxLevel)
 	if err != nil {
@@ -103,8 +103,8 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 	return s.c, nil
 }
 
-// nextSection reads one section and returns its tag and payload. The payload is valid until the next call. The buffer grows
-// as bytes arrive, so a corrupt length cannot force a large allocation.
+// nextSection reads one section of a snapshot, checks its size and CRC, adds it to the snapshot's hash, and returns its tag and payload.
+// The payload is valid until the next call. The buffer grows as bytes arrive, so a corrupt length cannot force a large allocation.
 func (s *restorer) nextSection() (byte, []byte, error) {
 	s.prefixSum = s.sum.Sum(s.prefixSum[:0])
 	var head [5]byte
@@ -132,7 +132,8 @@ func (s *restorer) nextSection() (byte, []byte, error) {
 	return head[0], payload, nil
 }
 
-// readSection decodes one section. Sections are ordered by tag, and a long list may span several sections.
+// readSection decodes one section of a snapshot into the new table state, and fails for an unknown section or one out of order. Sections
+// are ordered by tag, except that reminders, memos, homes and retries follow the records. A long list may span several sections.
 func (s *restorer) readSection(tag byte, in *codec) error {
 	if tag == sectionReminders && s.lastTag == sectionRecords {
 		return s.readReminders(in)

@@ -28,7 +28,8 @@ const (
 	maxRouteText  = 255
 )
 
-// Route gives a host name to an app. The table does not interpret Rules, DefaultRoom and ServerLogin.
+// Route gives a host name to an app, with the rules, default room and login setting for that host. The table does not interpret Rules,
+// DefaultRoom and ServerLogin.
 type Route struct {
 	Host        string // lowercase ASCII; may begin with "*."
 	App         wire.AppID
@@ -141,7 +142,7 @@ func (d *DeleteRoute) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// appendRoutes appends the part of sectionRecords between the locks and the bans, from RoutesLevel on:
+// appendRoutes appends the routes, from RoutesLevel on. They are the part of sectionRecords between the locks and the bans:
 //
 //	u32 n | n times: route, u64 version
 func (s *Snapshot) appendRoutes(dst []byte) []byte {

@@ -170,7 +170,8 @@ func (b *block) forEachRow(f func(storedRow)) {
 	}
 }
 
-// readOptimistic reads a row without a lock. The result is valid only if unchangedSince(version) returns true afterwards.
+// readOptimistic reads a row without a lock, and also returns the shard's version from before the read. The row is valid only if
+// unchangedSince(version) returns true afterwards.
 func (s *shard) readOptimistic(hash uint64, app uint32, room wire.RoomID) (row storedRow, ok bool, version uint64) {
 	version = s.version.Load()
 	if b := s.block.Load(); b != nil && version&1 == 0 {
@@ -218,8 +219,8 @@ func (s *shard) put(c *tableState, r storedRow) {
 	s.version.Add(1)
 }
 
-// remove deletes a row. Searches stop at the first group with an empty position, so a hole could hide rows that overflowed
-// into later groups. To prevent that, remove moves one of those rows into the hole.
+// remove deletes a row, and halves a large block that is then less than a third full. Searches stop at the first group with an empty
+// position, so a hole could hide rows that overflowed into later groups. To prevent that, remove moves one of those rows into the hole.
 func (s *shard) remove(c *tableState, gone storedRow) {
 	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)
@@ -268,8 +269,8 @@ func (b *block) findOverflowed(c *tableState, group int) (place int, ok bool) {
 	return 0, false
 }
 
-// writableBlock returns a block that is safe to modify in place. If a snapshot shares the current block, writableBlock
-// replaces that block with a copy.
+// writableBlock returns a block that is safe to modify in place, and creates the shard's first one if needed. If a snapshot shares the
+// current block, writableBlock replaces that block with a copy.
 func (s *shard) writableBlock() *block {
 	b := s.block.Load()
 	switch {
@@ -300,7 +301,7 @@ func (s *shard) resize(c *tableState, groups int) *block {
 	return b
 }
 
-// lookup reads a row without a lock, and retries if the shard changes meanwhile.
+// lookup returns a room's row, joined with its backend's state, or false. It takes no lock, and retries if the shard changes meanwhile.
 func (c *tableState) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool) {
 	e := c.appIndex.find(app)
 	if e == nil {

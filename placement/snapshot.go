@@ -300,8 +300,8 @@ func (s *Snapshot) writeTaints(o *sectionWriter) []uint32 {
 	return place
 }
 
-// writeRows writes one section per nonempty shard. apps, backends and taints map slots to positions in the snapshot. A row
-// has this form:
+// writeRows writes the rows, sorted by app and room, in one section per nonempty shard. apps, backends and taints map slots to positions in
+// the snapshot. A row has this form:
 //
 //	u32 app | u64 room | u64 epoch | u32 backend | u8 flags | u32 taint position + 1, or 0
 func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) {
@@ -400,7 +400,7 @@ func (c *tableState) copyRequests() []snapshotRequests {
 	return out
 }
 
-// writeRequests writes one section for each lease that has requests:
+// writeRequests writes the remembered results of requests, in one section for each lease that has some:
 //
 //	u64 lease | u64 highest evicted counter | u16 n | n times: u64 counter, u64 epoch, u32 length, results
 func (s *Snapshot) writeRequests(o *sectionWriter) {

@@ -41,8 +41,8 @@ func NewWithMaxLevel(known uint16) *Table {
 	return t
 }
 
-// Apply applies the commands of one entry in order and appends their results to dst. Indexes must increase, but may have
-// gaps. After ErrEntry or ErrIndex the table is unchanged, and the caller must stop applying the log.
+// Apply decodes one log entry, applies its commands in order, appends their results to dst, and wakes the callers of Changed. Indexes must
+// increase, but may have gaps. After ErrEntry or ErrIndex the table is unchanged, and the caller must stop applying the log.
 func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error) {
 	return t.decodeAndApply(index, entry, dst, DecodeEntry)
 }
@@ -143,7 +143,8 @@ func (t *Table) readLock() (*tableState, func()) {
 	return t.state.Load(), t.mu.RUnlock
 }
 
-// applyCommand applies one command, or replays its result if the command belongs to a duplicate request.
+// applyCommand applies one command, or replays its result if the command belongs to a duplicate request. Within a new request, it also
+// records the result for a later replay. Before the cluster is formed, it refuses the commands other than Form.
 func (c *tableState) applyCommand(cmd Command, index uint64) Result {
 	switch {
 	case cmd.Kind() == KindRequest:

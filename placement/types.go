@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Row describes a room's assignment. It includes the backend's current state, so that one lookup is enough to check both
-// Epoch and Gen.
+// Row describes a room's assignment: its backend, that backend's owner node, the epoch, and the state of the row. It includes the backend's
+// current state, so that one lookup is enough to check both Epoch and Gen.
 type Row struct {
 	Backend wire.BackendID
 	Node    wire.LeaseID // lease of the node that holds the backend's tunnel
@@ -62,7 +62,8 @@ type Lease struct {
 	Level                uint16   // highest feature level that the node supports
 }
 
-// NodeInfo describes a node, with or without an open lease.
+// NodeInfo is what the table keeps of a node, with or without an open lease: its number, boot count, pinned key and region, whether it is
+// revoked, and when a lease of it last ended.
 type NodeInfo struct {
 	Node    string
 	Number  uint32   // short node number that survives restarts
@@ -74,8 +75,8 @@ type NodeInfo struct {
 	Ended int64
 }
 
-// ClusterInfo identifies a cluster. It is fixed after Form, except that Recover changes Generation and Incarnation,
-// and SetProfile and RaiseLevel change Profile.
+// ClusterInfo holds a cluster's name, profile, first region, generation and random ID. It is fixed after Form, except that Recover changes
+// Generation and Incarnation, and SetProfile, FinishProfile and RaiseLevel change Profile.
 type ClusterInfo struct {
 	Name        string // at most MaxName bytes
 	Profile     uint8  // OneRegion, MultiRegion, LeavingMultiRegion or ShorteningLeases
@@ -94,7 +95,7 @@ const (
 	ShorteningLeases
 )
 
-// Key is the public key that verifies a node's tokens.
+// Key is the public key that verifies a node's tokens, with its ID, the lease that has published it, and when that lease has ended.
 type Key struct {
 	ID     string // JWT key ID, at most MaxKeyID bytes
 	Public [32]byte
@@ -138,7 +139,7 @@ type AppSettings struct {
 	Compression bool
 }
 
-// Secret holds the public values derived from an app secret.
+// Secret holds the public values derived from an app secret: its hash, and the public key for its tokens.
 type Secret struct {
 	Hash [32]byte // SHA-256 of the secret
 	Key  [32]byte // public key from wire.TokenKeyOf, or zero if unknown
@@ -150,7 +151,8 @@ func SecretOf(secret string) Secret {
 	return Secret{Hash: wire.AppIDOf(secret), Key: [32]byte(public)}
 }
 
-// App is a tenant. Secrets and Settings.PinnedLogin alias the table's memory and must not be modified.
+// App describes a tenant: its secrets, settings and store, and its numbers of rooms, reminders and live backends. Secrets and
+// Settings.PinnedLogin alias the table's memory and must not be modified.
 type App struct {
 	ID        wire.AppID
 	Listed    bool     // an operator created or configured the app with SetApp

@@ -253,14 +253,14 @@ func (t *Table) shardRows(i int, dst []Room) []Room {
 	return dst
 }
 
-// Stats counts the objects in the table.
+// Stats counts the table's rows, apps, live and gone backends, node leases, token keys and reminders.
 type Stats struct {
 	Rows, Apps, Backends, Gone, Leases, Keys int
 	Reminders, Resting                       int // Resting counts the reminders of rooms without a row
 }
 
-// Stats returns the table's current counts. Stats.Backends counts live backends. Stats.Gone counts backends that are gone
-// but still have rows.
+// Stats returns the table's current numbers of rows, apps, backends, leases, keys and reminders. Stats.Backends counts live backends.
+// Stats.Gone counts backends that are gone but still have rows.
 func (t *Table) Stats() Stats {
 	c, done := t.readLock()
 	defer done()

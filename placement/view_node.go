@@ -43,7 +43,7 @@ func (t *Table) NodeInfos() []NodeInfo {
 	})
 }
 
-// Cluster returns the cluster's current identity.
+// Cluster returns the cluster's current name, profile, first region, generation and random ID.
 func (t *Table) Cluster() ClusterInfo {
 	c, done := t.readLock()
 	defer done()
