@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// maxMessage is the default and the upper bound for MaxMessage.
+	// maxMessage is the default and the upper bound for MaxMessage, the size limit of a message in bytes, for backends and clients.
 	maxMessage = 15 << 20
 	// writeTimeout is the time after which a blocked write closes the connection.
 	writeTimeout = 10 * time.Second
@@ -50,7 +50,7 @@ const (
 
 // Backend hosts rooms of one app. Create one with [NewBackend].
 type Backend struct {
-	// These never change.
+	// These fields hold the backend's configuration, the handlers of each kind of room, the store and a logger. They never change.
 	cfg      BackendConfig // with its defaults
 	kinds    kinds
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
@@ -79,7 +79,8 @@ type Backend struct {
 	messagesStopped atomic.Bool                // StopMessages was called; never cleared
 }
 
-// NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
+// NewBackend validates the configuration and the handlers, fills in the defaults, and returns a backend that is not yet connected. Call
+// [Backend.Run] to attach it to a node.
 func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if err := cfg.applyDeprecated(&h); err != nil {
 		return nil, err
@@ -199,8 +200,8 @@ func (b *Backend) run(ctx context.Context) error {
 	}
 }
 
-// attach dials addr and serves the tunnel and its replacements until the last one ends. attached reports whether the node
-// accepted the registration.
+// attach dials addr, registers the backend there, and serves the tunnel and its replacements until the last one ends. attached reports
+// whether the node accepted the registration. err says why the registration has failed, or why the last tunnel has ended.
 func (b *Backend) attach(ctx context.Context, addr string, retry *dialSchedule) (attached bool, err error) {
 	next, err := b.connector.register(ctx, addr, retry, func(net.Conn) error { return nil })
 	attached = err == nil
@@ -210,7 +211,8 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *dialSchedule) 
 	return attached, err
 }
 
-// serve runs the rooms on a tunnel until the tunnel ends. It returns the tunnel's replacement, if any.
+// serve resumes the rooms on a registered tunnel, runs them until the tunnel ends, and then suspends them. It calls OnAttached before and
+// OnDetached after, and looks for a replacement of the tunnel meanwhile. It returns that replacement, if any, and why the tunnel has ended.
 func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule) (next *registered, err error) {
 	att := newAttachment(b, a)
 	b.resumeRooms(att)

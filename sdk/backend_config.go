@@ -55,8 +55,8 @@ type BackendConfig struct {
 	RootCAs *x509.CertPool
 	// Plain disables TLS for addresses of the form "host:port". The scheme of a URL decides for itself.
 	Plain bool
-	// Load returns the backend's utilization, from 0 to 1. It is called every 5 seconds. The default is the number of
-	// sessions divided by Capacity.
+	// Load returns the backend's utilization, from 0 to 1, which the backend reports to its node. It is called every 5 seconds. The
+	// default is the number of sessions divided by Capacity.
 	Load func() float64
 	// OnAttached, if set, is called when a node has accepted the tunnel. It must not block.
 	OnAttached func(addr string)
@@ -89,7 +89,8 @@ type BackendConfig struct {
 	// 16 KiB of unacknowledged messages. By default, a reliable message commits at once, and any other change within a second.
 	// It requires Store.
 	SaveEvery time.Duration
-	// PauseAfter is how long a room goes on while its commit hangs or fails. The default is 5 seconds. It requires Store.
+	// PauseAfter is how long a room goes on while its commit hangs or fails. After that, the room pauses. The default is 5 seconds. It
+	// requires Store.
 	PauseAfter time.Duration
 	// ReleaseAfter releases a room that has had no session and no request for this long, unless its alarm is near. It requires
 	// Store. By default, only a room that no session has joined is released, after a minute without a request or a commit.
@@ -110,7 +111,7 @@ type BackendConfig struct {
 	StoreID string
 }
 
-// complete validates the numeric options and those that depend on each other, and fills in the defaults.
+// complete validates the numeric options and those that depend on each other, and writes the defaults of unset options into cfg.
 func (cfg *BackendConfig) complete(ks kinds) error {
 	if cfg.Capacity < 0 {
 		return fmt.Errorf("sdk: BackendConfig.Capacity must not be negative, got %d", cfg.Capacity)
@@ -164,7 +165,7 @@ func (cfg *BackendConfig) checkStoreOptions(ks kinds) error {
 // Secret is an app's secret. It prints as *** to keep it out of logs.
 type Secret = wire.Secret
 
-// Login is the login configuration of an app.
+// Login lists the ways in which an app's users may log in: anonymously, with a nickname, with Google, or with OpenID Connect.
 type Login struct {
 	// Anonymous enables anonymous logins.
 	Anonymous *AnonymousLogin `json:"anonymous,omitempty"`
@@ -176,22 +177,22 @@ type Login struct {
 	OIDC map[string]OIDCLogin `json:"oidc,omitempty"`
 }
 
-// AnonymousLogin configures anonymous logins.
+// AnonymousLogin configures anonymous logins. Its only setting is the separator between the words of a generated user name.
 type AnonymousLogin struct {
 	// Separator joins the words of a generated user name.
 	Separator string `json:"separator"`
 }
 
-// NicknameLogin configures logins with a nickname.
+// NicknameLogin enables logins with a nickname. It has no settings.
 type NicknameLogin struct{}
 
-// GoogleLogin configures logins with a Google ID token.
+// GoogleLogin configures logins with a Google ID token. It holds the OAuth client ID that the tokens must have as their audience.
 type GoogleLogin struct {
 	// ClientID is the OAuth client ID that tokens must have as their audience.
 	ClientID string `json:"clientId"`
 }
 
-// OIDCLogin configures logins through an OpenID Connect issuer.
+// OIDCLogin configures logins through an OpenID Connect issuer: its URL, the accepted client IDs and, optionally, the URL of its keys.
 type OIDCLogin struct {
 	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
 	Issuer string `json:"issuer"`

@@ -21,14 +21,15 @@ const (
 	maxSampleTime  = 5 * time.Second
 )
 
-// checkResult is the backend's answer to one check of a rollout. It travels to the node in a tunnel.Checked.
+// checkResult is the backend's answer to one check of a rollout: an outcome, and an encoded body such as a sample of rooms or one room's
+// result. It travels to the node in a tunnel.Checked.
 type checkResult struct {
 	outcome wire.CheckOutcome
 	body    []byte
 }
 
-// answerCheck carries out a rollout's check, and sends the result to the node. It commits a room that runs here, and tests any other
-// on a copy. It runs on the tunnel's reader, so it only starts the slow work.
+// answerCheck carries out a rollout's check, and sends the result to the node. It answers a ping, samples the stored rooms, or checks one
+// room: it commits a room that runs here, and tests any other on a copy. It runs on the tunnel's reader, so it only starts the slow work.
 func (att *attachment) answerCheck(q tunnel.AskCheck) {
 	answer := func(result checkResult) {
 		att.sendNotice(tunnel.Checked{Room: q.Room, Number: q.Number, Outcome: result.outcome, Body: result.body})
@@ -69,7 +70,8 @@ func (t *roomTable) newestRoom(id wire.RoomID) *Room {
 	return t.rooms[id]
 }
 
-// checkRunning saves and commits the room after its queued events, which include its load.
+// checkRunning queues a task that saves and commits the room after its earlier events, which include its load, and passes the result to
+// answer. If the room takes no more events, checkRunning answers at once that the room is leaving.
 func (r *Room) checkRunning(answer func(checkResult)) {
 	queued := r.worker.post(event{kind: evTask, do: func() { answer(r.saveForCheck()) }})
 	if !queued {
@@ -95,7 +97,8 @@ func (r *Room) saveForCheck() checkResult {
 	return checkResult{wire.CheckedRunning, result.Append(nil)}
 }
 
-// sampleStore chooses a random sample of the stored rooms, with at most samplesPerKind rooms of each kind. It never writes to the store.
+// sampleStore returns, for a rollout's check, the IDs of a random sample of the stored rooms that have content, with at most samplesPerKind
+// rooms of each kind. If it cannot list the rooms, it reports the store as unreadable. It never writes to the store.
 func (b *Backend) sampleStore(ctx context.Context) checkResult {
 	if b.cfg.Store == nil {
 		return checkResult{}
@@ -124,7 +127,8 @@ func (b *Backend) sampleStore(ctx context.Context) checkResult {
 }
 
 // rehearse reads a room from the store and does a dry run of this backend's handlers on a copy of it, for a rollout's check. It returns
-// the outcome, with the room's name and the handler that has failed, if any.
+// the outcome, with the room's name and the handler that has failed, if any. It skips the dry run if the room is not stored, cannot be
+// read, or is in use on this backend.
 func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult {
 	b := att.b
 	if b.cfg.Store == nil {

@@ -111,7 +111,7 @@ type ClientConfig struct {
 	State string
 }
 
-// Connected describes a newly established connection.
+// Connected describes a newly established connection: the node's URL, the room's ID, and whether the client was connected before.
 type Connected struct {
 	// Addr is the URL of the node that the client is connected to. A learned node has its IP address as the host.
 	Addr string
@@ -126,7 +126,8 @@ type Connected struct {
 	State wire.RoomID
 }
 
-// Gap describes messages that were lost or may have been lost.
+// Gap describes messages that were lost or may have been lost: either a range of messages from the backend, which may be unknown, or a
+// number of the client's own messages.
 type Gap struct {
 	// From and To are the sequence numbers of the first and last missing message from the backend. Both are zero if unknown.
 	From, To uint64
@@ -142,11 +143,11 @@ var ErrFull = errors.New("send buffer is full; wait with Client.Flush, or raise 
 
 // Client is a connection to one room that reconnects automatically. Create one with [NewClient].
 type Client struct {
-	// NewClient sets these two fields, and they never change.
+	// These fields are the client's configuration and the dialer of its transports. NewClient sets them, and they never change.
 	cfg    ClientConfig // with its defaults, except for Dial and TLS
 	dialer dial.Dialer
 
-	// These parts guard their own state.
+	// These parts send and receive messages, supply the user's token and measure the regions. Each guards its own state.
 	queue   sendQueue    // the messages to the backend, until it has acknowledged them
 	receive receiver     // the messages from the backend, and the callbacks that report them
 	tokens  tokenKeeper  // the user's token
@@ -159,7 +160,8 @@ type Client struct {
 	nearer nearerFinder // the return to a nearer node
 }
 
-// NewClient validates the configuration and returns a client. Call [Client.Run] to connect.
+// NewClient validates the configuration, fills in the defaults, and returns a client that is not yet connected. Call [Client.Run] to
+// connect.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if err := cfg.applyDeprecated(); err != nil {
 		return nil, err
@@ -209,7 +211,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	return assembleClient(cfg, app), nil
 }
 
-// assembleClient connects the parts of a client whose configuration is valid.
+// assembleClient returns a new client with a random ID for a valid configuration. It creates the client's parts and wires them together.
 func assembleClient(cfg ClientConfig, app wire.AppID) *Client {
 	c := &Client{cfg: cfg}
 	c.dialer = dial.Dialer{

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/nearer"
 )
 
-// probeResult is what a probe has found out about a node. rtt is valid only if the node is ready.
+// probeResult says whether a probe has found a node ready, and the round trip to that node. rtt is valid only if the node is ready.
 type probeResult struct {
 	ready bool
 	rtt   time.Duration
@@ -33,7 +33,7 @@ type gaugeKey struct {
 type nodeGauge struct {
 	users int // the number of gaugeSets that use the gauge, which stays in sharedGauges while it is positive; guarded by sharedGauges.mu
 
-	// These fields never change.
+	// These fields are the node's URL, and the TCP dialer and the HTTP transport with which probes reach it. They never change.
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	url  *url.URL
 	http *http.Transport
@@ -95,7 +95,7 @@ func (s *gaugeSet) acquire(target nodeTarget) *nodeGauge {
 	return g
 }
 
-// release closes the gauges that no other client uses.
+// release gives up the set's use of its gauges. It removes those that no other client uses from sharedGauges, and closes their connections.
 func (s *gaugeSet) release() {
 	sharedGauges.mu.Lock()
 	defer sharedGauges.mu.Unlock()
@@ -164,7 +164,8 @@ func (g *nodeGauge) probe(ctx context.Context) probeResult {
 	return probeResult{err == nil && answer.Status == "ok", rtt}
 }
 
-// timedGet reads JSON from a route of the node at the WebSocket or QUIC address u. rtt excludes the time to connect.
+// timedGet sends an HTTP GET for route to the node at the WebSocket or QUIC address u, and decodes the JSON response into answer. It
+// returns how long the request took, without the time to connect.
 func timedGet(ctx context.Context, client *http.Client, u *url.URL, route string, answer any) (rtt time.Duration, err error) {
 	target := url.URL{Scheme: "https", Host: u.Host}
 	if u.Scheme == "ws" {

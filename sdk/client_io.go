@@ -43,8 +43,8 @@ func (o *outbox) sendControl(f *wire.Frame) {
 	o.wake()
 }
 
-// sendHeartbeat queues a heartbeat. It returns the time in which a slow network carries the largest unacknowledged message,
-// because the node may have nothing to say until then.
+// sendHeartbeat queues a heartbeat, and asks again for an acknowledgement that Flush waits for. It returns the time in which a slow
+// network carries the largest unacknowledged message, because the node may have nothing to say until then.
 func (o *outbox) sendHeartbeat() time.Duration {
 	o.sendControl(&wire.Frame{Type: wire.Heartbeat})
 	o.queue.askForAck()
@@ -113,8 +113,8 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	}
 }
 
-// nextBatch appends the next batch to b. Control frames come first, then unreliable messages, then whole reliable messages up to
-// about writeBatch bytes.
+// nextBatch moves the next frames to write from their queues to the end of b. Control frames come first, then unreliable messages, then
+// whole reliable messages up to about writeBatch bytes. hasMessages reports whether the batch has more than control frames.
 func (o *outbox) nextBatch(b []byte) (_ []byte, hasMessages bool) {
 	o.mu.Lock()
 	hasMessages = len(o.unreliableFrames) > 0
@@ -169,7 +169,7 @@ func (in *frameReader) readHello() (wire.Hello, error) {
 	}
 }
 
-// readFrame decodes the next frame into f. The payload is valid until the next call.
+// readFrame decodes the next frame into f, and blocks on the transport until that frame is whole. The payload is valid until the next call.
 func (in *frameReader) readFrame(f *wire.Frame) error {
 	for {
 		n, err := f.DecodeFirst(in.buf[in.used:])

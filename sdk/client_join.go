@@ -19,9 +19,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// connection is a transport that a node has accepted.
+// connection is a client's transport to a node that has accepted it. It also holds the node's addresses, the results of the handshake,
+// and the state of token renewals and of moves to a nearer node.
 type connection struct {
-	// These fields do not change after the handshake.
+	// These fields are the transport and its reader, the node's addresses, and the results of the handshake. They do not change after it.
 	t        dial.Transport
 	in       *frameReader
 	addr     string         // the node's URL, with its IP address as the host if it is a learned one
@@ -41,12 +42,12 @@ type connection struct {
 	delaysAcks atomic.Bool                      // heartbeats acknowledge no messages, because a second connection is on trial
 	answers    chan movableAnswer               // holds the node's latest answer on whether the session is movable, until askMovable takes it
 
-	// The nearerFinder owns these fields.
+	// These fields track the heartbeats that ask whether the session is movable, and the shortest round trip. The nearerFinder owns them.
 	questions uint64        // sequence number of the last heartbeat that asked whether the session is movable
 	leastRTT  time.Duration // the shortest of dialTime and the round trips of the questions
 }
 
-// nodeSearch finds a client's next connection. One goroutine uses it at a time.
+// nodeSearch finds a client's next connection, by trying one address after another with a backoff. One goroutine uses it at a time.
 type nodeSearch struct {
 	join      *joiner
 	retry     *redial.Schedule // the next address and the delay before it
@@ -54,7 +55,8 @@ type nodeSearch struct {
 	preferred string           // an address in a nearer region at which the next run begins, or ""
 }
 
-// run tries one address after another until a node accepts the client. It fails if ctx ends, or a close code forbids a retry.
+// run tries one address after another, with a backoff and beginning at s.preferred if that is set, and returns the first connection that a
+// node accepts. It logs the failures at a limited rate. It fails if ctx ends, or a close code forbids a retry.
 func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 	cfg := s.join.cfg
 	if s.preferred != "" {
@@ -107,7 +109,7 @@ func (s *nodeSearch) recordFailure(err error) (mayRetry bool) {
 
 // joiner dials a node and joins the room there. One goroutine connects at a time.
 type joiner struct {
-	// These fields never change.
+	// These fields supply what a handshake sends: the room, the IDs of app and client, the token and message numbers. They never change.
 	cfg     *ClientConfig
 	app     wire.AppID
 	id      wire.ClientID // random; the backend uses it to recognize the session on each connection
@@ -123,7 +125,8 @@ type joiner struct {
 	reached []string
 }
 
-// connect joins the room at addr, or at another node if addr is silent.
+// connect gets a token, dials addr, or another node if addr is silent, and joins the room there, all within dialTimeout. It asks for a new
+// token if the last one was rejected.
 func (j *joiner) connect(ctx context.Context, addr string) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -140,7 +143,7 @@ func (j *joiner) connect(ctx context.Context, addr string) (*connection, error) 
 	return j.joinOver(ctx, d, token)
 }
 
-// connectTo joins the room at target and nowhere else, with the token that the session has.
+// connectTo dials target and no other node, and joins the room there within dialTimeout, with the token that the session already has.
 func (j *joiner) connectTo(ctx context.Context, target nodeTarget) (*connection, error) {
 	token := j.tokens.current()
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -152,8 +155,9 @@ func (j *joiner) connectTo(ctx context.Context, target nodeTarget) (*connection,
 	return j.joinOver(ctx, d, token)
 }
 
-// dialStaggered connects to addr, or to another configured address while addr is silent. The addresses in j.reached are no
-// alternatives, because a node that accepts connections only to refuse the client would keep winning against a slower node.
+// dialStaggered connects to addr, or to another configured address while addr is silent, and adds the address that answers to j.reached.
+// The addresses in j.reached are no alternatives, because a node that accepts connections only to refuse the client would keep winning
+// against a slower node.
 func (j *joiner) dialStaggered(ctx context.Context, addr string) dial.Result[dial.Transport] {
 	others := slices.DeleteFunc(slices.Clone(j.cfg.Addrs), func(a string) bool { return a == addr || slices.Contains(j.reached, a) })
 	if !j.cfg.InOrder {
@@ -166,7 +170,8 @@ func (j *joiner) dialStaggered(ctx context.Context, addr string) dial.Result[dia
 	return d
 }
 
-// joinOver joins the room over an open transport, and closes the transport if that fails.
+// joinOver joins the room with a handshake over the dialed transport d, and returns the connection. If that fails or ctx ends, it closes
+// the transport, withdraws the send queue's announcement, and lets refusedBy decide whether to avoid the node.
 func (j *joiner) joinOver(ctx context.Context, d dial.Result[dial.Transport], token string) (*connection, error) {
 	t := d.Conn
 	conn := &connection{
@@ -192,7 +197,7 @@ func (j *joiner) joinOver(ctx context.Context, d dial.Result[dial.Transport], to
 	return conn, nil
 }
 
-// nodeURL returns the URL of the node that a dial has reached.
+// nodeURL returns the URL of the node that a dial has reached: the configured URL, with the IP address and port as host for a learned node.
 func nodeURL(d dial.Result[dial.Transport]) string {
 	u, err := url.Parse(d.Origin)
 	if err != nil || !d.Learned {
@@ -202,7 +207,8 @@ func nodeURL(d dial.Result[dial.Transport]) string {
 	return u.String()
 }
 
-// handshake sends the hello and the Connect frame, and stores the node's response in conn.
+// handshake sends the hello and the Connect frame, which has the room, the token and the numbers at which the messages continue. It waits
+// for the node's response, and stores that and the node's features in conn. If the node refuses the client, it returns a CloseError.
 func (j *joiner) handshake(conn *connection, token string) error {
 	next := j.queue.announce()
 	body := wire.ConnectBody{
@@ -252,8 +258,9 @@ func (j *joiner) handshake(conn *connection, token string) error {
 	return fmt.Errorf("read handshake reply: got %v frame, want %v", f.Type, wire.Connected)
 }
 
-// refusedBy handles a failed handshake, and returns the error to report. Later dials avoid the node if another might accept the client.
-// A learned address that may belong to another cluster is forgotten, and its refusal does not stop the client.
+// refusedBy takes the error of a failed handshake, and returns the error to report, with the learned node's address or, if it fits, a
+// hint about the port. It makes later dials avoid the node if another might accept the client. It forgets a learned address that may belong
+// to another cluster, and then hides the close code so that the refusal does not stop the client.
 func (j *joiner) refusedBy(d dial.Result[dial.Transport], err error) error {
 	if mayWorkElsewhere(err) {
 		j.nodes.Avoid(d.Remote)
@@ -273,20 +280,21 @@ func (j *joiner) refusedBy(d dial.Result[dial.Transport], err error) error {
 	return addPortHint(d.Origin, err)
 }
 
-// mayWorkElsewhere reports whether another node might accept a client whose handshake has failed with err.
+// mayWorkElsewhere reports whether another node might accept a client whose handshake has failed with err. That is so if err has no close
+// code, or one that says to reconnect elsewhere or to try later.
 func mayWorkElsewhere(err error) bool {
 	closed, ok := errors.AsType[*CloseError](err)
 	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere || closed.Code == wire.CodeTryLater
 }
 
-// mayBeAnotherCluster reports whether err is a final refusal that a cluster without this app would give. A learned address may
-// have been reassigned to such a cluster.
+// mayBeAnotherCluster reports whether err is a final refusal that a cluster without this app would give: an unknown app, or a bad token
+// that the client cannot replace. A learned address may have been reassigned to such a cluster.
 func (j *joiner) mayBeAnotherCluster(err error) bool {
 	closed, ok := errors.AsType[*CloseError](err)
 	return ok && (closed.Code == wire.CodeUnknownApp || closed.Code == wire.CodeBadToken && !j.tokens.mayReplace())
 }
 
-// addPortHint adds a hint to a connection error that is probably caused by a wrong port.
+// addPortHint returns err with a hint about the right port if a wrong port has probably caused it, and otherwise unchanged.
 func addPortHint(addr string, err error) error {
 	isWrongPort := dial.SuggestsWrongPort(err)
 	if closed, ok := errors.AsType[*CloseError](err); ok {

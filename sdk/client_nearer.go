@@ -16,9 +16,10 @@ import (
 
 // This file moves a connected client to a nearer node. sdk/js/client/nearer.js does the same for the JavaScript client.
 const (
-	// nearEnough is the round trip below which a client sends no probes.
+	// nearEnough is the round trip to its node below which a client stops looking for a nearer node, and sends no probes.
 	nearEnough = 20 * time.Millisecond
-	// A client requires a node to stay ready for longer than a backend does: by clientExtraWait plus a random part of clientSpread.
+	// Before a client moves to a nearer node, it requires that node to stay ready for longer than a backend does: by clientExtraWait plus a
+	// random part of clientSpread.
 	clientExtraWait = 5 * time.Second
 	clientSpread    = 12 * time.Second
 	// nearerSearch is how long a client keeps searching for a nearer node, which may be down for now. longNearerSearch applies instead
@@ -29,7 +30,7 @@ const (
 	ownSamples = 3
 )
 
-// nodeTarget is a way to reach one node.
+// nodeTarget is a way to reach one node: a URL and, optionally, a learned IP address and port to dial in place of the URL's host.
 type nodeTarget struct {
 	origin string         // a URL
 	at     netip.AddrPort // if valid, a learned address that replaces the URL's host
@@ -37,7 +38,7 @@ type nodeTarget struct {
 
 // nearerFinder moves a client to the nearest of the nodes that the client knows. One goroutine uses it at a time.
 type nearerFinder struct {
-	// These fields never change.
+	// These fields are the client's configuration and the parts that the finder uses to probe and try other nodes. They never change.
 	cfg     *ClientConfig // for Addrs, StayAtNode, Log and the gauges
 	dialer  *dial.Dialer  // for the gauges
 	regions *regionList   // further candidates
@@ -48,7 +49,7 @@ type nearerFinder struct {
 	former     formerNode    // zero until the first connection has ended
 }
 
-// formerNode describes the nearest of a client's earlier connections.
+// formerNode describes the nearest of a client's earlier connections: how it was dialed, the address that answered, and its round trip.
 type formerNode struct {
 	target nodeTarget     // how it was dialed
 	remote netip.AddrPort // the address that answered
@@ -59,8 +60,9 @@ func (n formerNode) isAt(t nodeTarget) bool {
 	return t == n.target || t.at.IsValid() && t.at == n.remote
 }
 
-// start looks for a nearer node in the background, and closes conn once such a node has the session. The returned function ends the
-// search, and returns the new connection or nil. It may be called again.
+// start looks for a nearer node in the background, unless StayAtNode is set, and closes conn once such a node has the session. The returned
+// function ends the search, remembers conn's node if it is the nearest so far, and returns the new connection or nil. That function may be
+// called more than once.
 func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func() *connection) {
 	if h.cfg.StayAtNode {
 		return func() *connection { return nil }
@@ -89,7 +91,8 @@ func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func()
 	})
 }
 
-// search returns a connection to a nearer node, or nil if ctx has ended or there is no reason to keep looking.
+// search probes the other nodes at intervals, tests a nearer one that has stayed ready with a trial, and returns the new connection. After
+// a failed trial, it waits longer and goes on. It returns nil once ctx ends, the current node is near enough, or the search's time is over.
 func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection {
 	var survey nearer.Survey[nodeTarget]
 	gauges := gaugeSet{cfg: h.cfg, dialer: h.dialer}
@@ -138,7 +141,8 @@ func (h *nearerFinder) drawWait() time.Duration {
 	return nearer.DrawWait(&h.returnWait) + clientExtraWait + rand.N(clientSpread)
 }
 
-// candidates returns the other nodes that the client knows.
+// candidates returns the configured addresses, those of the regions and the learned nodes, without duplicates. It leaves out the target of
+// conn, unless that once led to a nearer node.
 func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 	add := func(t nodeTarget) {
 		if !slices.Contains(targets, t) && (t != conn.target || h.isMissed(conn, t)) {

@@ -37,7 +37,7 @@ type sendQueue struct {
 	flushed      sync.Cond        // wakes flush when completed or stopped changes
 }
 
-// pendingMessage is an outgoing message that the backend has not acknowledged yet.
+// pendingMessage is an outgoing message that the backend has not acknowledged yet, with its sequence number.
 type pendingMessage struct {
 	seq  uint64
 	data []byte // the queue's own copy
@@ -50,7 +50,8 @@ func (q *sendQueue) init(keep int) {
 	q.flushed.L = &q.mu
 }
 
-// add queues a copy of data. It returns ErrGone or ErrFull.
+// add gives a copy of data the next sequence number, queues it and wakes the connection's writer. It returns ErrGone if the queue has
+// stopped, and ErrFull if the message does not fit.
 func (q *sendQueue) add(data []byte) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -73,7 +74,7 @@ func (q *sendQueue) add(data []byte) error {
 	return nil
 }
 
-// sendUnreliable passes data to the current connection, and drops it if there is none.
+// sendUnreliable passes data to the current connection, and drops it if there is none. It returns ErrGone if the queue has stopped.
 func (q *sendQueue) sendUnreliable(data []byte) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -86,7 +87,8 @@ func (q *sendQueue) sendUnreliable(data []byte) error {
 	return nil
 }
 
-// appendUnsent appends whole messages to b until it has about writeBatch bytes, and counts them as sent.
+// appendUnsent appends the messages that this connection has not sent to b, whole and as Data frames, until b has about writeBatch bytes.
+// It counts them as sent, but keeps them pending.
 func (q *sendQueue) appendUnsent(b []byte) []byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -99,7 +101,7 @@ func (q *sendQueue) appendUnsent(b []byte) []byte {
 	return b
 }
 
-// appendMessage appends a message as one or more Data frames.
+// appendMessage appends m to b as one Data frame, or as several fragments if it is larger than wire.MaxFragment.
 func appendMessage(b []byte, m *pendingMessage) []byte {
 	f := wire.Frame{Type: wire.Data, Seq: m.seq, Payload: m.data}
 	if len(m.data) <= wire.MaxFragment {
@@ -131,8 +133,9 @@ func (q *sendQueue) largestSent() (size int) {
 	return size
 }
 
-// acknowledge drops the pending messages up to seq that were sent on this connection. Messages that still await a resend stay
-// queued even if acknowledged, because the node requires consecutive sequence numbers. Messages announced to a new connection stay too.
+// acknowledge marks the messages up to seq as completed, wakes flush, and drops those that this connection has sent. Messages that still
+// await a resend stay queued, because the node requires consecutive sequence numbers. While messages are announced to a new connection,
+// acknowledge drops none.
 func (q *sendQueue) acknowledge(seq uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -156,7 +159,8 @@ func (q *sendQueue) resendFrom(seq uint64) bool {
 	return true
 }
 
-// flush waits until the messages added so far are completed, which means acknowledged or reported lost.
+// flush asks the backend for an acknowledgement, and waits until the messages added so far are completed, which means acknowledged or
+// reported lost. It returns ErrGone if the queue stops first, and ctx's error if ctx ends first.
 func (q *sendQueue) flush(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() {
 		q.mu.Lock()
@@ -185,8 +189,9 @@ func (q *sendQueue) flush(ctx context.Context) error {
 	return nil
 }
 
-// askForAck tells the backend that the client waits for the acknowledgement of q.awaited, so that the backend commits despite SaveEvery.
-// It does nothing once that message is completed. Each new connection and each heartbeat repeats the call, because the room may have moved.
+// askForAck tells the backend in a heartbeat that the client waits for the acknowledgement of q.awaited, so that the backend commits
+// despite SaveEvery. It does nothing without a connection, or once that message is completed. Each new connection and each heartbeat
+// repeats the call, because the room may have moved.
 func (q *sendQueue) askForAck() {
 	q.mu.Lock()
 	out := q.out
@@ -242,7 +247,8 @@ func (q *sendQueue) attached() *outbox {
 	return q.out
 }
 
-// startAt drops the pending messages before seq, and queues the rest for sending on a new connection.
+// startAt makes a new connection begin at message seq. It ends the announcement, drops the earlier messages and marks them as completed,
+// and queues the rest for sending.
 func (q *sendQueue) startAt(seq uint64) {
 	q.mu.Lock()
 	q.announced = 0
@@ -252,7 +258,7 @@ func (q *sendQueue) startAt(seq uint64) {
 	q.resendFrom(seq)
 }
 
-// detach marks all pending messages as unsent, so that the next connection resends them.
+// detach removes the outbox of the ended connection, and marks all pending messages as unsent, so that the next connection resends them.
 func (q *sendQueue) detach() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -260,7 +266,8 @@ func (q *sendQueue) detach() {
 	q.nextUnsent = 0
 }
 
-// stop gives up all messages, and returns how many of them were neither acknowledged nor reported lost.
+// stop makes the queue refuse new messages, drops the pending ones and wakes flush. It returns how many of the dropped messages were
+// neither acknowledged nor reported lost.
 func (q *sendQueue) stop() (lost int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -273,13 +280,14 @@ func (q *sendQueue) stop() (lost int) {
 	return lost
 }
 
-// markCompleted records that the messages up to seq are acknowledged or reported lost, and wakes flush. The caller holds q.mu.
+// markCompleted raises q.completed, the last message that is acknowledged or reported lost, to seq, and wakes flush. The caller holds q.mu.
 func (q *sendQueue) markCompleted(seq uint64) {
 	q.completed = max(q.completed, seq)
 	q.flushed.Broadcast()
 }
 
-// markSent records that a message has been sent, or no longer needs to be sent. The caller holds q.mu.
+// markSent raises q.lastSent to m and subtracts m's size from q.unsentBytes, unless m was sent before. It is called when m has been sent,
+// or no longer needs to be. The caller holds q.mu.
 func (q *sendQueue) markSent(m *pendingMessage) {
 	if m.seq > q.lastSent {
 		q.lastSent = m.seq
@@ -287,7 +295,7 @@ func (q *sendQueue) markSent(m *pendingMessage) {
 	}
 }
 
-// dropOldest removes the first n pending messages. The caller holds q.mu.
+// dropOldest removes the first n pending messages, and adjusts the byte counts and q.nextUnsent to that. The caller holds q.mu.
 func (q *sendQueue) dropOldest(n int) {
 	for i := range n {
 		q.markSent(&q.pending[i])

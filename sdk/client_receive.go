@@ -39,11 +39,12 @@ func (r *receiver) begin(seen, down uint64) (skipped Gap, renumbered bool) {
 	return skipped, renumbered
 }
 
-// sameNumbering reports whether two message numbers belong to one session at a backend.
+// sameNumbering reports whether two message numbers belong to one session at a backend, which means less than wire.SequenceStride apart.
 func sameNumbering(a, b uint64) bool { return max(a, b)-min(a, b) < wire.SequenceStride }
 
-// handleData processes a Data frame. It drops duplicates and reports skipped sequence numbers as a gap. Unreliable messages are
-// numbered separately and never cause a gap.
+// handleData passes the message of a Data frame to OnMessage, after joining its fragments in m. It drops duplicates and reports skipped
+// sequence numbers as a gap. Unreliable messages are numbered separately and never cause a gap. It returns an error for invalid
+// fragments, and for a fragmented message above MaxMessage, which it also reports as a gap.
 func (r *receiver) handleData(f *wire.Frame, m *reassembler) error {
 	if f.Flags&wire.Unreliable != 0 {
 		r.deliverUnreliable(f)
@@ -93,7 +94,7 @@ func (r *receiver) handleGap(f *wire.Frame, renumbered bool) {
 	r.reportGap(g)
 }
 
-// readDatagrams delivers incoming datagrams until the connection closes.
+// readDatagrams delivers each datagram that is exactly one unreliable Data frame, and ignores all others, until the connection closes.
 func (r *receiver) readDatagrams(t dial.Datagrams) {
 	for {
 		b, err := t.ReceiveDatagram()
@@ -152,7 +153,8 @@ type reassembler struct {
 	buf  []byte // its fragments so far
 }
 
-// add appends a fragment. It returns the complete message after the last fragment, and nil until then.
+// add appends a fragment to the unfinished message. It returns the complete message after the last fragment, and nil until then. It fails
+// if the announced size exceeds limit, or if the fragments do not match the message's number and size.
 func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 	if f.Flags&wire.Cont == 0 {
 		if int(f.Size) > limit {

@@ -16,7 +16,8 @@ import (
 
 var errGoAway = &CloseError{Code: wire.CodeGoingAway, Reason: "node is going away"}
 
-// errCannotResend forces a reconnect. The new connection starts at the oldest message that the client still has.
+// errCannotResend means that the node has asked for a message that has left the send buffer. It forces a reconnect, and the new connection
+// starts at the oldest message that the client still has.
 var errCannotResend = errors.New("node requested a message that is no longer in the send buffer")
 
 // Run connects to the room and reconnects whenever the connection breaks. It returns nil when ctx is canceled. If the node's
@@ -44,7 +45,7 @@ func (c *Client) Run(ctx context.Context) error {
 	return err
 }
 
-// stop ends the client, and gives up its unacknowledged messages.
+// stop resets the client's wait reason, stops its send queue, and logs a warning if that gives up unacknowledged messages.
 func (c *Client) stop() {
 	c.receive.waiting.Store(uint32(wire.NotWaiting))
 	lost := c.queue.stop()
@@ -54,8 +55,8 @@ func (c *Client) stop() {
 }
 
 // serveUntilReplaced serves conn until it ends. After a GoAway frame, it searches for another node in the background, and closes conn only
-// once that node has accepted the client. The nearerFinder may replace conn too. serveUntilReplaced returns the new connection, if any.
-// An error means that the client must stop.
+// once that node has accepted the client. The nearerFinder may replace conn too. Except after a move to a nearer node or the end of ctx,
+// serveUntilReplaced calls OnDisconnected. It returns the new connection, if any. An error means that the client must stop.
 func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*connection, error) {
 	start := time.Now()
 	stopMeasuring := c.measureRegions(ctx, conn)
@@ -152,8 +153,9 @@ func (c *Client) recordDisconnect(ctx context.Context, conn *connection, err err
 	return nil
 }
 
-// serve runs one connection. It reads the stream on the calling goroutine, and starts goroutines for writing and for
-// datagrams. It calls onGoAway for each GoAway frame.
+// serve adopts one connection, runs it until it ends, closes it, and returns the reason. It reads the stream on the calling goroutine, and
+// starts goroutines for writing and for datagrams. It calls onGoAway for each GoAway frame. If the node falls silent or restarts, serve
+// makes later dials avoid it.
 func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) error {
 	t := conn.t
 	out := &outbox{queue: &c.queue, t: t, ready: make(chan struct{}, 1)}
@@ -187,8 +189,8 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	return err
 }
 
-// adopt switches the client's send queue and receiver to the new connection conn. It calls OnConnected, and reports any messages that
-// the client has missed as a gap.
+// adopt switches the client's send queue and receiver to the new connection conn, and asks its node for the other nodes' addresses. It
+// calls OnConnected, clears the wait reason, and after a reconnect reports any messages that the client has missed as a gap.
 func (c *Client) adopt(conn *connection, out *outbox) {
 	reply := conn.reply
 	resumed := c.join.everConnected
@@ -213,7 +215,9 @@ func (c *Client) adopt(conn *connection, out *outbox) {
 	}
 }
 
-// readLoop passes each frame to the part that it concerns, until the connection ends. wg counts the goroutines that it starts.
+// readLoop reads conn's frames, answers heartbeats, and passes each other frame to the part that it concerns, such as the receiver or the
+// send queue. It returns the error that ends the connection, which is a CloseError for a Close frame. wg counts the goroutines that it
+// starts.
 func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg *sync.WaitGroup, onGoAway func()) error {
 	var f wire.Frame
 	var message reassembler
@@ -273,7 +277,8 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 	}
 }
 
-// startRenewal gets a new token from TokenSource in the background, and sends it to the node on the open connection.
+// startRenewal gets a new token from TokenSource in the background, and sends it to the node on the open connection. It only logs a
+// failure, and does nothing without TokenSource or while a renewal runs.
 func (c *Client) startRenewal(ctx context.Context, conn *connection, out *outbox, wg *sync.WaitGroup) {
 	if c.cfg.TokenSource == nil {
 		return
@@ -298,7 +303,8 @@ func (c *Client) startRenewal(ctx context.Context, conn *connection, out *outbox
 	})
 }
 
-// watchNodes asks the node for the addresses of the cluster.
+// watchNodes tells the client's list of nodes that a node has accepted the client, and asks that node for the addresses of the cluster. If
+// the node lacks that feature, it clears the learned addresses instead.
 func (c *Client) watchNodes(conn *connection, out *outbox) {
 	c.join.nodes.Accepted()
 	if conn.features&wire.FeatureNodes == 0 {

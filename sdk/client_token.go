@@ -12,7 +12,7 @@ import (
 
 // tokenKeeper supplies a client's tokens, from TokenSource or else from ClientConfig.Token, and remembers the last one.
 type tokenKeeper struct {
-	// These fields never change.
+	// These fields are the two possible sources of a token, and the logger. They never change.
 	fixed  string                                                // ClientConfig.Token, as given
 	source func(ctx context.Context, renew bool) (string, error) // nil if the client has only the fixed token
 	log    *slog.Logger
@@ -26,7 +26,8 @@ type tokenKeeper struct {
 	user string     // the user ID in last; "" if it has none
 }
 
-// fetch returns the token for a connection or a renewal. It calls TokenSource if that is set, and otherwise returns the fixed token.
+// fetch returns the token for a connection or a renewal. Without TokenSource, that is the fixed token. Otherwise fetch calls TokenSource,
+// remembers the result, and logs a warning if it belongs to another user than the previous token.
 func (k *tokenKeeper) fetch(ctx context.Context, renew bool) (string, error) {
 	if k.source == nil {
 		return cleanText(k.fixed), nil
@@ -49,21 +50,22 @@ func (k *tokenKeeper) fetch(ctx context.Context, renew bool) (string, error) {
 	return token, nil
 }
 
-// current returns the session's token without calling source.
+// current returns the last token from source, or else the fixed token. It does not call source.
 func (k *tokenKeeper) current() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return cmp.Or(k.last, cleanText(k.fixed))
 }
 
-// mayReplace reports whether the client may retry with a new token after a rejection. It may not if that retry was rejected too.
+// mayReplace reports whether the client may retry with a new token after a rejection. It may if it has a TokenSource, unless such a retry
+// was just rejected too.
 func (k *tokenKeeper) mayReplace() bool { return k.source != nil && !k.rejected }
 
 // UserOf returns the user ID in a token from [API.Login] or [IssueToken], or "" if the token is malformed. A backend sees the same ID
 // in [Session.User]. UserOf needs no connection and does not verify the token, so a server must not trust the result.
 func UserOf(token string) string { return tokenUserID(cleanText(token)) }
 
-// tokenUserID returns the user ID in a token, or "" if there is none. It does not verify the token.
+// tokenUserID returns the user ID in a JWT, which is its "sub" claim or else its "id" claim, or "". It does not verify the token.
 func tokenUserID(token string) string {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {

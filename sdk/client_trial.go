@@ -21,7 +21,7 @@ const (
 	maxDeferred = 2 * maxMessage
 )
 
-// movableAnswer is a node's reply to the heartbeat with the number seq.
+// movableAnswer is a node's reply to the heartbeat with the number seq: whether the session could continue at another node without loss.
 type movableAnswer struct {
 	seq     uint64
 	movable bool
@@ -33,7 +33,8 @@ func (conn *connection) nextQuestion() *wire.Frame {
 	return &wire.Frame{Type: wire.Heartbeat, Seq: conn.questions, Size: wire.Movable}
 }
 
-// passAnswer hands the node's reply to a heartbeat of nextQuestion over to askMovable. Only the connection's reader calls it.
+// passAnswer hands the node's reply to a heartbeat of nextQuestion over to askMovable, in place of any unread reply. It ignores replies
+// without a number. Only the connection's reader calls it.
 func (conn *connection) passAnswer(f *wire.Frame) {
 	if f.Seq == 0 {
 		return
@@ -45,8 +46,9 @@ func (conn *connection) passAnswer(f *wire.Frame) {
 	conn.answers <- movableAnswer{f.Seq, f.Size == wire.Movable}
 }
 
-// askMovable asks the current node whether the session could continue elsewhere without loss, and measures the round trip. out
-// is the connection's outbox, or nil if it is not being served.
+// askMovable asks the current node in a heartbeat whether the session could continue elsewhere without loss, returns the answer, and lowers
+// conn.leastRTT to the round trip if that is shorter. It returns false if no answer comes in time, or if out, the connection's outbox, is
+// nil because the connection is not being served.
 func (conn *connection) askMovable(ctx context.Context, out *outbox) bool {
 	if out == nil {
 		return false
@@ -91,7 +93,8 @@ type trial struct {
 	deferred []byte      // frames that arrived on next during the trial; its reader handles them once next has replaced current
 }
 
-// run returns a connection to target that is nearer than the current one, and can replace it without loss.
+// run opens a second connection, to target, and returns it if it is nearer than the current one and can replace it without loss. Meanwhile
+// the current connection acknowledges no messages. After a failure, run undoes that and the send queue's announcement.
 func (t *trial) run(ctx context.Context, target nodeTarget) (_ *connection, err error) {
 	t.current.delaysAcks.Store(true) // the backend must keep the messages that the new node will ask for
 	t.next, err = t.join.connectTo(ctx, target)
@@ -107,7 +110,8 @@ func (t *trial) run(ctx context.Context, target nodeTarget) (_ *connection, err 
 	return t.next, nil
 }
 
-// confirm waits until the backend serves the session on t.next. If that fails, confirm closes t.next.
+// confirm waits for up to trialTimeout until the backend serves the session on t.next, and checks that t.next is nearer and that the queue
+// still has the announced messages. It then gives the deferred frames back to the reader of t.next. After a failure, it closes t.next.
 func (t *trial) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
@@ -130,7 +134,8 @@ func (t *trial) confirm(ctx context.Context) error {
 	return nil
 }
 
-// measure polls the new node until it reports the session as movable. It fails if the new node is no nearer than the current one.
+// measure polls the new node until it reports the session as movable, with a round trip that is clearly shorter than the current node's.
+// It fails after trialSamples movable answers without such a round trip.
 func (t *trial) measure(ctx context.Context) error {
 	for samples := 0; samples < trialSamples; {
 		movable, err := t.ask()
@@ -150,8 +155,9 @@ func (t *trial) measure(ctx context.Context) error {
 	return fmt.Errorf("the round trip to %s is %v, which is no gain", t.next.addr, t.next.leastRTT)
 }
 
-// ask sends a heartbeat that asks the new node whether the session is movable, reads the answer and records the round trip. Unlike
-// connection.askMovable, it reads the connection itself, and keeps the frames before the answer in t.deferred.
+// ask sends a heartbeat that asks the new node whether the session is movable, returns the answer and records the round trip. Unlike
+// connection.askMovable, it reads the connection itself, and keeps the frames before the answer, except unreliable messages, in t.deferred.
+// It fails on a Gap, GoAway or Close frame, and once t.deferred is full.
 func (t *trial) ask() (movable bool, err error) {
 	conn := t.next
 	began := time.Now()

@@ -2,7 +2,8 @@ package sdk
 
 import "errors"
 
-// ErrNotCommitted means that the backend cannot confirm a commit. See [Room.Committed].
+// ErrNotCommitted means that the backend cannot confirm a commit: the room has left this backend without one, is a rollout's copy, or is
+// new and has accepted no caller. See [Room.Committed].
 var ErrNotCommitted = errors.New("the room has left this backend without the commit, or is new and has accepted no caller")
 
 // Committed starts a commit as soon as possible, despite BackendConfig.SaveEvery. The channel receives one value: nil once the store has
@@ -38,7 +39,8 @@ type confirmations struct {
 	ended bool // the room has had its last commit, or never commits
 }
 
-// hurryConfirmations runs on the room's worker after a call of Committed, and asks for a commit as soon as possible.
+// hurryConfirmations makes the pending calls of Committed wait for the next commit, and asks for that commit as soon as possible. It runs
+// on the room's worker after a call of Committed.
 func (r *Room) hurryConfirmations() {
 	r.deferConfirmations()
 	r.stored.Hurry()
@@ -56,7 +58,7 @@ func (r *Room) deferConfirmations() {
 	}
 }
 
-// endConfirmations fails the remaining calls of Committed, and all later ones.
+// endConfirmations fails the remaining calls of Committed, and all later ones, with ErrNotCommitted.
 func (r *Room) endConfirmations() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

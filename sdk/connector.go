@@ -28,11 +28,12 @@ type registrant interface {
 	loadReport() tunnel.Load
 }
 
-// connector opens a backend's tunnels. Backend.run owns it, and lends it to the goroutine of awaitReplacement while a tunnel is open.
+// connector opens a backend's tunnels: it dials a node and registers the backend there. Backend.run owns it, and lends it to the goroutine
+// of awaitReplacement while a tunnel is open.
 type connector struct {
 	host fakenet.Host // nil for the operating system
 
-	// These never change once the backend runs.
+	// These fields are the backend, its configuration and addresses, and the dialer of tunnels. They never change once the backend runs.
 	backend      registrant
 	cfg          *BackendConfig
 	addrs        map[string]tunnel.Address // cfg.Addrs, parsed
@@ -44,19 +45,20 @@ type connector struct {
 	region     backendRegion
 	returnWait failback.Wait // outlives the tunnels, so that the backend does not follow a node that flaps
 
-	// These are safe for concurrent use.
+	// These fields choose among the learned nodes, and choose the grace period to ask for. They are safe for concurrent use.
 	nodes dial.Nodes[net.Conn]
 	grace backendGrace
 }
 
-// registered is a tunnel that a node has accepted.
+// registered is a tunnel that a node has accepted, with the address that was dialed and the one that answered.
 type registered struct {
 	*tunnel.Attachment
 	addr   nodeAddr
 	remote netip.AddrPort // the IP address and port that answered the dial of addr
 }
 
-// configure derives the connector's dialer, registration and other fields from c.cfg.
+// configure derives the connector's dialer, registration and other fields from c.cfg. It gives the registration a random incarnation, which
+// also serves as the backend's name if none is configured.
 func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 	cfg := c.cfg
 	c.secret = newSecretSearch(cfg.Secret, secrets)
@@ -81,7 +83,8 @@ func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 	c.reg.BackendName = cmp.Or(c.reg.BackendName, hex.EncodeToString(c.reg.Incarnation[:]))
 }
 
-// register dials addr and registers the backend. It calls onConnected before it sends the registration.
+// register dials addr, or a learned node in its place, registers the backend there within the timeouts of retry, and returns the accepted
+// tunnel. It calls onConnected before it sends the registration, and gives up if that returns an error.
 func (c *connector) register(ctx context.Context, addr string, retry *dialSchedule, onConnected func(net.Conn) error) (*registered, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
@@ -105,8 +108,9 @@ func (c *connector) register(ctx context.Context, addr string, retry *dialSchedu
 	return next, nil
 }
 
-// registerAt registers the backend with its kept rooms over a dialed connection, and returns the accepted tunnel. roundTrip is the distance
-// to the node, or 0 if that is unknown.
+// registerAt registers the backend with its kept rooms over a dialed connection, and returns the accepted tunnel. After a success, it
+// adapts the dial timeout, settles on the reading of the secret, and may take the node's region. roundTrip is the distance to the node,
+// or 0 if that is unknown.
 func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *dialSchedule) (*registered, error) {
 	c.reg.Serial++
 	reg := c.reg
@@ -146,7 +150,8 @@ func (c *connector) dial(ctx context.Context, addr string, at netip.AddrPort) (n
 	return c.dialer.Dial(ctx, c.addrs[addr], at)
 }
 
-// acceptedBy records the node that has accepted the backend, and asks it for the addresses of the cluster.
+// acceptedBy returns the tunnel a as a registered one, with the addresses of the dial d. It ends the search for a learned node and the
+// avoidance of nodes, and asks the accepting node for the addresses of the cluster, unless FixedAddrs is set.
 func (c *connector) acceptedBy(d dial.Result[net.Conn], a *tunnel.Attachment) *registered {
 	c.nodes.Accepted()
 	if !c.cfg.FixedAddrs {
@@ -162,8 +167,9 @@ func addrOf(d dial.Result[net.Conn]) nodeAddr {
 	return nodeAddr{origin: d.Origin}
 }
 
-// refusedBy handles a failed registration, and returns the error to report. It usually makes later dials avoid the node. A permanent
-// rejection at a learned address only makes the backend forget that address.
+// refusedBy takes the error of a failed registration, and returns the error to report. Unless that is tunnel.ErrNoProbes, it makes later
+// dials avoid the node. After a permanent rejection at a learned address, it forgets that address and hides the error's code, so that the
+// backend does not stop.
 func (c *connector) refusedBy(d dial.Result[net.Conn], err error) error {
 	if !errors.Is(err, tunnel.ErrNoProbes) {
 		c.nodes.Avoid(d.Remote)
@@ -178,14 +184,15 @@ func (c *connector) refusedBy(d dial.Result[net.Conn], err error) error {
 	return fmt.Errorf("attach to the learned node %s: %w", d.Remote, err)
 }
 
-// isPermanentRejection reports whether err forbids a retry. CodeTakenOver does not: a slow node can commit an earlier
-// registration of this process, and that registration then replaces the current tunnel.
+// isPermanentRejection reports whether err is a node's rejection with a code that forbids a retry. CodeTakenOver does not count: a slow
+// node can commit an earlier registration of this process, and that registration then replaces the current tunnel.
 func isPermanentRejection(err error) bool {
 	code, ok := errors.AsType[*tunnel.CodeError](err)
 	return ok && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever && code.Code != wire.CodeTakenOver
 }
 
-// addConfigHint adds a hint to a connection error that is probably caused by the configuration.
+// addConfigHint returns a connection error with a hint about the setting that has probably caused it: the secret, the port, the use of TLS,
+// or the trusted certificates. It returns other errors unchanged.
 func (c *connector) addConfigHint(addr string, err error) error {
 	var code *tunnel.CodeError
 	var failed *net.OpError

@@ -54,7 +54,7 @@ type deletion struct {
 	wasStored bool        // the store had the room when this backend loaded it, so players may return to it; owned by the worker
 }
 
-// ask records a call of Delete, on any goroutine. The caller holds d.mu.
+// ask sets the flag that says that Delete was called. Any goroutine may call it, and the caller holds d.mu.
 func (d *deletion) ask() { d.asked.Store(true) }
 
 // isAsked reports whether Delete was called. Any goroutine may call it.
@@ -63,7 +63,8 @@ func (d *deletion) isAsked() bool { return d.asked.Load() }
 // isDone reports whether Delete was called, and no store has the room any more.
 func (d *deletion) isDone() bool { return d.isAsked() && (d.stored == nil || d.stored.IsDeleted()) }
 
-// closeSessions tells all clients that their room is deleted.
+// closeSessions closes a deleted room's open sessions with CodeRoomNotFound and the reason "Room deleted". It does nothing without a
+// tunnel, or while the room is loading.
 func (d *deletion) closeSessions(sessions *roomSessions) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -78,8 +79,9 @@ func (d *deletion) closeSessions(sessions *roomSessions) {
 	d.att.scheduleFlush()
 }
 
-// closeLateSessions keeps a room that was deleted just after its load until arrivalTime has passed, and closes the resumed sessions that
-// still arrive. It returns early if a new session, a request or the backend's stop waits for the room's end.
+// closeLateSessions blocks the worker of a stored room that was deleted just after its load until arrivalTime has passed, and closes the
+// resumed sessions that still arrive. It returns early if the tunnel is down, or if a new session, a request or the backend's stop waits
+// for the room's end.
 func (d *deletion) closeLateSessions(sessions *roomSessions, requests *roomRequests) {
 	if !d.wasStored || !d.stored.IsDeleted() {
 		return

@@ -38,10 +38,11 @@ func (s *Session) showsJoining() bool {
 	return s == s.room.sessions.joining && s.room.handlers().NewState == nil
 }
 
-// silentLog is the default log of a program that uses a deprecated field.
+// silentLog discards all lines. It is the default log of a program that uses a deprecated field.
 var silentLog = slog.New(slog.DiscardHandler)
 
-// applyDeprecated moves the deprecated fields of a backend to their successors.
+// applyDeprecated copies a backend's deprecated fields to their successors, StoreID to BackendName and NewState to NewRoom, and fails if
+// they conflict. With either field, the default log is silent. With NewState, a nil Load becomes a handler that does nothing.
 func (cfg *BackendConfig) applyDeprecated(h *Handlers) error {
 	if cfg.StoreID != "" || h.NewState != nil {
 		cfg.Log = cmp.Or(cfg.Log, silentLog)
@@ -67,7 +68,8 @@ func (cfg *BackendConfig) applyDeprecated(h *Handlers) error {
 	return nil
 }
 
-// applyDeprecated moves State to Room. State is always an ID, so "00AB" means the room "ab", and is not a name to be hashed.
+// applyDeprecated copies State to Room, and makes the default log silent if State is set. It fails if State is invalid or differs from
+// Room. State is always an ID, so "00AB" means the room "ab", and is not a name to be hashed.
 func (cfg *ClientConfig) applyDeprecated() error {
 	if cfg.State == "" {
 		return nil

@@ -28,7 +28,8 @@ func newDialSchedule(addrs []string, inOrder bool) *dialSchedule {
 	return &dialSchedule{Schedule: redial.New(addrs, inOrder), timeout: initialDialTimeout}
 }
 
-// next returns the next address and the delay before dialing it.
+// next returns the next address and the delay before dialing it, which is at most maxUrgentBackoff for a backend with rooms. After each
+// round of addresses it doubles the dial timeout, unless the backend has rooms and has reached a node in that round.
 func (s *dialSchedule) next() (addr string, wait time.Duration) {
 	if s.RoundOver() {
 		if !s.urgent || !s.reached { // otherwise the network is fine, and a dead address must not delay each round for longer
@@ -42,7 +43,8 @@ func (s *dialSchedule) next() (addr string, wait time.Duration) {
 	return s.Next(redial.MaxDelay)
 }
 
-// recordDial records whether a dial has reached a node. io.EOF counts, because a node without a lease ends the TLS handshake at once.
+// recordDial sets s.reached if a dial's result shows that it has reached a node: a success, an HTTP status, or a network error after the
+// connect that is no timeout. io.EOF counts too, because a node without a lease ends the TLS handshake at once.
 func (s *dialSchedule) recordDial(err error) {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
 	_, answered := errors.AsType[websocket.StatusError](err)

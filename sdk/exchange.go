@@ -26,7 +26,8 @@ const (
 
 // exchange is the tunnel's side of a request: its channel, its lifetime, and the flow control of its response.
 type exchange struct {
-	// These fields never change once the request has been added to its room.
+	// These fields tie the exchange to its room, tunnel and channel, and hold its context and upload. They never change once the request has
+	// been added to its room.
 	mu       *sync.Mutex   // Room.mu
 	requests *roomRequests // has the exchange until it ends
 	att      *attachment
@@ -40,7 +41,7 @@ type exchange struct {
 	mayAccept bool        // a status below 400 means that the room accepts an anonymous caller; set before the response starts to leave
 	mayDetach atomic.Bool // Handlers.Request is running, and has not called Detach
 
-	// Guarded by mu.
+	// These fields hold the exchange's state, and the progress and flow control of its response. mu guards them.
 	state    exchangeState   // only rises
 	endless  bool            // the response is a stream for which no planned stop waits
 	sent     uint64          // number of the last message
@@ -49,10 +50,11 @@ type exchange struct {
 	changed  chan struct{}   // wakes a blocked send; nil until the first one
 }
 
-// chunkSize returns the size limit of the response's messages.
+// chunkSize returns the size limit of the response's messages, which is the smaller of wire.MaxFragment and MaxMessage.
 func (x *exchange) chunkSize() int { return min(wire.MaxFragment, x.att.b.cfg.MaxMessage) }
 
-// send sends a message of the response, and completes the response if last is set. It waits for the client and for the tunnel.
+// send sends a message of the response, and completes the response if last is set. It blocks while the client's window or the tunnel is
+// full. It fails if the exchange has ended, or if the write deadline passes, which also ends the exchange.
 func (x *exchange) send(message []byte, last bool) error {
 	for {
 		tunnelFull, deadline, err := x.trySend(message, last)
@@ -118,7 +120,7 @@ func (x *exchange) costOf(message []byte) int {
 	return len(message)
 }
 
-// acked records that the client has received the messages up to seq.
+// acked frees the response's messages up to seq from the flow control window, because the client has them, and wakes a blocked send.
 func (x *exchange) acked(seq uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -133,8 +135,8 @@ func (x *exchange) setDeadline(deadline time.Time) {
 	chans.Wake(x.changed)
 }
 
-// describe records what the head of a detached response says. A status below 400 may mark the room as wanted, which means that it has
-// accepted a caller. An endless response to a GET or HEAD is marked as such, so that no planned stop waits for it.
+// describe applies the head of a detached response. If the status is below 400 and mayAccept is set, it marks the room as wanted, which
+// means that it has accepted a caller. It marks an endless response to a GET or HEAD as such, so that no planned stop waits for it.
 func (x *exchange) describe(status int, endless bool) {
 	if x.mayAccept && status < 400 {
 		x.requests.expiry.markWanted()
@@ -159,8 +161,8 @@ func (x *exchange) endLocked(code wire.Code) {
 	}
 }
 
-// drop ends the exchange without a frame. Nothing is sent afterwards, so the node can reuse the channel's number. The caller
-// holds x.mu.
+// drop ends the exchange without a frame: it removes it from the room's requests, cancels its context, closes its window and fails its
+// upload. Nothing is sent afterwards, so the node can reuse the channel's number. The caller holds x.mu.
 func (x *exchange) drop() {
 	if x.state != exchangeEnded {
 		x.requests.remove(x)

@@ -14,19 +14,21 @@ const (
 	minUseCheck = 100 * time.Millisecond
 )
 
-// expiry decides when to release a room that no Leave handler would release: one that only requests use, or one whose name an unknown
-// client has made up. Without BackendConfig.ReleaseAfter, it does nothing for a room that was created, or loaded by a client with a token.
+// expiry has the idle timer that decides when to release a room that no Leave handler would release: one that only requests use, or one
+// whose name an unknown client has made up. Without BackendConfig.ReleaseAfter, it does nothing for a room that was created, or loaded by a
+// client with a token.
 type expiry struct {
 	releaseAfter time.Duration // from BackendConfig, or 0; never changes
 	unwanted     atomic.Bool   // the room has accepted no one
 	stays        atomic.Bool   // an unwanted room stays for its idle time, because a caller with a token has loaded it
 
-	// Room.mu guards these fields. The callers of the methods that use them must hold it.
+	// These fields measure the room's idle time. Room.mu guards them, so the callers of the methods that use them must hold it.
 	timer    *time.Timer // for the next check; nil if the room's release is up to the application
 	lastUsed time.Time   // the room's start, or the end of its last session or request
 }
 
-// roomUse is a snapshot of the things that keep a room from being released.
+// roomUse is a snapshot of the things that keep a room from being released: its callers, its pending work, whether the backend has a store,
+// and the time of its last commit.
 type roomUse struct {
 	callers   int       // its sessions and open requests
 	hasWork   bool      // its alarm or the next try of its posts is near, or nothing would wake it
@@ -34,7 +36,7 @@ type roomUse struct {
 	writtenAt time.Time // its last commit that counts as a use, or zero
 }
 
-// start begins to measure the room's idle time. The timer calls onDue, which must lead to a call of check.
+// start counts the room as used now, and starts its idle timer anew. The timer calls onDue, which must lead to a call of check.
 func (e *expiry) start(onDue func()) {
 	e.stop()
 	e.lastUsed = time.Now()
@@ -49,8 +51,8 @@ func (e *expiry) stop() {
 
 func (e *expiry) limit() time.Duration { return cmp.Or(e.releaseAfter, idleRelease) }
 
-// markNew records that the store lacks the room. The room then counts as unwanted until it accepts a caller. If a caller with a token has
-// loaded the room, it still stays for its idle time instead of being released at once.
+// markNew marks a room that the store lacks as unwanted, which it is until it accepts a caller. If a caller with a token has loaded the
+// room, it still stays for its idle time instead of being released at once.
 func (e *expiry) markNew() {
 	wasUnwanted := e.unwanted.Swap(true)
 	e.stays.Store(!wasUnwanted)
@@ -58,10 +60,10 @@ func (e *expiry) markNew() {
 
 func (e *expiry) leavesAtOnce() bool { return e.unwanted.Load() && !e.stays.Load() }
 
-// markWanted records that the room has accepted a caller, so that it is no longer released as unwanted.
+// markWanted clears the flag unwanted once the room has accepted a caller, so that it is no longer released as unwanted.
 func (e *expiry) markWanted() { e.unwanted.Store(false) }
 
-// joined records that the room has accepted a session. Without BackendConfig.ReleaseAfter, that ends the idle timer, because the
+// joined marks a room that has accepted a session as wanted. Without BackendConfig.ReleaseAfter, it also ends the idle timer, because the
 // session's Leave handler may release the room.
 func (e *expiry) joined() {
 	e.markWanted()
@@ -70,7 +72,8 @@ func (e *expiry) joined() {
 	}
 }
 
-// lastRequestEnded records the end of the room's last open request, and reports whether check must be called at once.
+// lastRequestEnded restarts the room's idle time at the end of its last open request. It reports whether check must be called at once,
+// which is so for an unwanted room that need not stay. Without an idle timer, it does nothing and returns false.
 func (e *expiry) lastRequestEnded() (mustCheck bool) {
 	if e.timer == nil {
 		return false
@@ -80,7 +83,8 @@ func (e *expiry) lastRequestEnded() (mustCheck bool) {
 }
 
 // check reports whether the room must be released, because it has no caller and no pending work, and is unwanted or has been idle for too
-// long. It also sets the timer for the next check.
+// long. It also sets the timer for the next check. Without a store, only a room that must leave at once as unwanted expires, and check
+// stops the timer of any other.
 func (e *expiry) check(use roomUse) (expired bool) {
 	unwanted := e.leavesAtOnce()
 	if e.timer == nil || !unwanted && !use.stored { // without a store, a release would lose the content

@@ -23,7 +23,7 @@ import (
 // minRoomAge is the age until which a room whose ticks fail delays its release. That limits how often the room is reloaded.
 const minRoomAge = time.Second
 
-// Failure describes a handler that has failed, for Handlers.Error.
+// Failure tells Handlers.Error which handler has failed, for which session, with what error and, after a panic, with what stack trace.
 type Failure struct {
 	// Handler is the name of a field of [Handlers], such as "Message", or else "Do" or "Every".
 	Handler string
@@ -35,7 +35,7 @@ type Failure struct {
 	Stack []byte
 }
 
-// Recovery is what a room does after a [Failure].
+// Recovery is the result of Handlers.Error, which says what a room does after a [Failure]: it is reloaded, or it continues.
 type Recovery int
 
 const (
@@ -72,7 +72,8 @@ type failures struct {
 	continued loglimit.Limiter // for the failures after which the room goes on
 }
 
-// catch runs one of the application's handlers, and returns its panic or nil. Either way, it marks the room as changed.
+// catch runs one of the application's handlers, and returns its panic or nil. It clears the previous handler's excuse first. Afterwards,
+// even after a panic, it ends the handler's trace and marks the room as changed.
 func (fl *failures) catch(handler wire.Handler, run func()) (p *caughtPanic) {
 	defer func() {
 		value := recover()
@@ -92,8 +93,8 @@ func (fl *failures) catch(handler wire.Handler, run func()) (p *caughtPanic) {
 	return nil
 }
 
-// call runs a handler and returns its error. After a panic, it returns errContinued if the room goes on. Otherwise it returns
-// errPanic, and the caller must give up the room.
+// call runs a handler and returns its error. After a panic, it asks Handlers.Error, and returns errContinued if the room goes on. Otherwise
+// it logs the panic, drops the room's uncommitted changes and returns errPanic, and the caller must give up the room.
 func (fl *failures) call(handler wire.Handler, s *Session, run func() error) (err error) {
 	p := fl.catch(handler, func() { err = run() })
 	if p != nil {
@@ -116,8 +117,9 @@ func (fl *failures) handlePanic(handler wire.Handler, s *Session, p *caughtPanic
 	return errPanic
 }
 
-// callWithoutRecovery runs a handler after whose failure the room cannot go on, and returns its error. After a panic, it drops the room's
-// uncommitted changes and returns errPanic. Unlike call, it ignores the answer of Handlers.Error.
+// callWithoutRecovery runs a handler after whose failure the room cannot go on, and returns its error. After a panic, it logs that, drops
+// the room's uncommitted changes and returns errPanic. It reports a panic, and any error but a CloseError, to Handlers.Error, but unlike
+// call it ignores the answer.
 func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) (err error) {
 	p := fl.catch(handler, func() { err = run() })
 	if p != nil {
@@ -133,8 +135,9 @@ func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) 
 	return err
 }
 
-// ask lets Handlers.Error decide whether the room goes on after a failure. It waits for the lease without worker.awaitLease, which could
-// commit the failed handler's partial changes.
+// ask calls Handlers.Error for a failure, and returns its decision on whether the room goes on. It returns Reload if that handler is nil or
+// panics, if the failure is excused by an interrupted Fetch, or if the room ends first. Before the call it waits for the lease, without
+// worker.awaitLease, which could commit the failed handler's partial changes.
 func (fl *failures) ask(f Failure) Recovery {
 	if fl.handlers().Error == nil || fl.stored != nil { // without a store, a reload loses the room's state, so Error still decides
 		fl.excuse.consider()
@@ -161,7 +164,8 @@ func (fl *failures) ask(f Failure) Recovery {
 	return recovery
 }
 
-// report calls Handlers.Error, and returns whether that lets the room go on.
+// report asks Handlers.Error about a failure, and returns whether the room goes on. If it does, report counts the error for the room's
+// activity, and logs the failure at a limited rate.
 func (fl *failures) report(f Failure) (goesOn bool) {
 	recovery := fl.ask(f)
 	if recovery != Continue {
@@ -210,8 +214,9 @@ func isPassingSQLState(state string) bool {
 	return slices.ContainsFunc(passingSQLStates, func(start string) bool { return strings.HasPrefix(state, start) })
 }
 
-// mayPass reports whether a handler's error is transient, such as that of a database that is down, rather than a decision of
-// the application. After a transient error, the client must be able to try again.
+// mayPass reports whether a handler's error is transient rather than a decision of the application. That covers passingErrors, the SQL
+// errors of passingSQLStates, and errors of the network or the system, except a missing file. After a transient error, the client must be
+// able to try again.
 func mayPass(err error) bool {
 	if slices.ContainsFunc(passingErrors, func(passing error) bool { return errors.Is(err, passing) }) {
 		return true

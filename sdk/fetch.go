@@ -16,13 +16,14 @@ import (
 // serverTokenLifetime is how long a token of FetchRoom is valid. It allows for clocks that differ.
 const serverTokenLifetime = 5 * time.Minute
 
-// FetchConfig tells [FetchRoom] how to reach an app's rooms.
+// FetchConfig tells [FetchRoom] how to reach an app's rooms: a node's URL, the app's secret, and optionally a backend version, a region
+// and an HTTP client.
 type FetchConfig struct {
 	// URL is the base URL of any node's client port, such as "https://edge.example.com".
 	URL string
 	// Secret is the app's secret. It is not sent.
 	Secret Secret
-	// App and ExactSecret are optional, as in UserToken.
+	// App is the app's ID, and ExactSecret makes white space and a byte order mark part of Secret. Both are optional, as in UserToken.
 	App         string
 	ExactSecret bool
 	// BackendVersion, if set, must equal the BackendConfig.Version of the room's backend. Otherwise the status is 409.
@@ -33,9 +34,9 @@ type FetchConfig struct {
 	HTTPClient *http.Client
 }
 
-// FetchRoom sends a request from a server to a room, whose handler sees Caller.Server. Only the path and the
-// query of req.URL count, as in http.NewRequest("POST", "/announce", body). The results are those of http.Client.Do, but
-// FetchRoom follows no redirect.
+// FetchRoom sends an HTTP request from a server through a node to a room, whose handler sees Caller.Server. It authenticates with a
+// short-lived token that it signs with cfg.Secret. Only the path and the query of req.URL count, as in
+// http.NewRequest("POST", "/announce", body). The results are those of http.Client.Do, but FetchRoom follows no redirect.
 //
 // A room asks another with [Room.Fetch], which needs no FetchConfig.
 func FetchRoom(cfg FetchConfig, room string, req *http.Request) (*http.Response, error) {
@@ -56,7 +57,9 @@ func FetchRoom(cfg FetchConfig, room string, req *http.Request) (*http.Response,
 	return resp, err
 }
 
-// address returns a copy of req with the room's URL and a token.
+// address returns a copy of req with the room's URL, a new server token, and the headers for cfg's backend version and region. The token
+// goes into the Authorization header, or into the query if req has that header. address fails for an invalid cfg.URL, an empty room name,
+// or a query that already has a token.
 func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, error) {
 	base, err := url.Parse(strings.TrimSuffix(cfg.URL, "/"))
 	switch {

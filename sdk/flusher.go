@@ -28,7 +28,7 @@ func (f *flusher) start(out *tunnel.Attachment) {
 	})
 }
 
-// scheduleFlush arranges for the tunnel to be flushed within flushAfter, even if handlers are still running.
+// scheduleFlush starts a timer, unless it is running, that flushes the tunnel after flushAfter, even if handlers are still running.
 func (f *flusher) scheduleFlush() {
 	if f.flushScheduled.Load() {
 		return

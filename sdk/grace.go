@@ -37,7 +37,8 @@ func (g *backendGrace) warnIfIgnored(a *registered) {
 	})
 }
 
-// fit adapts the grace period of a new tunnel to its round trip. It signals replace if a change requires another registration.
+// fit lets a new tunnel adapt its grace period to its round trip. At each change, it stores the new period for the next registration and
+// logs the change, or warns that even the node's --grace is too short. It signals replace if a change requires another registration.
 func (g *backendGrace) fit(tun *tunnel.Attachment, replace chan struct{}) {
 	tun.FitGrace(g.configured, func(c tunnel.GraceChange) {
 		g.fitted.Store(int64(c.To))

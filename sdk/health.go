@@ -4,7 +4,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Health states whether a backend can serve rooms, for example while a server that it depends on is down.
+// Health says whether a backend can serve rooms: Healthy, Degraded or Failed. A backend may be unable to serve them, for example, while a
+// server that it depends on is down.
 type Health uint32
 
 const (

@@ -28,7 +28,8 @@ const (
 	evGone                           // the room was evicted
 )
 
-// event is one entry of a room's inbox. Its payload is batch.arena[from:to].
+// event is one entry of a room's inbox: its kind, and the session, request or function that it concerns. Its payload is
+// batch.arena[from:to].
 type event struct {
 	kind        eventKind
 	mayResume   bool        // evClose: the client has lost its connection
@@ -53,7 +54,7 @@ const maxUnreliableBytes = 64 << 10
 // maxSpareArena is the capacity in bytes of the largest payload buffer that a room keeps for reuse.
 const maxSpareArena = 64 << 10
 
-// batch is a list of events with their payloads.
+// batch is a list of a room's events, with one shared buffer, arena, that holds all their payloads.
 type batch struct {
 	events []event
 	arena  []byte
@@ -71,7 +72,7 @@ type inbox struct {
 func (in *inbox) overloaded() bool { return len(in.events) >= backlogThreshold }
 
 // add queues e and a copy of payload. If first is true, the room was idle and the caller must start a worker. queued is false
-// if the room has stopped, or if it is overloaded and e is an unreliable message.
+// if the room has stopped, or if e is an unreliable message and the inbox is overloaded or would exceed maxUnreliableBytes.
 func (in *inbox) add(e event, payload []byte) (first, queued bool) {
 	if in.stopped || e.kind == evUnreliable && (len(in.arena)+len(payload) > maxUnreliableBytes || in.overloaded()) {
 		return false, false
@@ -88,7 +89,8 @@ func (in *inbox) add(e event, payload []byte) (first, queued bool) {
 	return first, true
 }
 
-// trim removes the evOpen events of the sessions that Session.skip has discarded, and the requests that have ended.
+// trim removes the evOpen events of the sessions that Session.skip has discarded, and the requests that have ended. If more than half of
+// the events remain, it grows the inbox to postpone the next scan.
 func (in *inbox) trim() {
 	n := len(in.events)
 	in.events = slices.DeleteFunc(in.events, func(e event) bool {

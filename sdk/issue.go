@@ -20,7 +20,8 @@ const (
 	maxUserData = 1 << 10
 )
 
-// UserToken has the claims for a user that your own server has authenticated.
+// UserToken describes the token that [IssueToken] makes for a user whom your own server has authenticated: the user's ID, name and data,
+// and the token's room, lifetime and app.
 type UserToken struct {
 	// User is the user's ID, 1 to 255 bytes of UTF-8.
 	User string
@@ -39,15 +40,15 @@ type UserToken struct {
 	ExactSecret bool
 }
 
-// IssueToken returns a client token, signed with a key derived from the app's secret. It does not contact a node. Call it
-// only on a server, because the secret must stay hidden from users.
+// IssueToken returns a client token with the claims of t, signed with a key derived from the app's secret. It fails if a claim is invalid
+// or too long, and does not contact a node. Call it only on a server, because the secret must stay hidden from users.
 //
 // Like the command line, IssueToken ignores a byte order mark and white space around the secret, unless t.App is derived from
 // them, or a backend of this process has attached with them.
 func IssueToken(secret Secret, t UserToken) (string, error) { return issueToken(secret, t, false) }
 
-// issueToken validates t, and returns it as a signed token. If server is set, it adds the claim that marks the token's requests as a
-// server's (wire.RequestServer).
+// issueToken validates t, and returns it as a JWT that is signed with an Ed25519 key derived from the secret. If server is set, it adds the
+// claim that marks the token's requests as a server's (wire.RequestServer).
 func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	secret, app, err := t.signer(secret)
 	if err != nil {
@@ -101,8 +102,9 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	return token + "." + base64.RawURLEncoding.EncodeToString(signature), nil
 }
 
-// signer returns the secret that signs the token, and the app that the token is for. Of the secret's readings with and without stray
-// white space (see readSecret), it prefers the one that t.App derives from, and then the one with which a backend has attached.
+// signer returns the secret that signs the token, and the app that the token is for, which is t.App or else derived from that secret. Of
+// the secret's readings with and without stray white space (see readSecret), it prefers the one that t.App derives from, and then the one
+// with which a backend has attached. If it removes white space without such evidence, it warns.
 func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
 	readings := readSecret(text, t.ExactSecret)
 	if len(readings) == 0 {
