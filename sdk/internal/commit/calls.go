@@ -25,7 +25,7 @@ func (k callKind) isAnswer(err error) bool {
 	return err == nil || k == callCreate && errors.Is(err, fs.ErrExist) || k == callRead && errors.Is(err, fs.ErrNotExist)
 }
 
-// watchFunc runs a call of a bucket. If it returns an error, the call may still be running.
+// watchFunc runs a call of a bucket, and may stop waiting for it. If it returns an error, the call may therefore still be running.
 type watchFunc func(ctx context.Context, kind callKind, call func(context.Context) error) error
 
 // watchedBucket is a store.Bucket that runs each call through watch.

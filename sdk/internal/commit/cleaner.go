@@ -41,7 +41,8 @@ func (c *cleaner) Delete(_ context.Context, folder, name string) error {
 	return nil
 }
 
-// await blocks until at most n files still wait for their deletion. If a deletion fails first, await returns its error.
+// await starts or resumes the queued deletions, and blocks until at most n files still wait for their deletion. If a deletion fails first,
+// await returns its error.
 func (c *cleaner) await(n int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -27,13 +27,16 @@ import (
 // response until its commit, and each embedded interface says what it adds. Features that exist only with a store, such as opening,
 // alarms and keyed requests, use the further methods of [Committer].
 type Commits interface {
-	// Changed records that the room may differ from its last checkpoint.
+	// Changed counts a change of the given kind, which says that the room may differ from its last checkpoint and needs a commit.
 	Changed(kind Change)
-	// After calls finish when the changes so far are committed, or when they never will be. finish may run on the commit's goroutine.
+	// After calls finish with true when the changes so far are committed, or with false when they never will be. finish may run on the
+	// commit's goroutine.
 	After(finish func(saved bool))
-	// Advance takes the result of a finished commit, and starts or schedules the next. It blocks only in an abandoned room.
+	// Advance takes the result of a finished commit, and starts or schedules the next. It does not block, except in an abandoned room, where
+	// it tries one last commit and then fails all waiters.
 	Advance()
-	// Close is the last call, for a room that is gone. Each function from After that is still waiting then gets false.
+	// Close is the last call, for a room that is gone. Depending on how, it tries to commit the last changes, deletes the room from the
+	// store, or does neither. Each function from After that is still waiting then gets false.
 	Close(how Ending)
 
 	Duplicates
@@ -56,9 +59,11 @@ const (
 // Duplicates keeps a message from running twice, because its client resends it to the room's next backend. seq is 0 for an
 // unreliable message.
 type Duplicates interface {
-	// RecordMessage records a message for the next commit, and reports whether its handler should run.
+	// RecordMessage stores seq as the client's last handled message for the next commit, and reports whether its handler should run. It
+	// should not for a duplicate, nor for a message that has failed before. An unreliable message always runs, and is not stored.
 	RecordMessage(client ClientKey, seq uint64) bool
-	// RecordFailure makes the next backend skip a message when it repeats the uncommitted ones.
+	// RecordFailure adds a message to the stored list of failed ones, so that the next backend skips it when it repeats the uncommitted
+	// messages.
 	RecordFailure(client ClientKey, seq uint64)
 	// HasFailed reports whether a backend has called RecordFailure for a message.
 	HasFailed(client ClientKey, seq uint64) bool
@@ -69,32 +74,35 @@ type Duplicates interface {
 type Pacing interface {
 	// Hurry lets the next commit start as soon as none is in flight.
 	Hurry()
-	// Received records a reliable message, whose acknowledgement waits for a commit.
+	// Received adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes. The next commit becomes
+	// urgent once those reach a limit.
 	Received(client ClientKey, size int)
-	// ExpectAck records that a client waits for the acknowledgement of its messages.
+	// ExpectAck is called when a client waits for the acknowledgement of its messages. If any of them are unsaved, the next commit does not
+	// wait for Config.SaveEvery.
 	ExpectAck(client ClientKey)
-	// Left records the end of a session. If the client has uncommitted messages, the next commit becomes urgent, because nobody would
+	// Left is called at the end of a session. If the client has uncommitted messages, it makes the next commit urgent, because nobody would
 	// resend them after a crash.
 	Left(client ClientKey)
-	// Ticked records how late a tick has started. A room whose ticks are late commits less often.
+	// Ticked adds how late a tick has started to a moving average. A room whose ticks are late commits less often.
 	Ticked(late time.Duration)
 
-	// Pause blocks the room while it is too far ahead of its commits for its next event. It reports whether it has waited.
+	// Pause blocks and commits the room while it is too far ahead of its commits for its next event: no commit has succeeded within
+	// Config.PauseAfter, or the sender of next has too many uncommitted bytes. It reports whether it has waited.
 	Pause(now time.Time, next Message) (waited bool)
-	// AdvanceWithoutLease is like Advance, but calls Content.Save only if something waits for a commit. The returned channel is
-	// signaled when the worker should call again.
+	// AdvanceWithoutLease is for a worker that waits for its lease. It calls Advance only if something waits for a commit or the backend is
+	// stopping, so that Content.Save does not run otherwise. The returned channel is signaled when the worker should call again.
 	AdvanceWithoutLease() <-chan struct{}
 }
 
 // Leaving decides which state the room's next backend finds in the store. A room calls these methods before Close, because the node
 // may place the room again before Close is called.
 type Leaving interface {
-	// Abandon drops the changes since the last checkpoint, and all later ones.
+	// Abandon makes the room's changes since the last checkpoint, and all later ones, never reach the store.
 	Abandon()
-	// SaveWithRetries blocks the room until its changes are committed, or until the room must end.
+	// SaveWithRetries blocks the room and tries a commit every second, until its changes are committed or the room is abandoned or gone.
 	SaveWithRetries()
-	// DelayRelease backs off if the room has failed on several backends without a commit. Its next backend gets the same messages,
-	// and would fail at once.
+	// DelayRelease sleeps before the release of an abandoned room that has been opened several times without a commit, and for longer with
+	// each such time. Its next backend gets the same messages, and would fail at once.
 	DelayRelease()
 }
 
@@ -108,21 +116,22 @@ type Progress interface {
 	Saved() []byte
 }
 
-// ClientKey identifies a client. Client IDs are not secret, so the key includes the user. Otherwise one user could take over
+// ClientKey identifies a client by its user and its client ID. Client IDs are not secret, so without the user one user could take over
 // another user's session.
 type ClientKey struct {
 	User string
 	ID   wire.ClientID
 }
 
-// Message describes a reliable message that is about to be handled. The zero value stands for any other event.
+// Message describes a reliable message that is about to be handled: its client, its size, and a way to ask whether the client uses UDP.
+// The zero value stands for any other event.
 type Message struct {
 	Client ClientKey
 	Size   int
 	Sender interface{ UsesUDP() bool } // asked only if the client is far ahead
 }
 
-// Ending says what the store keeps of a room that is gone.
+// Ending says what the store keeps of a room that is gone: its last commit, also its last changes, or nothing.
 type Ending uint8
 
 const (
@@ -131,7 +140,8 @@ const (
 	Discard                      // the room's creation has failed
 )
 
-// Wait is a reason for which a Committer blocks its room.
+// Wait is a reason for which a Committer blocks its room: the room is being read, needs a commit's result, has had no successful commit
+// for too long, or has a client with too much uncommitted data.
 type Wait uint8
 
 const (
@@ -165,15 +175,16 @@ type Room interface {
 	Committed(state *store.State)
 	// Deleted is called once, after the room's deletion from the store.
 	Deleted()
-	// Rejected reports that the bucket keeps rejecting the commits of this room alone.
+	// Rejected tells the room that the bucket keeps rejecting the commits of this room alone, so that it asks for another backend.
 	Rejected()
-	// Unsavable reports that the room was abandoned, because saving its content keeps failing.
+	// Unsavable tells the room that it was abandoned, because saving its content keeps failing.
 	Unsavable()
 	// GiveUp releases an abandoned room.
 	GiveUp()
 }
 
-// Content supplies the parts of a checkpoint.
+// Content is the interface through which a Committer reads the parts of a checkpoint from its room: the application's bytes, the name, the
+// kind, the alarm, the posts, and the players and clients.
 type Content interface {
 	// DeferAcks makes the acknowledgements of the handled messages wait for this checkpoint's commit, by passing them to After. It passes
 	// the open calls of sdk.Room.Committed to Confirm in the same way.
@@ -193,7 +204,7 @@ type Content interface {
 	Clients() map[ClientKey]bool
 }
 
-// NoStore is the Commits of a backend without a store. It runs every message, and nothing waits.
+// NoStore is the Commits of a backend without a store. It lets every message run, After calls finish at once, and all else does nothing.
 type NoStore struct{}
 
 func (NoStore) Changed(Change)                {}

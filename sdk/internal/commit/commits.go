@@ -42,15 +42,17 @@ const (
 )
 
 var (
-	// ErrAbandoned means that the room can never commit again.
+	// ErrAbandoned means that the room can never commit again, because its content may be inconsistent or another backend has fenced it.
 	ErrAbandoned = errors.New("the room's content may be inconsistent")
-	// ErrEpochBehind means that the store would accept the room after another placement.
+	// ErrEpochBehind means that the store has the room in a somewhat higher epoch than this backend's, and would accept it after another
+	// placement.
 	ErrEpochBehind = errors.New("the room needs a higher epoch")
 	// ErrNotStored means that a wake, which is a node's request to load a room for its reminder, has found no state in the store.
 	ErrNotStored = errors.New("the store does not have the room")
 )
 
-// Config configures the Committer of one room.
+// Config configures the Committer of one room. It has the room's ID, epoch and interfaces, the times for commits and pauses, and what all
+// rooms share: the store's monitor, the goroutines' WaitGroup and the logs.
 type Config struct {
 	ID      wire.RoomID
 	Epoch   wire.Epoch
@@ -72,7 +74,7 @@ type Committer struct {
 	schedule commitSchedule
 	writer   roomWriter // owned by the commit in flight, if there is one
 
-	// These never change.
+	// These fields are the room, its ID, the store's monitor, the WaitGroup, the logs and the worker's wake-up channel. They never change.
 	room       Room
 	id         wire.RoomID
 	monitor    *StoreMonitor
@@ -101,7 +103,8 @@ type Committer struct {
 	stopped  chan struct{} // closed once stopping is set and nothing is left to commit
 }
 
-// commit is one try to store a checkpoint. Only err changes after its launch.
+// commit is one try to store a checkpoint. It has the state to write, the waiters that it confirms, and its result. Only err changes after
+// its launch.
 type commit struct {
 	state         store.State
 	change        uint64 // the last change that state includes
@@ -147,7 +150,9 @@ const (
 	ToWake                  // the cluster has a reminder for the room
 )
 
-// Open reads the room from the store, and fences its earlier backends.
+// Open reads the room from the store, fences its earlier backends, and returns the stored state, from which it initializes the Committer.
+// For ToLoad, it retries failures of the store. Except for ToCreate, it returns ErrEpochBehind if the store's epoch is a little ahead.
+// If a wake finds no content, Open returns ErrNotStored, after writing a tombstone unless the room has unsent posts.
 func (c *Committer) Open(ctx context.Context, purpose Purpose) (store.State, error) {
 	open := c.writer.open
 	if purpose == ToLoad {
@@ -189,8 +194,9 @@ func (c *Committer) After(finish func(saved bool)) {
 	c.waiters = append(c.waiters, waiter{change: c.changes, finish: finish})
 }
 
-// Confirm is like After, for calls of sdk.Room.Committed. It waits for a new checkpoint, which also includes the changes that other
-// goroutines have made. finish gets false if the commit leaves a new room out of the store.
+// Confirm makes finish wait for the commit of a new checkpoint, for calls of sdk.Room.Committed. Unlike After, it always counts a change,
+// so that the commit includes what other goroutines have changed. finish gets false if the commit never happens, or leaves a new room out
+// of the store.
 func (c *Committer) Confirm(finish func(isStored bool)) {
 	c.Changed(Plain)
 	c.waiters = append(c.waiters, waiter{change: c.changes, finish: finish, needsRoom: true})
@@ -277,7 +283,8 @@ func (c *Committer) startIfDue() {
 	}
 }
 
-// Start begins to commit the room as it is now. No commit may be in flight.
+// Start takes a checkpoint of the room as it is now, and begins to commit it in the background. If the checkpoint fails, Start sets the
+// time of the retry and returns the error. No commit may be in flight.
 func (c *Committer) Start() error {
 	c.schedule.started(lease.Now())
 	if err := c.TakeCheckpoint(); err != nil {
@@ -288,7 +295,8 @@ func (c *Committer) Start() error {
 	return nil
 }
 
-// launch begins to commit the newest checkpoint.
+// launch commits the newest checkpoint on a goroutine, which finishes the waiters after a success, and then wakes the worker. If the store
+// needs no write, the commit succeeds at once instead.
 func (c *Committer) launch() {
 	afterFailure := !c.schedule.retryAt.IsZero()
 	unwanted := !c.hasState && c.room.Status().Unwanted
@@ -321,7 +329,8 @@ func (c *Committer) write(next *commit) error {
 	return c.writer.commit(next.state)
 }
 
-// AwaitFlight blocks until the commit in flight has ended, and returns its error. It returns nil if no commit is in flight.
+// AwaitFlight blocks until the commit in flight has ended, applies its result, and returns its error. A success marks the changes as saved.
+// A failure sets the time of the retry, and abandons the room if it is fenced. AwaitFlight returns nil if no commit is in flight.
 func (c *Committer) AwaitFlight() error {
 	last := c.flight
 	if last == nil {
@@ -386,7 +395,9 @@ func finishAll(waiters []waiter, saved bool) {
 	}
 }
 
-// handleFailure logs the error of a commit that no caller waits for, and releases a room that can never commit again.
+// handleFailure logs and counts the error of a commit that no caller waits for. It abandons the room after maxInvalidSaves failures that
+// are not the bucket's, and releases an abandoned room. If a healthy bucket keeps rejecting only this room, it calls Room.Rejected, so that
+// the room moves. It ignores a nil error, and any error of a room that is gone.
 func (c *Committer) handleFailure(err error) {
 	if err == nil || c.room.Status().Gone { // Close tries again
 		return
@@ -431,7 +442,8 @@ func (c *Committer) sharesFault() bool {
 	return worked != nil && worked.After(c.rejectedAt) && time.Since(*worked) < sharedFaultTime
 }
 
-// commitLastCheckpoint tries once to commit the last checkpoint of an abandoned room. The remaining waiters then fail.
+// commitLastCheckpoint waits for the commit in flight, and tries once to commit the last checkpoint of an abandoned room, unless that is
+// saved or the room is fenced. It then marks the room as finished, and fails the remaining waiters.
 func (c *Committer) commitLastCheckpoint() {
 	_ = c.AwaitFlight() // the checkpoint includes that commit's changes
 	if !c.finished && c.writer.fenced == nil && c.checkpointUnsaved() {
@@ -444,7 +456,8 @@ func (c *Committer) commitLastCheckpoint() {
 	finishAll(c.takeWaiters(len(c.waiters)), false)
 }
 
-// TryCheckpoint takes a checkpoint ahead of a handler, and returns it. It returns nil if that fails, and the next commit reports why.
+// TryCheckpoint takes a checkpoint ahead of a handler, and returns a copy of its state. It returns nil if the room is not running, or if
+// the checkpoint fails, in which case the next commit reports why. If that failure has abandoned the room, TryCheckpoint releases it.
 func (c *Committer) TryCheckpoint() *store.State {
 	if !c.isRunning() {
 		return nil
@@ -458,7 +471,8 @@ func (c *Committer) TryCheckpoint() *store.State {
 	return nil
 }
 
-// IsUnchangedSince reports whether the room still equals before, a result of TryCheckpoint. It returns false if it cannot tell.
+// IsUnchangedSince calls Content.Save, and reports whether the room still has the content and the alarm of before, a result of
+// TryCheckpoint, and has made no post since. It returns false if it cannot tell, and releases the room if that is abandoned.
 func (c *Committer) IsUnchangedSince(before *store.State) bool {
 	if before == nil || c.room.Status().Deleting {
 		return false
@@ -483,8 +497,8 @@ func (c *Committer) Pause(now time.Time, next Message) (waited bool) {
 	return false
 }
 
-// exceedsLead reports whether the reply to m could make its client send more uncommitted data than its send buffer holds. It returns
-// false for a room with ticks, so that one client's upload never stops a game.
+// exceedsLead reports whether m would take its client's uncommitted messages beyond maxLead, or maxLeadOverUDP for a client that uses UDP,
+// so that its send buffer could overflow. It returns false for a room with ticks, so that one client's upload never stops a game.
 func (c *Committer) exceedsLead(m Message) bool {
 	if m.Sender == nil || !c.Uncommitted() || c.room.HasTicks() {
 		return false
@@ -493,7 +507,8 @@ func (c *Committer) exceedsLead(m Message) bool {
 	return lead > maxLead || lead > maxLeadOverUDP && m.Sender.UsesUDP()
 }
 
-// pauseWhile blocks the room and commits it until isAhead returns false. It reports whether it has waited.
+// pauseWhile stalls the room for the reason why, and commits it again and again until isAhead returns false, nothing is left to commit, or
+// the room stops running. It returns false, without waiting, only if the room was not running to begin with.
 func (c *Committer) pauseWhile(why Wait, isAhead func() bool) bool {
 	if !c.isRunning() {
 		return false
@@ -507,7 +522,8 @@ func (c *Committer) pauseWhile(why Wait, isAhead func() bool) bool {
 	return true
 }
 
-// Save blocks the room for one try to commit its changes or its deletion.
+// Save blocks the room until the commit in flight has ended, makes one try to commit the remaining changes or the room's deletion, and
+// returns that try's error. For an abandoned room, it tries to commit the last checkpoint instead, and returns ErrAbandoned.
 func (c *Committer) Save() error {
 	c.handleFailure(c.AwaitFlight())
 	switch {
@@ -543,7 +559,9 @@ func (c *Committer) SaveWithRetries() {
 	}
 }
 
-// delete removes the room from the store, and fences its earlier backends. No commit may be in flight.
+// delete replaces the room in the store with a tombstone that keeps its recent keys, outbox and senders, and so fences its earlier
+// backends. It then finishes the waiters, and calls Room.Deleted the first time. A later call writes only if outbox has changed. No commit
+// may be in flight.
 func (c *Committer) delete(outbox store.Outbox, senders store.Senders) error {
 	if !c.deleted || !outbox.Equal(c.committed.Outbox) {
 		remains := store.Remains{Requests: c.keyed.recent(), Outbox: outbox, Senders: senders}
@@ -577,7 +595,8 @@ func (c *Committer) writeTombstone(remains store.Remains) error {
 	return err
 }
 
-// RewriteTombstone makes one try to remove from the store the posts that a deleted room has sent. If it fails, they are sent again.
+// RewriteTombstone blocks a deleted room for one try to rewrite its tombstone without the posts that it has sent. A failure is only logged,
+// and the posts are then sent again.
 func (c *Committer) RewriteTombstone() {
 	if c.room.Status().Gone {
 		return
@@ -594,8 +613,8 @@ func (c *Committer) IsDeleted() bool { return c.deleted }
 // HasFolder reports whether any backend has stored the room, even if it was deleted since. No commit may be in flight.
 func (c *Committer) HasFolder() bool { return c.writer.opened() }
 
-// KnowsAlarm reports whether the store certainly has the alarm of the last commit. Without a folder, an earlier backend is not
-// fenced, and may still commit one.
+// KnowsAlarm reports whether the store certainly has the alarm of the last commit, which is so if nothing is uncommitted and the room has a
+// folder. Without a folder, an earlier backend is not fenced, and may still commit an alarm.
 func (c *Committer) KnowsAlarm() bool { return !c.Uncommitted() && c.writer.opened() }
 
 // SkipDelay turns off the backoff of DelayRelease, so that the room is released at once. It is for a failure that will not recur on the
@@ -631,7 +650,8 @@ func (c *Committer) Close(how Ending) {
 	finishAll(c.takeWaiters(len(c.waiters)), false)
 }
 
-// discard deletes a room whose creation has failed, with its posts. Even a commit that has returned an error may have stored it.
+// discard deletes a room whose creation has failed from the store, with its posts, in up to discardTries tries, and logs a failure. It does
+// so whenever the room has a folder, because even a commit that has returned an error may have stored the room.
 func (c *Committer) discard() {
 	_ = c.AwaitFlight()
 	if !c.writer.opened() {
@@ -648,7 +668,7 @@ func (c *Committer) discard() {
 	}
 }
 
-// logArgs returns the log attributes for an error of this room.
+// logArgs returns the log attributes for an error of this room: the room's ID and name, and the error.
 func (c *Committer) logArgs(err error) []any {
 	return roomnames.LogArgs(c.id, c.content.Name(), "err", err)
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// MaxEndedSessions is how many clients without a session a room remembers.
+// MaxEndedSessions is for how many clients without a session a stored room remembers the last handled message, to recognize duplicates.
 const MaxEndedSessions = 4096
 
-// handledMessages records the last handled message of each client of a stored room.
+// handledMessages holds the number of the last handled message of each client of a stored room, so that a resent one does not run twice.
 type handledMessages struct {
 	last     map[ClientKey]handledMessage // nil until the first message
 	clock    int                          // counts the updates of last

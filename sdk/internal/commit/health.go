@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sdk/js/backend/commit/health.js has the same rules and times.
+// These times decide when the checks of the store change a backend's Health. sdk/js/backend/commit/health.js has the same rules and times.
 const (
 	// failAfter is how long a backend keeps its rooms while its store fails, counted from the start of the failed check. If the store
 	// fails for all backends, they all report the failure within that time.
@@ -24,7 +24,7 @@ const (
 	doubtAfter = 500 * time.Millisecond
 )
 
-// Health is the state of a store. It has the values of sdk.Health.
+// Health is the state of a store: Healthy, Degraded or Failed. It has the values of sdk.Health.
 type Health uint32
 
 const (
@@ -33,7 +33,8 @@ const (
 	Failed   Health = wire.LoadFailed   // the backend should give up its rooms
 )
 
-// storeHealth turns the results of a store's checks into a Health.
+// storeHealth turns the results of a store's checks into a Health. A failed check makes it Degraded, and Failed if the store does not work
+// again within a few seconds. It is Healthy again once the store has worked for recoverAfter.
 type storeHealth struct {
 	log *slog.Logger
 

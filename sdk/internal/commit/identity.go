@@ -20,7 +20,8 @@ const (
 	idFile      = "id"
 	// maxSampleRooms limits the number of rooms that a backend reads to recognize its store.
 	maxSampleRooms = 32
-	// closedPrefix begins the text that 'trunkline store copy' puts in place of the ID. The rest says what to do.
+	// closedPrefix begins the text that 'trunkline store copy' puts in place of the ID in the file store/id, to close the store to backends.
+	// The rest of the text says what to do.
 	closedPrefix = "not for backends: "
 )
 
@@ -49,7 +50,8 @@ func (s *storeIdentity) remember(room wire.RoomID, epoch wire.Epoch) {
 	s.opened = s.opened[:min(len(s.opened), maxSampleRooms)]
 }
 
-// confirm fails if bucket is another store, or a closed one. wanted is the room that is about to be opened, if any.
+// confirm reads the file store/id, and fails if bucket is another store, or a closed one. If the file is missing from a store that shows
+// earlier use, confirm writes it again. wanted is the room that is about to be opened, if any.
 func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted ...wire.Held) error {
 	data, err := bucket.Read(ctx, storeFolder, idFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,7 +70,8 @@ func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted
 	return err
 }
 
-// restoreID writes the missing ID file again. It fails if the bucket shows no earlier use, like the empty directory below a lost mount.
+// restoreID writes the missing ID file again, and logs a warning. It fails instead if the bucket has no known room and shows no other
+// earlier use, like the empty directory below a lost mount.
 func (s *storeIdentity) restoreID(ctx context.Context, bucket store.Bucket, wanted []wire.Held) error {
 	opened, _ := s.known()
 	err := requireAnyRoom(ctx, bucket, slices.Concat(wanted, opened))
@@ -107,8 +110,9 @@ func (s *storeIdentity) requireEarlierUse(ctx context.Context, bucket store.Buck
 	return requireAnyRoom(ctx, bucket, rooms)
 }
 
-// acceptID checks the ID that was found in the store. It accepts a changed ID if the store still has a room that this backend has opened.
-// A wrong store may have rooms too, so the wanted room counts as evidence only if the backend has opened no room yet.
+// acceptID returns nil if the ID that was found in the store is the backend's own, or one that it has accepted before. It also accepts,
+// remembers and logs a changed ID if the store still has a room that this backend has opened, and otherwise returns errStoreChanged. A
+// wrong store may have rooms too, so the wanted room counts as evidence only if the backend has opened no room yet.
 func (s *storeIdentity) acceptID(ctx context.Context, bucket store.Bucket, found wire.StoreID, wanted []wire.Held) error {
 	rooms, laterID := s.known()
 	if found == s.id || found != 0 && found == laterID {

@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// This file decides which keys and responses a room forgets. docs/internals/design/store.md has the rules.
+// This file decides which idempotency keys and stored responses a room forgets when it has too many. docs/internals/design/store.md has
+// the rules.
 
 const (
 	// MaxKeptResponse is the size of the largest response that is stored with its key.
@@ -17,11 +18,13 @@ const (
 	maxKeptResponses = 256 << 10
 	// promptRetry is the age up to which an idempotency key counts as recent. Recent keys outlive their room's deletion.
 	promptRetry = 10 * time.Minute
-	// dropsPerKey is how many keys may be dropped for each new one. It exceeds one, so that a list beyond its limit shrinks again.
+	// dropsPerKey is how many idempotency keys a room may drop for each new one. It exceeds one, so that a list beyond its limit shrinks
+	// again.
 	dropsPerKey = 2
 )
 
-// keyBudget divides either the number of keys or the bytes of responses in a room's list among the room's callers.
+// keyBudget limits either the number of idempotency keys or the bytes of responses in a room's list. It tracks the total and each caller's
+// share, to choose the entry to drop.
 type keyBudget struct {
 	limit   int // of the total
 	floor   int // a caller whose share is at most this is singled out only while the total is above the ceiling
@@ -32,13 +35,14 @@ type keyBudget struct {
 	shares map[[8]byte]int // the cost of the counted entries, by caller
 }
 
-// isRecent reports whether an entry is younger than promptRetry. That includes an entry without a time, which an older SDK may have
+// isRecent reports whether a keyed request is younger than promptRetry. That includes an entry without a time, which an older SDK may have
 // listed a moment ago.
 func isRecent(entry *store.Request) bool {
 	return entry.Time == 0 || time.Since(time.Unix(int64(entry.Time), 0)) < promptRetry
 }
 
-// addKeys returns a new list with the keys and responses that fit.
+// addKeys returns a new list of the listed and the added keyed requests, in which entries without a time get the current one. It drops
+// entries beyond the budget for keys, at most dropsPerKey for each added one, and clears responses beyond the budget for their bytes.
 func addKeys(listed, added []store.Request) []store.Request {
 	keys := keyBudget{limit: maxKeys, floor: 16, ceiling: 4 * maxKeys, cost: func(*store.Request) int { return 1 }}
 	responses := keyBudget{
@@ -81,7 +85,8 @@ func (b *keyBudget) charge(entry *store.Request, sign int) {
 }
 
 // takeLoser returns the index of the keyed request to drop next, and subtracts it from the budget. That is the oldest entry, or the oldest
-// of the caller with the largest share if that share is too large. takeLoser returns -1 if all entries can stay.
+// of the caller with the largest share if that share is too large. takeLoser returns -1 if all entries can stay, because the total is
+// within the limit, or because they are recent, evenly shared and within the ceiling.
 func (b *keyBudget) takeLoser(list []store.Request) int {
 	if b.total <= b.limit {
 		return -1

@@ -35,7 +35,8 @@ func (k *keyedRequests) remove(key [16]byte) {
 	k.listed = slices.DeleteFunc(slices.Clone(k.listed), func(r store.Request) bool { return r.Key == key })
 }
 
-// recent returns the keys that outlive the room's deletion. It omits their responses, which are room data and are deleted with the room.
+// recent returns the keyed requests that are younger than promptRetry, and so outlive the room's deletion. It omits their responses, which
+// are room data and are deleted with the room.
 func (k *keyedRequests) recent() (recent []store.Request) {
 	for _, entry := range addKeys(k.listed, k.added) {
 		if isRecent(&entry) {
@@ -46,5 +47,5 @@ func (k *keyedRequests) recent() (recent []store.Request) {
 	return recent
 }
 
-// forgetOld keeps only the keys that outlive the room's deletion. k.added must be empty.
+// forgetOld keeps only the recent keys, which outlive the room's deletion, and drops their responses. k.added must be empty.
 func (k *keyedRequests) forgetOld() { k.listed = k.recent() }

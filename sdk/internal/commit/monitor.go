@@ -18,7 +18,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sdk/js/backend/commit/monitor.js has the same rules and times.
+// These times decide how often the store is checked, and when a call to it counts as hung. sdk/js/backend/commit/monitor.js has the same
+// rules and times.
 const (
 	// checkInterval is the pause between two checks of the store, and the age at which a room's call counts as slow.
 	checkInterval = time.Second
@@ -34,7 +35,7 @@ var (
 	errStoreBusy  = errors.New("the store serves the rooms, but not the check")
 )
 
-// bucketError is a failure of the bucket, as opposed to one of a room's content.
+// bucketError wraps a failure of the bucket, as opposed to one of a room's content, with the kind of the call that has failed.
 type bucketError struct {
 	error
 	kind callKind // 0 unless a single call has failed
@@ -67,7 +68,8 @@ type StoreMonitor struct {
 	checkFile string // owned by Run; checks share a file until one has deleted it, so that a failing store does not fill up
 }
 
-// checkCall describes a bucket call that a check of the store has made, and whose result is still outstanding.
+// checkCall describes a bucket call that a check of the store has made, and whose result is still outstanding: its kind, its start, and
+// when the rooms' calls have last shown progress.
 type checkCall struct {
 	kind  callKind
 	start time.Time
@@ -76,7 +78,7 @@ type checkCall struct {
 	progressAt time.Time
 }
 
-// NewStoreMonitor returns a monitor whose methods are safe for concurrent use.
+// NewStoreMonitor returns a monitor that wraps bucket and watches the rooms' calls to it. Its methods are safe for concurrent use.
 func NewStoreMonitor(bucket store.Bucket, log *slog.Logger) *StoreMonitor {
 	m := &StoreMonitor{due: make(chan struct{}, 1)}
 	m.watchedBucket = watchedBucket{bucket, m.watchRoomCall}
@@ -88,7 +90,8 @@ func NewStoreMonitor(bucket store.Bucket, log *slog.Logger) *StoreMonitor {
 	return m
 }
 
-// Check fails if the store is unusable. Otherwise it returns the store's ID. It must precede Run and the opening of any room.
+// Check tests the store at the backend's start, and fails if it is unusable or does not respond within maxCallTime. Otherwise it returns
+// the store's ID, keeps that for later checks, and warns if the bucket has versioning. It must precede Run and the opening of any room.
 func (m *StoreMonitor) Check(ctx context.Context) (wire.StoreID, error) {
 	ctx, cancel := context.WithCancel(ctx) // without a deadline, a bucket on a server limits each of its calls
 	defer cancel()
@@ -129,7 +132,8 @@ func warnIfVersioned(ctx context.Context, bucket store.Bucket, log *slog.Logger)
 	}
 }
 
-// FindRooms sets the epoch of each given room to the one in the store, so that the node learns which of the rooms the store has.
+// FindRooms reads the given rooms concurrently, and sets the epoch of each to the one in the store, or to 0 if the store lacks the room.
+// The node thus learns which of the rooms the store has. FindRooms returns the joined errors of the reads.
 func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []tunnel.StoredRoom) error {
 	var reads sync.WaitGroup
 	errs := make([]error, len(rooms))
@@ -140,7 +144,8 @@ func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []tunnel.StoredRoom)
 	return errors.Join(errs...)
 }
 
-// CreateAndPeek implements store.Peeker. A peek counts as a read, because the rooms of such a store make no other reads.
+// CreateAndPeek implements store.Peeker: it creates a file and peeks at the file other, in one watched call. A successful peek also counts
+// as a read for the store's health, because the rooms of such a store make no other reads.
 func (m *StoreMonitor) CreateAndPeek(ctx context.Context, folder, name string, data []byte, other string) ([]byte, error) {
 	start := time.Now()
 	peeked, err := watchValue(ctx, m.watch, callCreate, func(ctx context.Context) ([]byte, error) {
@@ -152,10 +157,11 @@ func (m *StoreMonitor) CreateAndPeek(ctx context.Context, folder, name string, d
 	return peeked, m.recordRoomCall(callRead, start, nil)
 }
 
-// Health returns the result of the checks so far.
+// Health returns whether the store is Healthy, Degraded or Failed, according to the checks so far.
 func (m *StoreMonitor) Health() Health { return m.health.get() }
 
-// confirmID fails if the bucket is no longer the store with which the backend started. It is called when a room is opened.
+// confirmID fails if the bucket is no longer the store with which the backend started, or cannot be read. It then also requests an early
+// check that writes a file. It is called when a room is opened.
 func (m *StoreMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
 	err := m.identity.confirm(ctx, m, wire.Held{Room: room})
 	if err != nil {
@@ -164,8 +170,8 @@ func (m *StoreMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
 	return err
 }
 
-// confirmNewRoom checks the store's ID before a room's first state is written. If the store's mount was lost during the load, that state
-// would land in the directory below the mount, and look like an intact room there.
+// confirmNewRoom checks the store's ID before a room's first state is written, and returns a failure as a bucketError. If the store's mount
+// was lost during the load, that state would land in the directory below the mount, and look like an intact room there.
 func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID) error {
 	if err := m.confirmID(ctx, room); err != nil {
 		return bucketError{error: err}
@@ -173,7 +179,8 @@ func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID) err
 	return nil
 }
 
-// Run checks the store until ctx ends. rooms returns the number of the backend's rooms.
+// Run checks the store about every checkInterval until ctx ends, and updates the health with each conclusive result. A check also writes
+// a file on request or while the store is unhealthy. Other checks are skipped while rooms, the number of the backend's rooms, returns 0.
 func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 	wrote := false
 	for {
@@ -205,7 +212,7 @@ func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 	}
 }
 
-// RequestCheck makes even a backend without rooms check its store.
+// RequestCheck makes the next check of the store write a file, and run even if the backend has no rooms. An idle monitor starts it at once.
 func (m *StoreMonitor) RequestCheck() {
 	m.requested.Store(true)
 	chans.TrySend(m.due, struct{}{})
@@ -274,8 +281,9 @@ func (m *StoreMonitor) limitCall(ctx context.Context) (context.Context, context.
 	return context.WithTimeout(ctx, storeTimeout)
 }
 
-// watchCheckCall runs a call of a check, and waits for it as long as the rooms' calls make progress. It returns errStoreBusy instead of
-// a failure if those calls show that the store works.
+// watchCheckCall runs a call of a check on a goroutine, and waits for it as long as the rooms' calls make progress. It fails with
+// errStoreHangs after hangAfter without such progress. It returns errStoreBusy instead of a failure if those calls show that the store
+// works, and after maxCallTime.
 func (m *StoreMonitor) watchCheckCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
 	c := &checkCall{kind: kind, start: time.Now(), progressAt: time.Now()}
 	m.setWaiting(c)
@@ -317,8 +325,8 @@ func (m *StoreMonitor) timeLeft(c *checkCall) time.Duration {
 	return hangAfter - time.Since(c.progressAt)
 }
 
-// judge returns the result of a check's call. It replaces a failure with errStoreBusy if a room's call of the same kind has just succeeded,
-// or if the check's call was waiting in a queue, where it may have timed out.
+// judge returns the result of a check's call, with a failure wrapped in a bucketError. It replaces the failure with errStoreBusy if a
+// room's call of the same kind has just succeeded, or if the check's call was waiting in a queue, where it may have timed out.
 func (m *StoreMonitor) judge(c *checkCall, err error) error {
 	if c.kind.isAnswer(err) {
 		return err
@@ -331,7 +339,9 @@ func (m *StoreMonitor) judge(c *checkCall, err error) error {
 	return bucketError{err, c.kind}
 }
 
-// watchRoomCall runs a room's call, and stops waiting for it if it hangs. A store.Writer expects that such a call may still take effect.
+// watchRoomCall runs a room's call on a goroutine, and passes its result through recordRoomCall. While the call is slow, it requests checks
+// that write. It gives up with errStoreHangs after maxCallTime, or after storeTimeout if a check has failed meanwhile. A store.Writer
+// expects that such a call may still take effect.
 func (m *StoreMonitor) watchRoomCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
 	ctx, cancel := m.limitCall(ctx)
 	defer cancel()

@@ -20,7 +20,8 @@ const (
 
 var errStoredMeanwhile = fmt.Errorf("another backend has stored the room while this one loaded it: %w", store.ErrFenced)
 
-// roomWriter makes a room's calls to the store. The commit in flight owns it, and otherwise the room's worker.
+// roomWriter makes a room's calls to the store, which open, commit and delete it. The commit in flight owns it, and otherwise the room's
+// worker.
 type roomWriter struct {
 	bucket  *StoreMonitor
 	cleaner cleaner
@@ -33,8 +34,8 @@ type roomWriter struct {
 	triedFolder bool // createFolder has run, so the folder may not be as empty as open has found it
 }
 
-// open returns the room's stored state, and fences its earlier backends. For a room that the store lacks, it writes nothing and returns an
-// empty state: any client can make up a room, so the store gets a folder only at the first commit.
+// open confirms the store's ID, returns the room's stored state, and fences its earlier backends. For a room that the store lacks, it
+// writes nothing and returns an empty state: any client can make up a room, so the store gets a folder only at the first commit.
 func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	bucket := &openingBucket{cleaner: &w.cleaner, confirm: func() error { return w.bucket.confirmID(ctx, w.id) }}
 	exists, err := store.Exists(ctx, bucket, w.id)
@@ -49,9 +50,9 @@ func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	return state, err
 }
 
-// openWithRetries is like open, for a room whose clients wait. It retries if the store was healthy until now, because the store may be
-// failing for all backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this
-// backend has failed.
+// openWithRetries calls open for a room whose clients wait. If the store was healthy until now, it retries a failure of the bucket every
+// second, within minOpenAttempts and maxOpenAttempts. The store may be failing for all backends, and a refusal would disconnect the
+// clients. If another backend works, the node moves the room once this backend has failed.
 func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
 	wasHealthy := w.bucket.Health() == Healthy
 	for attempt := 1; ; attempt++ {
@@ -100,7 +101,8 @@ func (w *roomWriter) replaceTombstone(ctx context.Context, remains store.Remains
 	return w.writer.DeleteLeaving(ctx, remains)
 }
 
-// write calls f, after creating the room's folder and writer if necessary. Once the room is fenced, each call fails.
+// write calls f and returns its error, after creating the room's folder and writer if necessary. It remembers store.ErrFenced, and from
+// then on returns that error without calling f.
 func (w *roomWriter) write(f func(context.Context) error) error {
 	ctx := context.Background() // the bucket limits each call
 	err := w.fenced

@@ -2,7 +2,8 @@ package commit
 
 import "time"
 
-// sdk/js/backend/commit/schedule.js has the same rules and times.
+// These delays and size limits decide when a room commits and when it pauses. sdk/js/backend/commit/schedule.js has the same rules and
+// times.
 const (
 	// SaveInterval is the delay of a commit that nothing waits for, and the pause after a failed commit.
 	SaveInterval      = time.Second
@@ -25,7 +26,7 @@ const (
 type commitSchedule struct {
 	saveEvery, pauseAfter time.Duration // constant; saveEvery is 0 if it is not set
 
-	// These describe the changes since the last commit started.
+	// These fields describe the changes since the last commit started: how urgent they are, when they began, and each client's bytes.
 	urgent    bool              // the next commit starts as soon as none is in flight
 	awaited   bool              // a client waits for its acknowledgement, which overrides saveEvery
 	changedAt time.Time         // when the method due was first called for these changes, or zero
@@ -39,7 +40,9 @@ type commitSchedule struct {
 	behindSince time.Time     // the start of the first commit since the last success, or zero
 }
 
-// due returns the time of the next commit for a room that has uncommitted changes.
+// due returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides: the retry time
+// after a failure, now if it is urgent, saveEvery after the last start unless a client waits, at once for reliable messages or somewhat
+// later if ticks are late, and otherwise SaveInterval after the first call for these changes.
 func (s *commitSchedule) due(now time.Time) time.Time {
 	if s.changedAt.IsZero() {
 		s.changedAt = now
@@ -67,8 +70,8 @@ func (s *commitSchedule) received(client ClientKey, size int) {
 	s.urgent = s.urgent || s.unsaved[client] >= maxUnsaved
 }
 
-// expectAck records that a client waits for the acknowledgement of its messages. If any of them are unsaved, the next commit does not wait
-// for saveEvery.
+// expectAck is called when a client waits for the acknowledgement of its messages. If any of them are unsaved, it makes the next commit
+// ignore saveEvery.
 func (s *commitSchedule) expectAck(client ClientKey) { s.awaited = s.awaited || s.unsaved[client] > 0 }
 
 // ticked adds a tick's delay to the moving average of lateness, which spaces the room's commits further apart.
@@ -76,8 +79,8 @@ func (s *commitSchedule) ticked(late time.Duration) {
 	s.lateness += (min(late, MaxSpacing/10) - s.lateness) / 16
 }
 
-// left records the end of a session. If the client has unsaved messages, the next commit becomes urgent, because nobody would resend them
-// after a crash.
+// left makes the next commit urgent if a client whose session has ended has unsaved messages, because nobody would resend them after a
+// crash.
 func (s *commitSchedule) left(client ClientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
 
 // lead returns how many uncommitted bytes a client would have after one more message of the given size. It returns 0 if the client has no
@@ -106,7 +109,7 @@ func (s *commitSchedule) started(now time.Time) {
 	}
 }
 
-// clear forgets the changes and the waiting clients that have made a commit due.
+// clear resets all that has made a commit due: the flags urgent and awaited, the time of the first change, and the clients' unsaved bytes.
 func (s *commitSchedule) clear() {
 	s.urgent = false
 	s.awaited = false
@@ -122,10 +125,11 @@ func (s *commitSchedule) succeeded() {
 	clear(s.committing)
 }
 
-// pauseAt returns when the room pauses, unless a commit succeeds before. A commit must have started.
+// pauseAt returns when the room pauses unless a commit succeeds before, which is pauseAfter after the start of the first commit since the
+// last success. A commit must have started.
 func (s *commitSchedule) pauseAt() time.Time { return s.behindSince.Add(s.pauseAfter) }
 
-// mustPause reports whether the room has run ahead of its store for too long.
+// mustPause reports whether pauseAfter has passed since the start of the first commit that has not succeeded yet.
 func (s *commitSchedule) mustPause(now time.Time) bool {
 	return !s.behindSince.IsZero() && now.Sub(s.behindSince) >= s.pauseAfter
 }

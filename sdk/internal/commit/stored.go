@@ -43,7 +43,8 @@ type storedRoom struct {
 	unsavedDo atomic.Bool // a change of kind Do has followed the last write; any goroutine may read it
 }
 
-// checkpoint is a copy of a stored room between two handlers. If a later handler fails, the room goes back to here.
+// checkpoint is a copy of a stored room's state between two handlers, with the last change and the number of new keys that it includes. If
+// a later handler fails, the room goes back to here.
 type checkpoint struct {
 	state   store.State // its Requests are not used
 	change  uint64      // the last change that state includes
@@ -133,8 +134,9 @@ func (st *storedRoom) TakeCheckpoint() error {
 	return nil
 }
 
-// nextCommit returns the commit of the newest checkpoint. If the previous commit has failed, the store may have any earlier checkpoint,
-// so a room that has a state is then written even if it looks unchanged.
+// nextCommit returns the commit of the newest checkpoint, with its new keys listed, and decides whether it needs a write and a reminder. A
+// room that has a state is written if it differs, if a change requires it, or after a failed commit, which may have left any earlier
+// checkpoint in the store. A new room is written unless it is unwanted and has had no change of kind EvenIfUnwanted.
 func (st *storedRoom) nextCommit(afterFailure, unwanted bool) *commit {
 	st.keyed.list(st.latest.newKeys)
 	st.latest.newKeys = 0
@@ -157,7 +159,8 @@ func sameRoom(a, b *store.State) bool {
 		slices.Equal(a.Connected, b.Connected) && (a.Connected == nil) == (b.Connected == nil)
 }
 
-// recordCommit marks the changes of a successful commit as saved. If the commit has written a state, the room remembers that state.
+// recordCommit marks the changes of a successful commit as saved. If the commit has written a state, it also remembers that state, sets
+// WrittenAt for a change of kind Use, and clears unsavedDo if no later change of kind Do exists.
 func (st *storedRoom) recordCommit(c *commit) {
 	if c.writes {
 		st.committed = c.state
@@ -207,10 +210,12 @@ func (st *storedRoom) RecordFailure(client ClientKey, seq uint64) {
 	st.amend().Failed = append(failed[max(0, len(failed)+1-MaxFailedMessages):], client.message(seq))
 }
 
-// RecordAlarmFailure stores the next try of a failed alarm, so that the next backend of an abandoned room makes that try.
+// RecordAlarmFailure puts the next try of a failed alarm into the last checkpoint and forces its commit, so that the next backend of an
+// abandoned room makes that try.
 func (st *storedRoom) RecordAlarmFailure(next store.Alarm) { st.amend().Alarm = next }
 
-// RecordDroppedPost removes a post from the last checkpoint, so that the next backend of an abandoned room does not send it.
+// RecordDroppedPost removes a post from the last checkpoint and forces its commit, so that the next backend of an abandoned room does not
+// send the post.
 func (st *storedRoom) RecordDroppedPost(number wire.PostNumber) {
 	outbox := &st.amend().Outbox
 	outbox.Posts = slices.DeleteFunc(slices.Clone(outbox.Posts), func(p store.Post) bool { return p.Number == number })
@@ -226,7 +231,7 @@ func (st *storedRoom) amend() *store.State {
 	return &st.latest.state
 }
 
-// FindKey returns the entry of a keyed request, committed or not, or nil.
+// FindKey returns the entry of the request with the given idempotency key, whether it is committed or not, or nil if there is none.
 func (st *storedRoom) FindKey(key [16]byte) *store.Request { return st.keyed.find(key) }
 
 // AddKey adds a request with an Idempotency-Key to the next commit. It also requires a checkpoint before the next handler, so that a
@@ -237,7 +242,7 @@ func (st *storedRoom) AddKey(entry store.Request) {
 	st.Changed(MustWrite)
 }
 
-// RemoveKey makes the next commit drop a committed key.
+// RemoveKey removes a committed idempotency key from the room's list, and makes the next commit write the room without it.
 func (st *storedRoom) RemoveKey(key [16]byte) {
 	st.keyed.remove(key)
 	st.Changed(MustWrite)

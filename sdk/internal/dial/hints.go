@@ -17,7 +17,7 @@ import (
 // devIssuer is the name of the CA that `trunkline dev` generates.
 const devIssuer = "Trunkline dev"
 
-// AddCertHint adds a hint to err if an unknown CA signed the node's certificate.
+// AddCertHint returns err with the advice to trust the node's CA if an unknown CA signed the node's certificate, and otherwise unchanged.
 func AddCertHint(err error) error {
 	unknown, ok := errors.AsType[x509.UnknownAuthorityError](err)
 	switch {
@@ -37,13 +37,15 @@ var portHints = map[string]string{
 	"tls":  "check the port (default 7148), or use tcp:// for plain TCP",
 }
 
-// PortHint returns the advice for a client's address that seems to have the wrong port.
+// PortHint returns the advice for a client's address that seems to have the wrong port. It names the default port of the address's scheme,
+// and the scheme with or without TLS if there is one.
 func PortHint(addr string) string {
 	scheme, _, _ := strings.Cut(addr, ":")
 	return portHints[scheme]
 }
 
-// SuggestsWrongPort reports whether a network error is typical of a port that serves another protocol.
+// SuggestsWrongPort reports whether a network error is typical of a port that serves another protocol: silence over QUIC, an answer that is
+// not TLS or has the wrong magic bytes, an EOF, or a failed read that is no timeout.
 func SuggestsWrongPort(err error) bool {
 	_, isSilent := errors.AsType[*quic.IdleTimeoutError](err)
 	_, isNotTLS := errors.AsType[tls.RecordHeaderError](err)

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// sdk/js/backend/network/nodes.js has the same rules.
+// These times decide when a dial turns to the learned nodes, and how long it searches among them. sdk/js/backend/network/nodes.js has the
+// same rules.
 const (
 	// headStart is how long a configured address is dialed before the learned nodes are tried too.
 	headStart = 250 * time.Millisecond
@@ -66,14 +67,15 @@ type Nodes[T Endpoint] struct {
 	missed  bool             // the last search succeeded, but no dial took its connection
 }
 
-// search is one try to connect to any learned address.
+// search is one try, in the background, to connect to any learned address. It has the channel for the connection, and can be canceled.
 type search[T Endpoint] struct {
 	found   chan Result[T] // closed when the search has ended
 	cancel  context.CancelFunc
 	awaited bool // a dial has already waited for it; guarded by Nodes.mu
 }
 
-// Learn replaces the learned addresses.
+// Learn replaces the learned addresses and the configured address that has led to them. It counts the call, and stops avoiding addresses
+// that are no longer listed.
 func (n *Nodes[T]) Learn(origin string, addrs []netip.AddrPort) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -90,7 +92,7 @@ func (n *Nodes[T]) Learned() (origin string, addrs []netip.AddrPort, lists int) 
 	return n.origin, n.addrs, n.lists
 }
 
-// Forget drops a learned address.
+// Forget removes addr from the learned addresses and from the avoided ones.
 func (n *Nodes[T]) Forget(addr netip.AddrPort) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -107,7 +109,7 @@ func (n *Nodes[T]) Avoid(addr netip.AddrPort) {
 	}
 }
 
-// Accepted records that a node has accepted the SDK. It cancels the search for a learned node, and no node is avoided any more.
+// Accepted is called when a node has accepted the SDK. It cancels the search for a learned node, and clears the list of avoided nodes.
 func (n *Nodes[T]) Accepted() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -119,7 +121,7 @@ func (n *Nodes[T]) Accepted() {
 	}
 }
 
-// Stop ends the search and waits for its goroutines.
+// Stop cancels the search for a learned node, clears the avoided nodes, and waits for the goroutines of all searches.
 func (n *Nodes[T]) Stop() {
 	n.Accepted()
 	n.searches.Wait()
@@ -179,7 +181,8 @@ func (n *Nodes[T]) DialStaggered(ctx context.Context, addr string, others []stri
 	return d
 }
 
-// DialOne calls Connect once, and tries no other node.
+// DialOne calls Connect once, and tries no other node. It returns the error, or the connection with the address that has answered and the
+// time that the dial took.
 func (n *Nodes[T]) DialOne(ctx context.Context, origin string, at netip.AddrPort) Result[T] {
 	d := Result[T]{Origin: origin, Learned: at.IsValid()}
 	start := time.Now()
@@ -218,8 +221,9 @@ func (n *Nodes[T]) awaitSearch(ctx context.Context, reachedAvoided bool) (d Resu
 	return d, ok
 }
 
-// beginWait returns how long a dial waits for the search to connect to a learned node. Only one dial waits for each search. The wait is 0
-// after a connection has merely broken: no node is avoided then, and no search has found a connection that no dial took.
+// beginWait returns how long a dial waits for the search to connect to a learned node. The wait is longest if no dial took the last
+// search's connection, shorter if this dial has reached an avoided node, and shortest if some node is avoided. Otherwise it is 0, as after
+// a connection has merely broken. Only one dial waits for each search, so beginWait marks the search as awaited.
 func (n *Nodes[T]) beginWait(reachedAvoided bool) (wait time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -239,7 +243,8 @@ func (n *Nodes[T]) beginWait(reachedAvoided bool) (wait time.Duration) {
 	return wait
 }
 
-// startSearch returns the channel of the running search, and starts one if necessary.
+// startSearch returns the channel of the running search, and starts one if necessary. A search dials the learned addresses in the
+// background, the avoided ones last, offers its first connection on the channel, and then closes the channel.
 func (n *Nodes[T]) startSearch() <-chan Result[T] {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -273,7 +278,7 @@ func (n *Nodes[T]) startSearch() <-chan Result[T] {
 	return s.found
 }
 
-// offer passes d to a dial. If none takes it in time, offer closes the connection and returns false.
+// offer passes d to a dial and returns true. If no dial takes it within unclaimedTimeout, or ctx ends, it closes d and returns false.
 func (s *search[T]) offer(ctx context.Context, d Result[T]) bool {
 	select {
 	case s.found <- d:
@@ -285,8 +290,8 @@ func (s *search[T]) offer(ctx context.Context, d Result[T]) bool {
 	return false
 }
 
-// dialAny dials addrs with staggered starts, and returns the first connection. The addresses from addrs[avoided] on are dialed only once
-// the others have failed, or after the longer delay avoidedStagger.
+// dialAny dials addrs with staggered starts, and returns the first connection. ok is false if all fail or searchTimeout passes. The
+// addresses from addrs[avoided] on are dialed only once the others have failed, or after the longer delay avoidedStagger.
 func (n *Nodes[T]) dialAny(ctx context.Context, origin string, addrs []netip.AddrPort, avoided int) (d Result[T], ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()

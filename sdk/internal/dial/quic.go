@@ -34,7 +34,8 @@ const (
 // ErrUnresponsive ends a connection whose node has fallen silent.
 var ErrUnresponsive = errors.New("node is not responding")
 
-// quicTransport is one QUIC connection with one stream.
+// quicTransport is a client's Transport over one QUIC connection, with one stream and with datagrams. One goroutine sends the datagrams,
+// and another watches for a silent node and moves the connection to a new socket if necessary.
 type quicTransport struct {
 	conn         *quic.Conn // nil only if the dial has failed
 	stream       *quic.Stream
@@ -47,7 +48,7 @@ type quicTransport struct {
 	sockets    []*quic.Transport // all that were opened, at most maxSockets; owned by monitor until it returns
 }
 
-// mark records the time of a write or ping, and the connection's count of received packets at that time.
+// mark holds the time of a write or ping, and the connection's count of received packets at that time.
 type mark struct {
 	at      time.Time
 	packets uint64
@@ -155,8 +156,8 @@ func (t *quicTransport) requestPing() {
 	chans.Wake(t.pingRequests)
 }
 
-// monitor closes the connection if the node stops responding to writes and pings. Unlike TCP, UDP gives no signal when the
-// peer dies.
+// monitor waits for a packet from the node after each write and each requested ping, and closes the connection if the node stays silent
+// even on a new socket. It runs until the connection ends. Unlike TCP, UDP gives no signal when the peer dies.
 func (t *quicTransport) monitor() {
 	for {
 		var m mark
@@ -182,8 +183,8 @@ func (t *quicTransport) monitor() {
 	}
 }
 
-// detectTimeout waits a few round trips and reports whether the node has been silent since mark m. Before giving up, it
-// tries a new socket, because the client's address may have changed.
+// detectTimeout waits a few round trips and reports whether the node has been silent since mark m. Before giving up, it tries to migrate
+// the connection to a new socket, because the client's address may have changed, and returns false if that succeeds.
 func (t *quicTransport) detectTimeout(m mark) bool {
 	stats := t.conn.ConnectionStats()
 	timeout := max(quicAckTimeout, 4*stats.SmoothedRTT+12*stats.MeanDeviation+quicAckTimeout/4) // allows two retransmissions
@@ -200,7 +201,8 @@ func (t *quicTransport) detectTimeout(m mark) bool {
 	return err != nil && t.packetsReceived() == m.packets
 }
 
-// ping queues an empty datagram, which the node acknowledges and drops. It returns a mark for detectTimeout.
+// ping queues an empty datagram, which the node acknowledges and drops, and clears any pending request for a ping. It returns a mark with
+// the time and the count of received packets, for detectTimeout.
 func (t *quicTransport) ping() mark {
 	select {
 	case <-t.pingRequests:
@@ -211,7 +213,8 @@ func (t *quicTransport) ping() mark {
 	return m
 }
 
-// migrate opens a new socket, and moves the connection to that socket if the node responds there.
+// migrate opens a new socket, and moves the connection to that socket if the node responds there within migrationTimeout. If it can open
+// no socket, it pings on the current one, waits out that timeout, and returns the error.
 func (t *quicTransport) migrate() error {
 	ctx, cancel := context.WithTimeout(t.conn.Context(), migrationTimeout)
 	defer cancel()

@@ -8,8 +8,9 @@ import (
 // StaggerDelay is how long a node has to answer before a client tries the next one too.
 const StaggerDelay = 500 * time.Millisecond
 
-// Staggered calls try for the first address, and for one more after each StaggerDelay. It returns the first success, and
-// passes later ones to discard. Once all calls so far have failed, it returns the result of the first address.
+// Staggered calls try for the first address, and concurrently for one more after each StaggerDelay. At the first success, it cancels the
+// other calls, waits for them, passes their successes to discard, and returns that first one. Once all calls so far have failed, it starts
+// no more, and returns the result of the first address.
 func Staggered[T any](ctx context.Context, addrs []string, try func(context.Context, string) (T, bool), discard func(T)) (_ T, ok bool) {
 	type outcome struct {
 		value       T

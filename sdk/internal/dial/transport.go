@@ -33,13 +33,13 @@ const (
 
 // Transport is a byte stream that carries a client's native frames. One goroutine may receive while another one sends.
 type Transport interface {
-	// Receive appends received bytes to b. It fails if no data arrives within readTimeout.
+	// Receive waits for bytes from the node, and returns b with them appended. It fails if no data arrives within readTimeout.
 	Receive(b []byte) ([]byte, error)
-	// Send writes whole frames.
+	// Send writes b, which must consist of whole frames, to the node. It fails if a write blocks for writeTimeout.
 	Send(b []byte) error
 	// ExtendWriteDeadline restarts the timeout of a blocked Send.
 	ExtendWriteDeadline() error
-	// Datagrams returns nil if the transport has none.
+	// Datagrams returns the interface for sending and receiving the transport's datagrams, or nil if the transport has none.
 	Datagrams() Datagrams
 	// DetectsSilence reports whether the transport closes itself when its node stops responding.
 	DetectsSilence() bool
@@ -50,11 +50,12 @@ type Transport interface {
 type Datagrams interface {
 	// SendDatagram queues a frame without blocking. It returns false if the frame is too large.
 	SendDatagram(f *wire.Frame) bool
-	// ReceiveDatagram blocks until a datagram arrives or the connection closes.
+	// ReceiveDatagram blocks until a datagram arrives, and returns its bytes. It returns an error once the connection closes.
 	ReceiveDatagram() ([]byte, error)
 }
 
-// Dialer opens the transports of one client. Its fields do not change after the first dial.
+// Dialer opens the transports of one client, over TCP, TLS, WebSocket or QUIC. It holds the app's ID and the settings for those protocols,
+// which do not change after the first dial.
 type Dialer struct {
 	App        string      // the app's ID, for the path of a WebSocket
 	TLS        *tls.Config // never nil; each connection uses a copy
@@ -67,7 +68,7 @@ type Dialer struct {
 // NewTokenStore returns a small cache of QUIC's address validation tokens, for Dialer.QUICTokens.
 func NewTokenStore() quic.TokenStore { return quic.NewLRUTokenStore(8, 2) }
 
-// TLSOrDefault returns given, or if that is nil, a configuration that trusts roots.
+// TLSOrDefault returns given, or if that is nil, a new configuration that trusts roots, requires TLS 1.2 or later, and caches sessions.
 func TLSOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {
 	if given != nil {
 		return given
@@ -114,7 +115,7 @@ func (d *Dialer) Connect(ctx context.Context, addr string, at netip.AddrPort) (T
 	return OverConn(nc), nil
 }
 
-// handshakeTLS runs a client's TLS handshake on nc, and closes nc if the handshake fails.
+// handshakeTLS runs a client's TLS handshake on nc, and returns the TLS connection. If the handshake fails, it closes nc.
 func handshakeTLS(ctx context.Context, nc net.Conn, tlsConfig *tls.Config) (net.Conn, error) {
 	secure := tls.Client(nc, tlsConfig)
 	if err := secure.HandshakeContext(ctx); err != nil {
@@ -124,10 +125,10 @@ func handshakeTLS(ctx context.Context, nc net.Conn, tlsConfig *tls.Config) (net.
 	return secure, nil
 }
 
-// tcpTransport is a TCP connection, with or without TLS.
+// tcpTransport is a client's Transport over a TCP connection, with or without TLS. It has no datagrams, and does not detect silence.
 type tcpTransport struct{ net.Conn }
 
-// OverConn returns the transport that writes its frames to nc as they are.
+// OverConn wraps nc in a Transport that reads and writes frames as they are, without further framing.
 func OverConn(nc net.Conn) Transport { return &tcpTransport{nc} }
 
 func (t *tcpTransport) Receive(b []byte) ([]byte, error) { return receive(t.Conn, b) }
@@ -136,14 +137,14 @@ func (t *tcpTransport) ExtendWriteDeadline() error       { return extendWriteDea
 func (t *tcpTransport) Datagrams() Datagrams             { return nil }
 func (t *tcpTransport) DetectsSilence() bool             { return false }
 
-// socket is a net.Conn or a QUIC stream.
+// socket is what a net.Conn and a QUIC stream have in common: reads and writes with deadlines.
 type socket interface {
 	io.ReadWriter
 	SetReadDeadline(t time.Time) error
 	SetWriteDeadline(t time.Time) error
 }
 
-// receive reads from s with a new deadline, and appends the bytes to b.
+// receive reads once from s, with a new deadline of readTimeout, and appends the bytes to b.
 func receive(s socket, b []byte) ([]byte, error) {
 	if err := extendReadDeadline(s); err != nil {
 		return b, err
@@ -151,7 +152,8 @@ func receive(s socket, b []byte) ([]byte, error) {
 	return appendRead(b, s)
 }
 
-// appendRead reads once from r, and appends the bytes to b. It returns an error only if it has read no bytes.
+// appendRead reads once from r, and appends the bytes to b. It grows b if that has little space before the read, or is full after it and
+// smaller than busyReadBuffer. It returns an error only if it has read no bytes.
 func appendRead(b []byte, r io.Reader) ([]byte, error) {
 	if cap(b)-len(b) < max(minRead, cap(b)/2) {
 		b = append(make([]byte, 0, 2*max(cap(b), minRead)), b...)

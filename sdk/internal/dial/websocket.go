@@ -24,7 +24,7 @@ const (
 	maxWSRead = 1 << 20
 )
 
-// wsTransport is a WebSocket with the native subprotocol.
+// wsTransport is a client's Transport over a WebSocket with the native subprotocol, whose binary messages carry the frames.
 type wsTransport struct {
 	tcpTransport // the connection below stream
 	stream       *websocket.Stream
@@ -55,8 +55,9 @@ func (c *timedConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// connectWebSocket connects to the node at u, whose path is the prefix of a proxy. If nothing is served under that path, it
-// connects to the root, so that an address may also end in a path that is no prefix, such as "/connect/APP".
+// connectWebSocket opens a WebSocket to /connect/APP below the path of u, which is the prefix of a proxy. After status 404 it tries the
+// root instead, so that an address may also end in a path that is no prefix, such as "/connect/APP". It turns a refusal's HTTP status into
+// a close error, and fails if the server does not accept the native subprotocol.
 func (d *Dialer) connectWebSocket(ctx context.Context, u *url.URL, options websocket.Options) (Transport, error) {
 	options.Protocol = subprotocol
 	root := &url.URL{Scheme: u.Scheme, User: u.User, Host: u.Host, Path: "/"}
@@ -79,7 +80,8 @@ func (d *Dialer) connectWebSocket(ctx context.Context, u *url.URL, options webso
 	return d.overWebSocket(conn.Conn, conn.Reader), nil
 }
 
-// overWebSocket returns the transport on an upgraded connection, whose input r yields.
+// overWebSocket returns the Transport for the upgraded connection nc, whose input r yields. That transport gives each read and write a
+// deadline, checks incoming frames with checkFrame, and answers pings while it reads.
 func (d *Dialer) overWebSocket(nc net.Conn, r io.Reader) Transport {
 	timed := &timedConn{nc, bufio.NewReader(r)}
 	stream := websocket.NewStream(timed, timed, ws.StateClientSide)
@@ -104,7 +106,9 @@ func checkFrame(h ws.Header) error {
 	return nil
 }
 
-// Receive appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames.
+// Receive appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames. After a close frame
+// with a code, it returns an error with that code and the reason. After any other end, it returns io.EOF, or io.ErrUnexpectedEOF if the
+// input was truncated.
 func (t *wsTransport) Receive(b []byte) ([]byte, error) {
 	b, err := appendRead(b, t.stream)
 	if err != io.EOF {
@@ -125,7 +129,7 @@ func (t *wsTransport) Receive(b []byte) ([]byte, error) {
 	return b, t.closeError(wire.Code(binary.BigEndian.Uint16(payload)), string(payload[2:]))
 }
 
-// Send sends b as one or more WebSocket messages. It never splits a native frame across messages.
+// Send packs the native frames in b into binary WebSocket messages of up to maxWrite bytes, and sends those. It never splits a frame.
 func (t *wsTransport) Send(b []byte) error {
 	for len(b) > 0 {
 		n := 0

@@ -13,7 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// FetchRequest converts an HTTP request that a room makes to the room named target. The caller has read the body of req.
+// FetchRequest converts req, which a room makes to the room named target, into a wire.FetchRequest with its method, path, query, headers
+// and body. The caller has read that body. FetchRequest fails for invalid characters, and if the path and the headers exceed 16 KiB.
 func FetchRequest(target string, req *http.Request, body []byte) (*wire.FetchRequest, error) {
 	path := "/" + strings.TrimPrefix(rawurl.EscapedPath(req.URL), "/")
 	if req.URL.RawQuery != "" {
@@ -40,7 +41,8 @@ func FetchRequest(target string, req *http.Request, body []byte) (*wire.FetchReq
 	}
 }
 
-// FetchResponse converts the node's whole response to req.
+// FetchResponse parses the bytes of the node's whole response to req into an http.Response. It drops the body for a HEAD request and for
+// the statuses 204 and 304, and fails if the response's head is invalid.
 func FetchResponse(req *http.Request, response []byte) (*http.Response, error) {
 	var head wire.ResponseHead
 	body, err := head.Cut(response)

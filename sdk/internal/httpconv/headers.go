@@ -34,7 +34,7 @@ func ParseHeaders(lines wire.Headers) (header http.Header, host string) {
 	return header, host
 }
 
-// AnnouncedTrailers returns the valid names in the header Trailer, in canonical form.
+// AnnouncedTrailers returns the names that the header Trailer lists, in canonical form. It leaves out invalid names and FramingHeaders.
 func AnnouncedTrailers(header http.Header) (names []string) {
 	for _, list := range header["Trailer"] {
 		for name := range strings.SplitSeq(list, ",") {
@@ -50,8 +50,9 @@ func AnnouncedTrailers(header http.Header) (names []string) {
 // FramingHeaders is the set of the headers that describe how a body is framed, such as Content-Length. They cannot be trailers.
 var FramingHeaders = map[string]bool{"Content-Length": true, "Transfer-Encoding": true, "Trailer": true}
 
-// LocationInRoom adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a
-// Location that is relative, or names a room or another host.
+// LocationInRoom returns a handler's Location with the request's X-Forwarded-Prefix, such as /room/{room}, in front of its path, because
+// the handler sees its paths without that prefix. It returns the Location unchanged if there is no prefix, or if the Location is relative,
+// or names a room or another host.
 func LocationInRoom(location string, request wire.Headers) string {
 	prefix := string(request.Get("X-Forwarded-Prefix"))
 	l, origin := rawurl.ParseLocation(location)

@@ -28,14 +28,15 @@ const (
 	LastingTime = 2 * time.Minute
 )
 
-// Nearer reports whether the round trip a is so much shorter than b that a move is worthwhile.
+// Nearer reports whether the round trip a is so much shorter than b that a move is worthwhile: by more than Near and a fifth of b.
 func Nearer(a, b time.Duration) bool { return b-a > max(Near, b/5) }
 
-// FirstDelay returns the time from a connection's start to its first round of probes. It is random, because many SDKs lose a node at the
-// same moment.
+// FirstDelay returns the time from a connection's start to its first round of probes, between half an Interval and one and a half. It is
+// random, because many SDKs lose a node at the same moment.
 func FirstDelay() time.Duration { return Interval/2 + rand.N(Interval) }
 
-// NewWait returns the wait that keeps an SDK from following a node that flaps. The SDK keeps it across its connections.
+// NewWait returns the backoff for how long a nearer node must be ready before a return, which grows from steadyTime to maxSteadyTime. It
+// keeps an SDK from following a node that flaps, and the SDK keeps it across its connections.
 func NewWait() failback.Wait { return failback.Wait{First: steadyTime, Max: maxSteadyTime} }
 
 // DrawWait returns the time for which a node must have been ready before the next return, including the random part.

@@ -16,7 +16,8 @@ const (
 	failureShare, maxFailurePause = 16, 30 * time.Second
 )
 
-// Survey records what one connection's probes have found out about other nodes. A is a node's address. The zero value is ready for use.
+// Survey holds what one connection's probes have found out about other nodes: their round trips, and since when they are ready or far. It
+// decides which nodes to probe next, and which one to move to. A is a node's address. The zero value is ready for use.
 type Survey[A comparable] struct {
 	nodes map[A]*candidate // exactly the addresses of the last call to Due
 	own   time.Duration    // the round trip to the current node at that call
@@ -41,7 +42,8 @@ func (c *candidate) pause() time.Duration {
 	return min(c.probedAt.Sub(c.since)/failureShare, maxFailurePause)
 }
 
-// Due returns the addresses that this round probes, and forgets all nodes outside addrs. own is the round trip to the current node.
+// Due returns the addresses in addrs that this round probes: the new and the ready nearer nodes, and the far or unready ones whose pause is
+// over. It forgets all nodes outside addrs, and stores own, the round trip to the current node.
 func (s *Survey[A]) Due(now time.Time, addrs []A, own time.Duration) (due []A) {
 	known := s.nodes
 	s.own = own
@@ -59,7 +61,8 @@ func (s *Survey[A]) Due(now time.Time, addrs []A, own time.Duration) (due []A) {
 	return due
 }
 
-// Record stores the result of a probe that Due has asked for at the time now. roundTrip is ignored unless the node is ready.
+// Record stores the result of a probe that Due has asked for at the time now. For a ready node, it keeps roundTrip among the last samples,
+// and judges by the shortest whether the node is far. It also notes the time if the node's readiness or that judgment has changed.
 func (s *Survey[A]) Record(now time.Time, addr A, ready bool, roundTrip time.Duration) {
 	c := s.nodes[addr]
 	far := c.far
@@ -84,7 +87,7 @@ func (s *Survey[A]) IsPlainlyFar(addr A) bool {
 	return c.far && !c.wasDown && len(c.roundTrips) >= enoughSamples
 }
 
-// Changed records that the cluster's nodes have changed, so that the nodes that were not ready are probed at once.
+// Changed resets the pauses of the nodes that were not ready, so that the next round probes them. Call it when the cluster's nodes change.
 func (s *Survey[A]) Changed() {
 	for _, c := range s.nodes {
 		if !c.ready {

@@ -40,12 +40,13 @@ func (o *Outbox) Len() int { return len(o.posts) }
 // LastCounter returns the counter of the newest post that the room has ever made.
 func (o *Outbox) LastCounter() uint64 { return o.lastCounter }
 
-// HasSpace reports whether count further posts fit, with size bytes of data in total.
+// HasSpace reports whether count further posts, with size bytes of data in total, fit within maxOutboxPosts and maxOutboxBytes.
 func (o *Outbox) HasSpace(count, size int) bool {
 	return len(o.posts)+count <= maxOutboxPosts && o.size+size <= maxOutboxBytes
 }
 
-// Add appends a post for which there is space.
+// Add appends a post to target with a copy of data, the current time, and a number made of epoch and the next counter. The caller has
+// checked that there is space.
 func (o *Outbox) Add(epoch wire.Epoch, target string, data []byte) {
 	o.lastCounter++
 	o.size += len(data)
@@ -69,7 +70,8 @@ func (o *Outbox) Remove(gone []store.Post) {
 	o.replace(kept)
 }
 
-// State returns the unsent posts and the last counter for a checkpoint. name is the sending room's name, or empty.
+// State returns the unsent posts and the last counter for a checkpoint. If there are posts, it includes name, which is the sending room's
+// name, or empty.
 func (o *Outbox) State(name string) store.Outbox {
 	if len(o.posts) == 0 {
 		return store.Outbox{LastCounter: o.lastCounter}

@@ -24,12 +24,13 @@ type Senders struct {
 	shared  bool           // a checkpoint shares the array of list, so a change must copy it first
 }
 
-// Restore replaces the list with the stored one.
+// Restore replaces the list of senders and the horizon of the forgotten ones with what the store has.
 func (l *Senders) Restore(stored store.Senders) {
 	*l = Senders{horizon: stored.Horizon, list: stored.List, shared: true}
 }
 
-// State returns the list of senders, each with its last post, in the form that a checkpoint stores.
+// State returns the list of senders, each with its last post, and the horizon of the forgotten ones, for a checkpoint. The result shares
+// the list, so the next change copies it first.
 func (l *Senders) State() store.Senders {
 	l.shared = true
 	return store.Senders{Horizon: l.horizon, List: l.list}
@@ -45,8 +46,9 @@ func (l *Senders) index(sender wire.RoomID) int {
 	return -1
 }
 
-// Check reports whether a post is new, and must reach the handler. Otherwise it returns the outcome for the answer. Only the outcome of a
-// sender's last post is kept, because a sender continues only after it has learned of a failure.
+// Check reports whether a post is new, and must reach the handler. Otherwise it returns the outcome for the answer: PostTooOld if the
+// sender may have been forgotten since the post, the stored outcome for the sender's last post, and PostHandled for an earlier one. Only
+// the last outcome is kept, because a sender continues only after it has learned of a failure.
 func (l *Senders) Check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool, outcome wire.PostOutcome) {
 	i := l.index(sender)
 	switch {
@@ -60,13 +62,14 @@ func (l *Senders) Check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool,
 	return false, wire.PostHandled
 }
 
-// Record stores a post's number and outcome as the last of its sender, so that Check recognizes a duplicate.
+// Record stores a post's number and outcome as the last of its sender, so that Check recognizes a duplicate. It makes that sender the most
+// recent one, and forgets old senders beyond maxSenders.
 func (l *Senders) Record(sender wire.RoomID, post *wire.BatchedPost, outcome wire.PostOutcome, now time.Time) {
 	l.renew(store.Sender{Room: sender, Last: post.Number, Outcome: outcome}, post, now)
 }
 
-// Expect marks the sender of a post as the most recent one without recording the post, because the post will be sent again. If the sender
-// were forgotten meanwhile, Check could refuse that post as too old.
+// Expect marks the sender of a post as the most recent one without recording the post, because the post will be sent again. It adds an
+// unknown sender with the number before the post's. If the sender were forgotten meanwhile, Check could refuse that post as too old.
 func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Time) {
 	entry := store.Sender{Room: sender, Last: wire.PostNumber{Epoch: post.Number.Epoch, Counter: post.Number.Counter - 1}}
 	if i := l.index(sender); i >= 0 {
@@ -75,8 +78,9 @@ func (l *Senders) Expect(sender wire.RoomID, post *wire.BatchedPost, now time.Ti
 	l.renew(entry, post, now)
 }
 
-// renew moves a sender's entry to the end of the list. If the sender's clock is ahead, the post's own time counts as the arrival, so that
-// Check refuses a duplicate as too old once the sender is forgotten.
+// renew puts a sender's entry at the end of the list with a new arrival time, in place of any earlier entry, and forgets old senders beyond
+// maxSenders. If the sender's clock is ahead, the post's own time counts as the arrival, up to maxClockLead, so that Check refuses a
+// duplicate as too old once the sender is forgotten.
 func (l *Senders) renew(entry store.Sender, post *wire.BatchedPost, now time.Time) {
 	if l.shared {
 		l.list = slices.Clone(l.list)
@@ -91,7 +95,8 @@ func (l *Senders) renew(entry store.Sender, post *wire.BatchedPost, now time.Tim
 	l.Forget(maxSenders, now)
 }
 
-// Forget drops the oldest senders until keep are left. It never drops a sender whose last post has arrived within senderMemory.
+// Forget drops the oldest senders until keep are left, and raises the horizon to their last arrival, so that Check refuses their earlier
+// posts. It never drops a sender whose last post has arrived within senderMemory.
 func (l *Senders) Forget(keep int, now time.Time) {
 	for len(l.list) > keep && now.Sub(time.UnixMilli(l.list[0].Arrival)) > senderMemory {
 		l.horizon = max(l.horizon, l.list[0].Arrival)

@@ -48,7 +48,7 @@ func (m *Buffer) Last() uint64 { return m.last }
 // Acked returns the sequence number of the last acknowledged message.
 func (m *Buffer) Acked() uint64 { return m.acked }
 
-// StartChannel records that the session's newest channel starts after the messages so far.
+// StartChannel stores the number of the last message as the one after which the session's newest channel starts.
 func (m *Buffer) StartChannel() { m.beforeChannel = m.last }
 
 // HasUnackedBeforeChannel reports whether a message from before the newest channel is still unacknowledged.
@@ -75,7 +75,8 @@ func (m *Buffer) Add(data []byte, limit int) {
 	}
 }
 
-// AddShared is like Add, but keeps data itself. The caller must not modify data afterwards.
+// AddShared numbers a message and keeps data itself, not a copy, so the caller must not modify data afterwards. Like Add, it drops the
+// oldest messages while the size exceeds limit.
 func (m *Buffer) AddShared(data []byte, limit int) {
 	if limit == 0 && m.count == 0 {
 		m.last++
@@ -98,7 +99,7 @@ func (m *Buffer) added(size, limit int) {
 	}
 }
 
-// Ack drops the messages up to seq.
+// Ack marks the messages up to seq as acknowledged, and drops them. It ignores a seq that is already acknowledged or not yet used.
 func (m *Buffer) Ack(seq uint64) {
 	if seq <= m.acked || seq > m.last {
 		return
@@ -168,7 +169,8 @@ func (q *queue[T]) take(n int) []T {
 	return q.items[q.head-n : q.head]
 }
 
-// compact reclaims the space of removed items once they are a third of all items.
+// compact reclaims the space of removed items once they are a third of all items, by moving the rest to the front, or to a smaller array
+// after a backlog. An empty queue then holds its memory only through a weak pointer.
 func (q *queue[T]) compact() {
 	used := len(q.items)
 	rest := q.items[q.head:]

@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// Loop is one call of Room.Every that has no timer.
+// Loop is a game loop of Room.Every that a test steps by hand, in place of a timer. It has the loop's context, interval and step function.
 type Loop struct {
 	// Context ends when the loop is stopped, or its room begins to leave.
 	Context context.Context
-	// Interval is positive.
+	// Interval is the time that one tick of the loop stands for. It is positive.
 	Interval time.Duration
 	// Step runs one tick of exactly the interval between the room's handlers, and waits for it. It runs none after Context has ended.
 	Step func()
 }
 
-// Driver takes over each new loop of a room, which is a *sdk.Room.
+// Driver is a test's function that receives each new loop of a room, and steps it in place of a timer. room is a *sdk.Room.
 type Driver func(room any, loop Loop)
 
 type driverKey struct{}
 
-// WithDriver returns a context for a backend whose loops run only when the driver steps them.
+// WithDriver returns a context that carries driver. The loops of a backend that runs with it tick only when the driver steps them.
 func WithDriver(ctx context.Context, driver Driver) context.Context {
 	return context.WithValue(ctx, driverKey{}, driver)
 }
