@@ -1,7 +1,7 @@
 // The one table of the handlers' names and traits. Their signatures are in the type Handlers of backend.js.
 
 /**
- * What the SDK knows of a handler.
+ * What the SDK knows of a handler: its number in traces, how the application supplies it, and how its calls are repeated or may fail.
  * @typedef {object} Traits
  * @property {number} [number] the handler's number in Trace frames, as in wire/trace.go
  * @property {boolean} [isCallback] the application passes the handler to the room's method of that name, and not to `serve`
@@ -12,7 +12,7 @@
  */
 
 /**
- * The error for an unknown handler lists the names in this order.
+ * Gives the traits of each handler by its name. The error for an unknown handler lists the names in this order.
  * @satisfies {Record<string, Traits>}
  */
 const TABLE = {
@@ -41,10 +41,10 @@ const TABLE = {
 /** Returns a handler's row of the table, which is empty for an unknown name. @param {string} handler @returns {Traits} */
 export const traitsOf = (handler) => TABLE[/** @type {Handler} */ (handler)] ?? {};
 
-/** The handlers that `serve` accepts. */
+/** The names of the handlers that `serve` accepts, which are all but the callbacks `do` and `every`. */
 export const HANDLER_NAMES = Object.keys(TABLE).filter((handler) => !traitsOf(handler).isCallback);
 
-/** Returns what the log calls a handler. @param {string} handler */
+/** Returns a handler's name in the log: "room.do" or "room.every" for a callback, and otherwise its own. @param {string} handler */
 export const nameInLog = (handler) => traitsOf(handler).isCallback ? `room.${handler}` : handler;
 
 /** Returns a handler's number in Trace frames, or 0 if it has none. @param {Handler} handler */

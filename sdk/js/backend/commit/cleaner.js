@@ -32,7 +32,7 @@ export class Cleaner {
     this.#start();
   }
 
-  /** Resolves when at most `left` files are left, and rejects if a deletion fails. */
+  /** Starts or resumes the queued deletions. It resolves when at most `left` files still wait, and rejects if a deletion fails. */
   async drain(left = 0) {
     while (this.#files.length > left) {
       this.#start();

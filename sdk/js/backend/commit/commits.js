@@ -58,7 +58,10 @@ export class Committer {
     this.#schedule = new CommitSchedule(router.limits);
   }
 
-  /** Calls `finish` when the room's changes so far are committed, or when they never will be. @param {(saved: boolean) => void} finish */
+  /**
+   * Calls `finish` with true when the room's changes so far are committed, or with false when they never will be.
+   * @param {(saved: boolean) => void} finish
+   */
   after(finish) {
     if (this.#stored.uncommitted) this.#waiters.push({ change: this.#stored.changes, finish });
     else finish(true);
@@ -70,30 +73,42 @@ export class Committer {
     this.advance();
   }
 
-  /** Tells the commit schedule of a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
+  /**
+   * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes, and schedules that commit.
+   * @param {string} client @param {number} size
+   */
   received(client, size) {
     this.#schedule.received(client, size);
     this.advance();
   }
 
-  /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+  /**
+   * Schedules the next commit without regard to `saveEvery` if a client that waits for its acknowledgement has unsaved messages.
+   * @param {string} client
+   */
   expectAck(client) {
     this.#schedule.expectAck(client);
     this.advance();
   }
 
-  /** Records how late a tick has started. The commits of a room with late ticks are spaced further apart. @param {number} late */
+  /**
+   * Adds how late a tick has started to the schedule's average. The commits of a room with late ticks are spaced further apart.
+   * @param {number} late
+   */
   ticked(late) {
     this.#schedule.ticked(late);
   }
 
-  /** Records the end of a session, whose unsaved messages make the next commit urgent. @param {string} client */
+  /** Schedules the next commit at the end of a session, as an urgent one if the client has unsaved messages. @param {string} client */
   left(client) {
     this.#schedule.left(client);
     this.advance();
   }
 
-  /** Schedules the next commit. A commit that is due is queued behind the room's waiting tasks, so that it covers their changes too. */
+  /**
+   * Schedules the next commit: one that is due is queued behind the room's waiting tasks, so that it covers their changes too, and a later
+   * one gets a timer. It does nothing while a commit is queued or in flight, and clears the schedule if nothing is uncommitted.
+   */
   advance() {
     if (!this.#stored.uncommitted) return this.#schedule.clear();
     if (this.#queued || !this.#mayStart) return;
@@ -113,12 +128,15 @@ export class Committer {
     this.#timer = { handle, due };
   }
 
-  /** Whether the room's commits have hung or failed for too long. */
+  /** Whether the room is running, and its commits have hung or failed for longer than the option `pauseAfter`. */
   get overdue() {
     return this.#schedule.pauseAt < Infinity && performance.now() >= this.#schedule.pauseAt && this.#running;
   }
 
-  /** Whether the room must call `catchUp` before its next task. */
+  /**
+   * Whether the room must call `catchUp` before its next task, because its commits are overdue, or because a queued commit has waited for
+   * longer than MAX_COMMIT_DELAY_MS while the room is not paused.
+   */
   get behind() {
     return this.overdue || this.#queued !== undefined && performance.now() - this.#queued.since > MAX_COMMIT_DELAY_MS && !this.#room.paused;
   }
@@ -146,7 +164,11 @@ export class Committer {
     await this.#room.awaitLease();
   }
 
-  /** Commits the room repeatedly, for as long as `isAhead` holds and changes are uncommitted. @param {() => boolean} isAhead */
+  /**
+   * Waits for the commit in flight, and then commits the room repeatedly, for as long as `isAhead` holds and changes are uncommitted. It
+   * passes each failure to `#handleFailure`, and sleeps until the time of the retry.
+   * @param {() => boolean} isAhead
+   */
   async #commitWhile(isAhead) {
     await this.#flight?.catch(ignore);
     while (isAhead() && this.#stored.uncommitted) {
@@ -156,18 +178,27 @@ export class Committer {
     }
   }
 
-  /** Records that the room stands still until the store has done some work. @param {Cause} cause @param {Promise<void> | undefined} work */
+  /**
+   * Counts the room as stalled for `cause` until the store's `work` has ended, and returns a promise for that, or undefined without work.
+   * @param {Cause} cause @param {Promise<void> | undefined} work
+   */
   #stall(cause, work) {
     return work && this.#router.stalls.during(this.#room, cause, work);
   }
 
-  /** Begins to commit the room as it is now. No commit may be in flight. */
+  /**
+   * Takes a checkpoint of the room as it is now, and begins to commit it in the background. It rejects only if the checkpoint fails. No
+   * commit may be in flight.
+   */
   async start() {
     await this.#takeCheckpoint();
     this.#launch()?.catch((error) => this.#handleFailure(error));
   }
 
-  /** Makes one attempt to commit the room's changes or its deletion. */
+  /**
+   * Waits for the commit in flight, and then makes one attempt to commit the room's remaining changes or its deletion. It rejects if that
+   * fails, or if the room is abandoned.
+   */
   async save() {
     await this.#stall(CAUSES.save, this.#flight)?.catch(ignore);
     if (this.#stored.abandoned) throw new Error("the room's content may be inconsistent");
@@ -177,7 +208,7 @@ export class Committer {
     await this.#stall(CAUSES.save, this.#launch());
   }
 
-  /** Resolves when the room's changes are committed, or when the room must end. */
+  /** Commits the room, and retries every second after a failure. It resolves once that succeeds, or the room is abandoned or gone. */
   async saveWithRetries() {
     const done = await this.#trySave();
     if (!done) await this.#stall(CAUSES.save, this.#retrySave());
@@ -202,7 +233,10 @@ export class Committer {
     }
   }
 
-  /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
+  /**
+   * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it tries once to
+   * commit the last checkpoint, and then waits with backoff if the room has failed on several backends without a commit.
+   */
   async saveForRelease() {
     const stored = this.#stored;
     await this.saveWithRetries();
@@ -217,7 +251,10 @@ export class Committer {
     for (let waited = 0; waited < delay && mustWait(); waited += SAVE_INTERVAL_MS) await sleep(SAVE_INTERVAL_MS);
   }
 
-  /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
+  /**
+   * Tries once to commit the changes of an evicted room, or its last checkpoint if it is abandoned, and only logs a failure. The commit
+   * fails if the next backend has opened the room. In a stopping backend, it also waits for the deletion of the room's obsolete files.
+   */
   async saveLast() {
     this.#stored.closed = true;
     this.#stopTimer();
@@ -227,7 +264,10 @@ export class Committer {
     if (this.#router.stopping) await this.#stored.writer.cleaner.drain().catch(ignore); // the process may be about to exit
   }
 
-  /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
+  /**
+   * Replaces the room and its alarm in the store with a tombstone, which keeps the unsent posts, the recent senders and the recent keys,
+   * and then confirms the waiters. It also fences a backend that has yet to make the room's first commit.
+   */
   async delete() {
     await this.#flight?.catch(ignore);
     const stored = this.#stored, change = stored.changes;
@@ -287,7 +327,10 @@ export class Committer {
     await this.#stored.takeCheckpoint().catch((error) => this.#fail(error));
   }
 
-  /** Begins to commit the newest checkpoint. It returns the commit in flight, unless the store needs no change. */
+  /**
+   * Begins to commit the newest checkpoint, with a timer that wakes the room when the commit is overdue, and returns the commit's promise.
+   * If the store needs no change, the commit succeeds at once, and the result is undefined.
+   */
   #launch() {
     const commit = this.#stored.nextCommit(this.#schedule.retryAt !== undefined);
     if (!commit.writes) {
@@ -329,7 +372,7 @@ export class Committer {
     while ((this.#waiters.peek()?.change ?? Infinity) <= commit.change) this.#waiters.shift()?.finish(true);
   }
 
-  /** Records a failed commit, and throws its error. @param {unknown} error */
+  /** Schedules the retry of a failed commit, abandons the room if it is fenced, and throws the error. @param {unknown} error */
   #fail(error) {
     this.#schedule.failed(performance.now());
     if (this.#stored.writer.fenced) this.#stored.abandon();
@@ -337,7 +380,11 @@ export class Committer {
     throw error;
   }
 
-  /** Logs the error of a commit that no caller waits for, and releases a room that can never commit again. @param {unknown} error */
+  /**
+   * Logs and counts the error of a commit that no caller waits for. It abandons the room after MAX_INVALID_SAVES failures that are not the
+   * bucket's, and releases an abandoned room. If a healthy bucket keeps rejecting only this room, it asks the node to move the room.
+   * @param {unknown} error
+   */
   #handleFailure(error) {
     const { uplink, id: room, epoch, phase } = this.#room, { store } = this.#router;
     if (phase === "gone") return; // `saveLast` follows

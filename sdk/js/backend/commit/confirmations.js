@@ -1,6 +1,6 @@
 /** @import { RoomState } from "../room/room.js" */
 
-/** The pending calls of `room.committed`. Each call resolves after a commit, or when the room ends. */
+/** The pending calls of `room.committed`. Each hurries a commit, and resolves with whether the store has the room's changes. */
 export class Confirmations {
   #room;
   /** The calls' resolvers, or undefined after the room's last commit. @type {Set<(isStored: boolean) => void> | undefined} */
@@ -27,7 +27,7 @@ export class Confirmations {
     });
   }
 
-  /** Resolves the pending calls with false. Call it after the room's last commit. */
+  /** Resolves the pending calls of `room.committed`, and all later ones, with false. Call it after the room's last commit. */
   end() {
     this.#open?.forEach((resolve) => resolve(false));
     this.#open = undefined;

@@ -29,12 +29,20 @@ export class StoreIdentity {
     this.#log = log;
   }
 
-  /** Records a room that the backend has opened in the confirmed store. @param {string} id @param {bigint} epoch */
+  /**
+   * Adds a room that the backend has opened in the confirmed store to the rooms by which it recognizes that store. Only the newest
+   * MAX_SAMPLE_ROOMS are kept.
+   * @param {string} id @param {bigint} epoch
+   */
   remember(id, epoch) {
     this.#opened = [{ id, epoch }, ...this.#opened.filter((room) => room.id !== id)].slice(0, MAX_SAMPLE_ROOMS);
   }
 
-  /** Throws if the bucket is another store. @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened */
+  /**
+   * Reads the file store/id, and throws if the bucket is another store or a closed one. If the file is missing from a store that shows
+   * earlier use, it writes the file again.
+   * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened
+   */
   async confirm(bucket, room) {
     const wanted = room === undefined ? [] : [{ id: room, epoch: 0n }];
     const data = await bucket.read(ID_FOLDER, ID_NAME);
@@ -55,8 +63,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Accepts a changed ID if the store contains a room that this backend has opened, in that epoch or a later one. A wrong store may
-   * contain rooms too, so the wanted room counts as evidence only if the backend has opened no room yet.
+   * Returns if the found ID is the backend's own, or was accepted before. It also accepts, remembers and logs a changed ID if the store
+   * contains a room that this backend has opened, in that epoch or a later one, and otherwise throws. A wrong store may contain rooms too,
+   * so the wanted room counts as evidence only if the backend has opened no room yet.
    * @param {CheckedBucket} bucket @param {string} found @param {KnownRoom[]} wanted
    */
   async #acceptID(bucket, found, wanted) {

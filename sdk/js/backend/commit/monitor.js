@@ -86,7 +86,11 @@ export class StoreMonitor {
     return this.#health.load;
   }
 
-  /** Checks the store until the signal aborts. @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms */
+  /**
+   * Checks the store about every second until the signal aborts, and updates the health with each conclusive result. A check also writes a
+   * file on request or while the store is unhealthy. Other checks are skipped while the backend has no rooms.
+   * @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms
+   */
   async run(id, signal, hasRooms = () => true) {
     this.#identity = new StoreIdentity(id, this.#log);
     for (let writes = false; ;) {
@@ -119,7 +123,11 @@ export class StoreMonitor {
     return this.#errors.has(Object(error));
   }
 
-  /** Throws if the bucket is no longer the store with which the backend started. Call it before opening a room. @param {string} room */
+  /**
+   * Throws if the bucket is no longer the store with which the backend started, or cannot be read, and then also requests an early check
+   * that writes a file. Call it before opening a room.
+   * @param {string} room
+   */
   async confirmID(room) {
     await this.#identity?.confirm(this, room).catch((error) => {
       this.#checkWithWrite();
@@ -127,14 +135,17 @@ export class StoreMonitor {
     });
   }
 
-  /** Records a room that the backend has opened after `confirmID`. @param {string} room @param {bigint} epoch */
+  /**
+   * Adds a room that the backend has opened after `confirmID` to the rooms by which it recognizes its store.
+   * @param {string} room @param {bigint} epoch
+   */
   remember(room, epoch) {
     this.#identity?.remember(room, epoch);
   }
 
   /**
-   * Confirms the store's ID before a room's first state is written. Below a mount that was lost during the load, that state would look
-   * like an intact room.
+   * Confirms the store's ID before a room's first state is written, and throws a failure as an error of the bucket. Below a mount that was
+   * lost during the load, that state would look like an intact room.
    * @param {string} room
    */
   async confirmNewRoom(room) {
@@ -145,8 +156,8 @@ export class StoreMonitor {
   }
 
   /**
-   * Returns the answer to a node that asks which rooms the store has, or undefined if the store fails. An empty list gets no answer,
-   * and requests a check even without rooms.
+   * Answers a node that asks which rooms the store has. It returns a copy of the list with each room's stored epoch, or 0 for a missing
+   * room, and returns undefined if the store fails. An empty list gets no answer, and requests a check even without rooms.
    * @param {Uint8Array} list the payload of a Hold frame
    */
   async findRooms(list) {
@@ -221,8 +232,8 @@ export class StoreMonitor {
   }
 
   /**
-   * Runs a check's call, and waits for it as long as the rooms' calls make progress. It throws a BusyError instead of the call's error if
-   * the rooms' calls show that the store works.
+   * Runs a check's call, and waits for it as long as the rooms' calls make progress. It throws a HangError after HANG_AFTER_MS without such
+   * progress. It throws a BusyError after MAX_CALL_MS, and instead of the call's error if the rooms' calls show that the store works.
    * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
    */
   async #watchCheckCall(kind, call) {
@@ -262,7 +273,8 @@ export class StoreMonitor {
   }
 
   /**
-   * Runs a room's call, and throws a HangError if the call hangs. A Writer expects that such a call may still take effect.
+   * Runs a room's call and returns its result, which counts as evidence that the store works. If the call is slow or fails, it requests a
+   * check that writes. It throws the call's error, or a HangError if it hangs. A Writer expects that a hung call may still take effect.
    * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
    */
   async #watchRoomCall(kind, call) {

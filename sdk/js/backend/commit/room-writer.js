@@ -11,9 +11,9 @@ import { FencedError, assumeChecked, folderName, isStored, openStore } from "../
  */
 const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 30, OPEN_PAUSE_MS = 1000;
 
-/** Makes a room's calls to the store, one write at a time. */
+/** Makes a room's calls to the store, which open, commit and delete it, one write at a time. */
 export class RoomWriter {
-  /** Whether no write can succeed any more. */
+  /** Whether another backend has opened or stored the room, so that no write of this one can succeed any more. */
   fenced = false;
   #bucket;
   #id;
@@ -42,8 +42,8 @@ export class RoomWriter {
   }
 
   /**
-   * Fences the room's earlier backends, and returns its state. Any client can make up a room, so the store gets a folder only at the
-   * first commit.
+   * Confirms the store's ID, fences the room's earlier backends, and returns its state. For a room that the store lacks, it writes nothing
+   * and returns an empty state: any client can make up a room, so the store gets a folder only at the first commit.
    * @returns {Promise<State>}
    */
   async open() {
@@ -59,8 +59,9 @@ export class RoomWriter {
   }
 
   /**
-   * Calls `open` with retries, for a room whose clients are waiting. A store that has only just begun to fail may be failing for all
-   * backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this one reports FAILED.
+   * Calls `open` for a room whose clients are waiting. If the store was healthy until now, it retries a failure of the bucket every second,
+   * within MIN_OPEN_ATTEMPTS and MAX_OPEN_ATTEMPTS. The store may be failing for all backends, and a refusal would disconnect the clients.
+   * If another backend works, the node moves the room once this one reports FAILED.
    * @param {AbortSignal} signal aborts when the room leaves
    */
   async openWithRetries(signal) {
@@ -81,7 +82,11 @@ export class RoomWriter {
     return this.#write((writer) => writer.commit(state));
   }
 
-  /** Deletes the room. It resolves only when the room's files are gone, because they contain the room's data. @param {Remains} remains */
+  /**
+   * Replaces the room in the store with a tombstone that keeps the given keys and posts, and opens the room again if an earlier tombstone
+   * has other posts. It resolves only when the room's other files are gone, because they contain the room's data.
+   * @param {Remains} remains
+   */
   async delete({ requests, ...posts }) {
     await this.#write(async (writer) => {
       await writer.delete(requests, posts);
@@ -104,8 +109,8 @@ export class RoomWriter {
   }
 
   /**
-   * Opens a deleted room again, and returns the new writer. Each further tombstone needs a new writer, because a deletion removes the
-   * writer's seal, the record that fences earlier backends.
+   * Opens a deleted room again, and returns the new writer, or throws a FencedError if the room has content again. Each further tombstone
+   * needs a new writer, because a deletion removes the writer's seal, the record that fences earlier backends.
    */
   async #reopen() {
     const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);

@@ -1,4 +1,4 @@
-// sdk/internal/commit/schedule.go has the same rules and times.
+// Decides when a stored room commits and when it pauses. sdk/internal/commit/schedule.go has the same rules and times.
 
 /** The delay of a commit that nothing waits for, and the pause after a failed commit. */
 export const SAVE_INTERVAL_MS = 1000;
@@ -47,7 +47,12 @@ export class CommitSchedule {
     this.#pauseAfter = pauseAfter;
   }
 
-  /** Returns the time of the next commit for a room that has uncommitted changes. @param {number} now */
+  /**
+   * Returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides: the retry time after
+   * a failure, now if it is urgent, `saveEvery` after the last start unless a client waits, at once for reliable messages or somewhat later
+   * if ticks are late, and otherwise SAVE_INTERVAL_MS after the first call for these changes.
+   * @param {number} now
+   */
   due(now) {
     this.#changedAt ??= now;
     if (this.retryAt !== undefined) return this.retryAt;
@@ -62,7 +67,11 @@ export class CommitSchedule {
     this.#lateness += (Math.min(late, MAX_SPACING_MS / 10) - this.#lateness) / 16;
   }
 
-  /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
+  /**
+   * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes. The commit becomes urgent once those
+   * reach MAX_UNSAVED.
+   * @param {string} client @param {number} size
+   */
   received(client, size) {
     const unsaved = (this.#unsaved.get(client) ?? 0) + size + MESSAGE_COST;
     this.#unsaved.set(client, unsaved);
@@ -75,7 +84,7 @@ export class CommitSchedule {
   }
 
   /**
-   * Records the end of a session. Its unsaved messages make a commit urgent, because nobody would resend them after a crash.
+   * Makes the next commit urgent if a client whose session has ended has unsaved messages, because nobody would resend them after a crash.
    * @param {string} client
    */
   left(client) {

@@ -52,8 +52,8 @@ export class UnsavableSearch {
   }
 
   /**
-   * Begins the search for the input that makes `save` fail, if this backend has failed to save the room before. Another backend's failure
-   * starts no search, because a bad deploy may have caused it.
+   * Begins the search for the input that makes `save` fail, and logs a warning, if this backend has recently failed to save the room.
+   * Another backend's failure starts no search, because a bad deploy may have caused it.
    */
   start() {
     const { unsavableRooms, log } = this.#router, { id } = this.#room.api;
@@ -61,7 +61,11 @@ export class UnsavableSearch {
     if (this.#candidates) log.warn(`trunkline: room ${this.#room.label} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
   }
 
-  /** Runs an input's task between two calls of `save`, to see whether it breaks `save`. Only a task of the room may call it. @param {Task} task @param {Input} input */
+  /**
+   * Runs an input's task between two calls of `save`, and keeps the input as the suspected cause if only the first call succeeds. Only a
+   * task of the room may call it.
+   * @param {Task} task @param {Input} input
+   */
   async watch(task, input) {
     const room = this.#room;
     void this.#timeInbox();
@@ -78,7 +82,10 @@ export class UnsavableSearch {
     if (after) this.#cause = undefined;
   }
 
-  /** Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. */
+  /**
+   * Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. It does nothing while an
+   * earlier call is still counting.
+   */
   async #timeInbox() {
     if (this.#timing) return;
     this.#timing = true;
@@ -86,7 +93,11 @@ export class UnsavableSearch {
     this.#timing = false;
   }
 
-  /** Records that `save` has succeeded and returns its result, or throws if the result is too large for a store. @param {Buffer} content */
+  /**
+   * Throws if the result of `save` is too large for a store. Otherwise it clears the suspected input and the last failure, and returns that
+   * result.
+   * @param {Buffer} content
+   */
   checkContent(content) {
     if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
     this.#cause = undefined;
@@ -94,7 +105,10 @@ export class UnsavableSearch {
     return content;
   }
 
-  /** Records that `save` has failed, and returns the messages that may be the cause: those before the first failure in a row. */
+  /**
+   * Marks `save` as failed, and returns the messages that may be the cause, as the number of each client's last one. Further failures in a
+   * row keep the numbers of the first.
+   */
   saveFailed() {
     const handled = this.#room.stored?.lastHandled ?? [];
     this.#next ??= new Map(Array.from(handled, ([client, seq]) => [client, Math.max(seq, this.#candidates?.get(client) ?? 0)]));
@@ -102,8 +116,8 @@ export class UnsavableSearch {
   }
 
   /**
-   * Marks the input that has made `save` fail, if it is known, to be skipped, and keeps the candidates (the suspect messages) for the
-   * room's next load. Call it after abandoning a room that cannot be saved.
+   * Logs the input that has made `save` fail, if it is known, and marks it to be skipped. It keeps the candidates (the suspect messages)
+   * for MEMORY_MS, for the room's next load on this backend. Call it after abandoning a room that cannot be saved.
    */
   gaveUp() {
     const { api } = this.#room, cause = this.#cause;

@@ -5,7 +5,7 @@ import { DialError, causeOf } from "./outbound.js";
 const DEV_ADDRESS = /^((ws|http):\/\/)?(localhost|127(\.\d+){3}|\[::1\])(:|\/|$)/i;
 
 /**
- * Describes a failed connection attempt and its likely fix.
+ * Returns a text with the cause of a failed connection attempt and, for most causes, what to check: the address, certificate, port or TLS.
  * @param {Error & { code?: unknown }} error @param {string} address @param {boolean} plain
  */
 export function explain(error, address, plain) {

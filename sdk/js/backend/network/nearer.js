@@ -18,7 +18,10 @@ const SAMPLES = 8;
 const FAR_SHARE = 2, MAX_FAR_PAUSE_MS = 1_800_000;
 const FAILURE_SHARE = 16, MAX_FAILURE_PAUSE_MS = 30_000;
 
-/** Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
+/**
+ * Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile: by more than NEAR_MS and a fifth of `b`.
+ * @param {number} a @param {number} b
+ */
 export const isNearer = (a, b) => b - a > Math.max(NEAR_MS, b / 5);
 
 /** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
@@ -38,7 +41,7 @@ export class Backoff {
     return nthPause(this.#doublings + 1, STEADY_MS) + SPREAD_MS * Math.random();
   }
 
-  /** Records the time at which the backend has returned to a nearer node. @param {number} now */
+  /** Stores the time of a return to a nearer node, so that `lost` can tell whether the return has lasted. @param {number} now */
   returned(now) {
     this.#returnedAt = now;
   }
@@ -79,13 +82,20 @@ class Candidate {
   }
 }
 
-/** What one tunnel's probes have found out about other nodes. `own` is always the round trip to the current node. */
+/**
+ * Holds what one tunnel's probes have found out about other nodes, and decides which nodes to probe next and which one to move to. `own`
+ * is always the round trip to the current node.
+ */
 export class Survey {
   /** @type {Map<string, Candidate>} */
   #nodes = new Map();
   #own = 0;
 
-  /** Returns the addresses that this round probes, and forgets the nodes that are not listed. @param {number} now @param {string[]} addresses @param {number} own */
+  /**
+   * Returns the addresses that this round probes: the new and the ready nearer nodes, and the far or unready ones whose pause is over. It
+   * forgets the nodes that are not listed, and stores `own`.
+   * @param {number} now @param {string[]} addresses @param {number} own
+   */
   due(now, addresses, own) {
     this.#own = own;
     this.#nodes = new Map(addresses.map((address) => [address, this.#nodes.get(address) ?? new Candidate()]));
@@ -93,7 +103,8 @@ export class Survey {
   }
 
   /**
-   * Records the result of a probe that `due` has asked for.
+   * Stores the result of a probe that `due` has asked for. For a ready node, it keeps the round trip among the last SAMPLES, and judges by
+   * the shortest whether the node is far. It also notes the time if the node's readiness or that judgment has changed.
    * @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready
    */
   record(now, address, roundTrip) {
@@ -109,7 +120,7 @@ export class Survey {
     return Math.min(...this.#nodes.get(address)?.roundTrips ?? []);
   }
 
-  /** Records that the cluster's membership has changed, so that the nodes that were not ready are probed at once. */
+  /** Resets the pauses of the nodes that were not ready, so that they are probed at once. Call it when the cluster's nodes change. */
   changed() {
     for (const node of this.#nodes.values()) if (!node.ready) node.since = node.probedAt;
   }

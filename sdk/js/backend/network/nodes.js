@@ -35,7 +35,7 @@ export async function waitAtMost(ms, work) {
   }
 }
 
-/** One connection attempt. */
+/** One attempt to connect to one node. It starts at once, fails after its timeout, and can be canceled. */
 class Attempt {
   /** Resolves with the connection, or with the cause of the failure. @type {Promise<Dialed | Error>} */
   result;
@@ -54,7 +54,10 @@ class Attempt {
   }
 }
 
-/** One attempt to connect to any learned address. */
+/**
+ * One attempt to connect to any learned address. It dials them with staggered starts, the avoided ones last, and keeps the first
+ * connection for UNCLAIMED_MS, so that a dial can take it.
+ */
 class Search {
   /** Whether a dial has already waited for the search. */
   awaited = false;
@@ -122,7 +125,10 @@ class Search {
   }
 }
 
-/** Dials the learned nodes in the background, so that unreachable ones do not delay the configured addresses. */
+/**
+ * Connects to a configured address, or else to a node whose address the cluster has announced. It dials those learned nodes in the
+ * background, so that unreachable ones do not delay the configured addresses.
+ */
 export class NodeDialer {
   #dialer;
   /** The configured address that has led to the learned ones. @type {Target | undefined} */
@@ -142,7 +148,11 @@ export class NodeDialer {
     this.#dialer = new Dialer(options, plain);
   }
 
-  /** Replaces the learned addresses. @param {Target} origin @param {string[]} addresses */
+  /**
+   * Replaces the learned addresses and the configured address that has led to them, and stops avoiding those that are no longer listed. It
+   * throws if one is not an IP address.
+   * @param {Target} origin @param {string[]} addresses
+   */
   learn(origin, addresses) {
     const invalid = addresses.find((address) => !net.isIP(parseAddress(address).host));
     if (invalid) throw new Error(`the node announced ${invalid}, which is not an IP address`);
@@ -161,30 +171,33 @@ export class NodeDialer {
     return this.#learned;
   }
 
-  /** Dials one node, and no other in its place. @param {Target} origin @param {number} timeout @param {string} [at] a learned address */
+  /**
+   * Starts to dial one node, and no other in its place, and returns the Attempt.
+   * @param {Target} origin @param {number} timeout @param {string} [at] a learned address
+   */
   attempt(origin, timeout, at) {
     return new Attempt(this.#dialer, origin, timeout, at);
   }
 
-  /** Drops a learned address. @param {Dialed} dialed */
+  /** Removes the address that has answered a dial from the learned and the avoided addresses. @param {Dialed} dialed */
   forget({ origin, remote }) {
     this.learn(origin, this.#learned.filter((address) => address !== remote));
   }
 
-  /** Makes later dials prefer other nodes. @param {Dialed} [dialed] */
+  /** If a dial has reached a learned address, makes later dials prefer other nodes, until `accepted`. @param {Dialed} [dialed] */
   avoid(dialed) {
     const remote = dialed?.remote;
     if (remote && this.#learned.includes(remote)) this.#avoided = [...this.#avoided.filter((address) => address !== remote), remote];
   }
 
-  /** Records that a node has accepted the backend. It cancels the search for a learned node, and no node is avoided any more. */
+  /** Cancels the search for a learned node, and clears the avoided nodes. Call it when a node has accepted the backend. */
   accepted() {
     this.#search?.cancel();
     this.#search = undefined;
     this.#avoided = [];
   }
 
-  /** Ends the current dial and the search. */
+  /** Cancels the current dial and the search for a learned node, and keeps later searches from dialing any address. */
   stop() {
     this.#stopped = true;
     this.#attempt?.cancel();
@@ -192,7 +205,8 @@ export class NodeDialer {
   }
 
   /**
-   * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node.
+   * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node. If
+   * there is no connection at all, it resolves with the target's error.
    * @param {Target} target
    * @param {number} timeout
    * @returns {Promise<Dialed | Error>}

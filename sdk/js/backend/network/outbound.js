@@ -16,7 +16,7 @@ const NO_PROXY_SEPARATORS = /[,\s;|"']+/;
 
 /** @typedef {{ host: string, port: number }} Endpoint */
 
-/** A failed dial whose message already names the next step. */
+/** The error of a failed dial, whose message already says what to do. It may have the HTTP status of the node's refusal. */
 export class DialError extends Error {
   /** @param {string} message @param {number} [status] the HTTP status of the node's refusal */
   constructor(message, status) {
@@ -34,7 +34,8 @@ export function endpointOf(url) {
 }
 
 /**
- * Resolves with a socket once it has emitted an event. The signal destroys the socket, even after that.
+ * Resolves with a socket once it has emitted `event`, and rejects if it fails or closes first. An abort of the signal destroys the socket,
+ * even after the event.
  * @template {net.Socket} T @param {T} socket @param {string} event @param {AbortSignal} signal @returns {Promise<T>}
  */
 function whenReady(socket, event, signal) {
@@ -45,7 +46,10 @@ function whenReady(socket, event, signal) {
   });
 }
 
-/** Adds TLS to a connection. @param {net.Socket} socket @param {string} host @param {tls.ConnectionOptions} options @param {AbortSignal} signal */
+/**
+ * Runs a client's TLS handshake with `host` over a socket, and resolves with the TLS socket.
+ * @param {net.Socket} socket @param {string} host @param {tls.ConnectionOptions} options @param {AbortSignal} signal
+ */
 export async function secure(socket, host, options, signal) {
   const secured = tls.connect({ servername: net.isIP(host) ? undefined : host, ...options, host, socket });
   await whenReady(secured, "secureConnect", signal);
@@ -105,13 +109,19 @@ function explainRefusal(status, address) {
   return `it did not reach ${address} (HTTP ${status})`;
 }
 
-/** Describes an error. A refused connection to several addresses has only a code. @param {Error & { code?: unknown }} error */
+/**
+ * Returns an error's message, or its code if the message is empty, as it is after a refused connection to several addresses.
+ * @param {Error & { code?: unknown }} error
+ */
 export const causeOf = (error) => error.message.trim() || String(error.code);
 
 /** @param {boolean} forTLS */
 const variableFor = (forTLS) => forTLS ? "HTTPS_PROXY" : "HTTP_PROXY";
 
-/** Opens the TCP connections of one backend. A signal ends a dial, and later its connection. */
+/**
+ * Opens the TCP connections of one backend, directly or through the HTTP proxy that the environment names. A signal ends a dial, and later
+ * its connection.
+ */
 export class Outbound {
   #options;
   #env;

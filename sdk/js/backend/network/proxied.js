@@ -13,7 +13,7 @@ const REDIRECTS = [301, 302, 303, 307, 308], WITHOUT_BODY = [204, 205, 304];
 /** The first timeout ends a dial that the proxy never answers. The second closes an idle connection before the proxy does. */
 const DIAL_TIMEOUT_MS = 10_000, IDLE_TIMEOUT_MS = 4000;
 
-/** Keeps the connections with one set of options, by host and port. They use the proxy if one applies. */
+/** An HTTP agent that opens and reuses connections with one set of TLS options, or without TLS. They use the proxy if one applies. */
 class OutboundAgent extends http.Agent {
   #usesTLS;
   #tls;
@@ -76,7 +76,8 @@ function agentFor(url, tls = {}) {
 }
 
 /**
- * Works like `fetch`, with the tunnel's rules for proxies.
+ * Works like `fetch`, with the tunnel's rules for proxies and with TLS options. It calls the runtime's `fetch` on Bun, or if neither is
+ * needed. Otherwise it sends the request with node:http, and follows redirects itself.
  * @param {URL} url @param {RequestInit} init @param {ConnectionOptions} [tls] it applies only to the URL's origin @returns {Promise<Response>}
  */
 export async function fetchThroughProxy(url, init, tls, redirects = 0) {
