@@ -334,7 +334,8 @@ func (c *ToClient) skipTo(next uint64, sameSession bool) Decision {
 }
 
 // Open stores the backend's kind for the session's first channel. If the client was in the room before (resumed) and has its count, it may
-// have lost messages. With a legacy backend, an SDK client then gets a Gap, and with a native one the loss is only suspected. All else is None.
+// have lost messages. With a legacy backend, an SDK client then gets a Gap, and with a native one the loss is only suspected. In all other
+// cases Open returns None.
 func (c *ToClient) Open(backend Backend, resumed bool) Decision {
 	c.backend = backend
 	if resumed && !c.is(Uncounted) {
