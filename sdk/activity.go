@@ -70,7 +70,8 @@ func (a *roomActivity) ticked(m *tickMeter, start, end time.Time) {
 	}
 }
 
-// countError records an error after which the room kept running.
+// countError counts a handler's error after which the room kept running, and remembers that handler and the time as those of the last
+// error.
 func (a *roomActivity) countError(handler wire.Handler) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -102,7 +103,8 @@ func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 
 func wholeMicros(d time.Duration) uint64 { return uint64(max(d.Microseconds(), 0)) }
 
-// reportActivity answers tunnel.AskActivity, with which the node asks for a room's ticks and failures when an operator inspects it.
+// reportActivity sends the node a room's measured ticks and failures, in answer to the tunnel.AskActivity of an operator's inspection. The
+// answer is empty if the backend does not have the room in that epoch.
 func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {
 	answer := tunnel.Measured{Room: id, Epoch: epoch}
 	if r := att.b.findRoom(id, epoch); r != nil {

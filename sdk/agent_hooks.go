@@ -16,7 +16,8 @@ func (att *attachment) offerReporting() (withdraw func()) {
 	return func() { att.b.agent.SetTunnel(nil) }
 }
 
-// stopProcess passes the node's tunnel.StopProcess to the agent, if the agent runs a process for each room of this backend.
+// stopProcess asks the agent to stop a room's process, on the node's tunnel.StopProcess. It does nothing unless the agent runs a process
+// for each room, and this backend has the room in that epoch.
 func (att *attachment) stopProcess(id wire.RoomID, epoch wire.Epoch) {
 	if att.b.runsProcesses() && att.b.findRoom(id, epoch) != nil {
 		att.b.agent.StopProcess(id)

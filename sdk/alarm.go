@@ -20,7 +20,7 @@ const (
 	alarmNear = 3 * time.Second
 )
 
-// AlarmInfo describes a run of Handlers.Alarm.
+// AlarmInfo tells a run of Handlers.Alarm how often the same alarm has failed before.
 type AlarmInfo struct {
 	// Retries is the number of earlier runs for this alarm that have failed or crashed their backend, up to 255.
 	Retries int
@@ -146,7 +146,8 @@ func (a *roomAlarm) post() {
 }
 
 // start activates the alarm that a room has just loaded from the store: it counts the runs that have crashed a backend, and schedules
-// the alarm or runs it if it is overdue. It also asks for a reminder again, because the cluster may be new and lack one.
+// the alarm or runs it if it is overdue. It also asks for a reminder again, because the cluster may be new and lack one. It logs an error
+// if the backend has no handler for the alarm.
 func (a *roomAlarm) start(hasHandler bool) {
 	a.mu.Lock()
 	stored := a.saved.Time
@@ -170,8 +171,8 @@ func (a *roomAlarm) start(hasHandler bool) {
 }
 
 // countCrashes counts the runs of the stored alarm that have crashed their backends as failed, and postpones the alarm, or drops it after
-// more than maxCrashRetries runs. The pause is stored as the alarm's time, because each crash brings a new process, which would not
-// remember it.
+// more than maxCrashRetries runs. It saves and logs the result, and does nothing if Load has set another alarm. The pause is stored as the
+// alarm's time, because each crash brings a new process, which would not remember it.
 func (a *roomAlarm) countCrashes(crashes uint8) {
 	a.mu.Lock()
 	crashed := a.saved
@@ -198,8 +199,9 @@ var errCrashed = errors.New("the handler has crashed or blocked its backend")
 
 func (a *roomAlarm) retryKey() retryKey { return retryKey{room: a.id, handler: wire.HandlerAlarm} }
 
-// recordFailure stores a failed alarm for the reloaded room, or drops it if it has failed for too long. The stored time is that of the
-// alarm's first failure, so any other process finds the alarm due.
+// recordFailure stores a failed alarm with one more retry for the reloaded room, or drops it if it has failed for too long. It also starts
+// this process's pause before the retry, and logs the failure. The stored time is that of the alarm's first failure, so any other process
+// finds the alarm due.
 func (a *roomAlarm) recordFailure(failed store.Alarm, cause error) {
 	runs := int(failed.Retries) + 1
 	next := store.Alarm{Time: failed.Time, Retries: uint8(min(runs, math.MaxUint8))}
@@ -238,7 +240,8 @@ func (a *roomAlarm) dueAt(alarm store.Alarm) time.Time {
 	return at
 }
 
-// restUntil returns when the cluster must load the released room for its alarm.
+// restUntil returns when the cluster must load the released room for its stored alarm: at the alarm's time or, as a retry, at the end of
+// the pause after a failure.
 func (a *roomAlarm) restUntil() rest {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -277,7 +280,7 @@ func (a *roomAlarm) freeze() {
 	}
 }
 
-// stop ends the timers of an evicted room. The caller holds a.mu.
+// stop ends the timers of an evicted room's alarm and of its reminder. The caller holds a.mu.
 func (a *roomAlarm) stop() {
 	stopTimer(a.timer)
 	a.reminder.stop()
@@ -289,10 +292,11 @@ func stopTimer(t *time.Timer) {
 	}
 }
 
-// left returns the time until the alarm by the wall clock. The caller holds a.mu.
+// left returns the time by the wall clock until the alarm is due, including any pause before a retry. The caller holds a.mu.
 func (a *roomAlarm) left() time.Duration { return time.Until(a.dueAt(a.current)) }
 
-// canRun reports whether Handlers.Alarm could start now if the alarm were due. The caller holds a.mu.
+// canRun reports whether Handlers.Alarm could start now if the alarm were due: an alarm and its handler are set, the room is active, and
+// the backend has not stopped handling messages. The caller holds a.mu.
 func (a *roomAlarm) canRun() bool {
 	return a.current.Time != 0 && a.life.phase == phaseActive && a.handlers().Alarm != nil && !a.b.messagesStopped.Load()
 }
@@ -323,8 +327,8 @@ func (a *roomAlarm) schedule() {
 	}
 }
 
-// update asks for the commit of an alarm that has changed or become due, and runs Handlers.Alarm if the alarm is ready. It runs on the
-// room's worker.
+// update asks for the commit of an alarm that has changed or become due, and sets the timer of one that is not due. If the alarm is ready,
+// it takes a checkpoint, waits for the backend's lease and runs Handlers.Alarm. It runs on the room's worker.
 func (a *roomAlarm) update() {
 	st := a.stored
 	a.mu.Lock()
@@ -362,8 +366,8 @@ func (a *roomAlarm) update() {
 	}
 }
 
-// isReady reports whether the alarm may run now. The stored alarm must be due as well, so that a crash counts as a failed run, and the
-// previous run must be committed. The caller is the room's worker, and holds a.mu.
+// isReady reports whether the alarm is due and may run now. The stored alarm must be due as well, so that a crash counts as a failed run,
+// and the previous run must be committed. The caller is the room's worker, and holds a.mu.
 func (a *roomAlarm) isReady() bool {
 	isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()
 	return a.canRun() && a.left() <= 0 && isStored && a.stored.IsCommitted(a.ranAt)

@@ -45,7 +45,7 @@ type Credentials struct {
 	Nonce string `json:"nonce,omitempty"`
 }
 
-// APIError is an error response from the HTTP API.
+// APIError is an error response from the HTTP API, with its status, code, message and any recommended delay before a retry.
 type APIError struct {
 	// Status is the HTTP status code.
 	Status int `json:"-"`
@@ -57,7 +57,7 @@ type APIError struct {
 	RetryAfter time.Duration `json:"-"`
 }
 
-// Error returns the status and the message.
+// Error returns the HTTP status code and the message, or the status's standard text if there is no message.
 func (e *APIError) Error() string {
 	return fmt.Sprintf("HTTP %d: %s", e.Status, cmp.Or(e.Message, http.StatusText(e.Status)))
 }

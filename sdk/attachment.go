@@ -78,7 +78,9 @@ func (att *attachment) serve(ctx context.Context) error {
 	return err
 }
 
-// controlLoop handles flush requests, shutdown, and the timeouts for sessions to resume.
+// controlLoop runs until the tunnel has ended. It flushes the tunnel on request, and has all rooms disconnect and later expire the sessions
+// that have not resumed in time. When ctx ends, it shuts down: it ends the lease, tells the node, finishes the open requests, commits the
+// rooms, releases those that only wait for a reminder, and closes the tunnel.
 func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	rejoin := time.NewTimer(att.b.cfg.RejoinWait)
 	defer rejoin.Stop()
@@ -120,7 +122,8 @@ func (att *attachment) postToAll(f func(*Room, *attachment)) {
 	}
 }
 
-// keepLimit returns the size of each session's send buffer.
+// keepLimit returns the size of the buffer in which each session keeps its sent messages for a resend: BackendConfig.Keep, or 0 if the node
+// cannot resume sessions.
 func (att *attachment) keepLimit() int {
 	if !att.tun.Resumes() { // the node would never acknowledge
 		return 0
@@ -141,7 +144,8 @@ func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 	return queued
 }
 
-// Flush starts the handlers of every room that has new events.
+// Flush starts the idle workers of the rooms that have got events since the last call. It also notes in sawRequests if a request is open on
+// the tunnel.
 func (att *attachment) Flush() {
 	if len(att.requests) > 0 {
 		att.sawRequests.Store(true)
@@ -162,7 +166,8 @@ func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, by wire.Creator
 	}
 }
 
-// Open adds a session to its room and loads the room if necessary.
+// Open handles a channel that the node has opened, and loads its room if necessary. It registers an HTTP request, or else binds the channel
+// to a session and queues the event that opens that session.
 func (att *attachment) Open(o tunnel.Session) {
 	r, created := att.b.findOrCreateRoom(att, o.Room, o.Epoch)
 	if created {
@@ -198,7 +203,9 @@ func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
 	q.register()
 }
 
-// Data queues a message for its room. It drops duplicates and requests a resend if a reliable message is missing.
+// Data queues a client's message for its room, or passes a part of a body to its HTTP request. It drops a duplicate and acknowledges it
+// again. If a reliable message is missing, it requests a resend once, and drops later ones until then. A reliable message that is not
+// queued gives its flow-control credit back.
 func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
 	in := att.inputs[channel]
 	if in == nil {
@@ -232,7 +239,8 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 	r.returnCredit(att, len(payload))
 }
 
-// Acked frees the messages that a client has received.
+// Acked frees the messages up to seq that a session has kept for a resend, because its client has received them. For the channel of an
+// HTTP request, it passes the acknowledgement to that request.
 func (att *attachment) Acked(channel uint32, seq uint64) {
 	if in := att.inputs[channel]; in != nil {
 		s := in.session
@@ -252,7 +260,8 @@ func (att *attachment) Repeat(channel uint32, seq uint64) {
 	}
 }
 
-// AckNow commits a client's messages up to seq without waiting for BackendConfig.SaveEvery.
+// AckNow has a room commit a client's messages up to seq, and so acknowledge them, without waiting for BackendConfig.SaveEvery. It does
+// nothing for a room without a store, or if they are acknowledged already.
 func (att *attachment) AckNow(channel uint32, seq uint64) {
 	in := att.inputs[channel]
 	if in == nil || in.session.room.stored == nil {
@@ -293,8 +302,8 @@ func (att *attachment) RoundTrip(channel, micros uint32) {
 	}
 }
 
-// Closed ends a channel's session after the queued messages have been handled. A session with another open channel continues
-// on that channel instead.
+// Closed forgets a channel that the node has closed, and ends its HTTP request or its session. A session ends after its queued messages
+// have been handled. One with another open channel continues on that channel instead.
 func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code, reason []byte) {
 	in := att.inputs[channel]
 	if in == nil {
@@ -364,8 +373,9 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 	att.tun.Uplink(id, epoch).End()
 }
 
-// SaveRoom saves and releases a room after its queued messages. A room that is not in memory is released at once. So is any room while
-// the store has failed, because the room's worker may hang, and its clients resend all messages that were not committed.
+// SaveRoom saves and releases a room after its queued messages, and first runs Handlers.Moving if that is set. A room that is not in memory
+// is released at once. While the store has failed, any room is evicted and released at once without a save, because the room's worker may
+// hang, and its clients resend all messages that were not committed.
 func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	switch r := att.b.findRoom(id, epoch); {
 	case r == nil:
@@ -387,7 +397,8 @@ func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// RoomHandled records a client's last message that the room's previous backend handled. It loads the room if necessary.
+// RoomHandled tells a room the number of a client's last message that its previous backend has handled, and keeps that number among the
+// room's ended sessions. It loads the room if necessary.
 func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Handled) {
 	r, created := att.b.findOrCreateRoom(att, id, epoch)
 	if created {
@@ -426,7 +437,8 @@ func (att *attachment) sendNotice(n tunnel.Notice) {
 	att.scheduleFlush()
 }
 
-// Noticed passes the node's notice to the part of the backend that it concerns.
+// Noticed handles a notice from the node. It answers a request for a room's activity or for a check, takes a part of a note, wakes those
+// who wait to hear that a room stays, and tells the agent to stop a room's process or that a room has started elsewhere.
 func (att *attachment) Noticed(n tunnel.Notice) {
 	switch n := n.(type) {
 	case tunnel.AskActivity:
@@ -463,7 +475,8 @@ func (att *attachment) Traced(f tunnel.Trace) {
 	}
 }
 
-// takeTrace returns the crash trace that the node has set up for a room before its load, or a new one that is turned off.
+// takeTrace removes and returns the crash trace that the node has set up for a room before its load. Without one for that epoch, it returns
+// a new trace that is turned off.
 func (att *attachment) takeTrace(id wire.RoomID, epoch wire.Epoch) *roomTrace {
 	t := att.traces[id]
 	delete(att.traces, id)

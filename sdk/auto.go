@@ -34,8 +34,8 @@ type regionFinder struct {
 	known  regionList // all regions that any node has listed; the nearerFinder also probes them
 }
 
-// findFirstNode returns the address for the first join, so that a new room starts in the client's region. It returns "" if no
-// address answers in time.
+// findFirstNode asks the configured addresses for the regions, and returns the address of the nearest one for the first join, so that a new
+// room starts in the client's region. It returns "" if no address answers within firstMeasureTimeout.
 func (r *regionFinder) findFirstNode(ctx context.Context, configured []string) string {
 	ctx, cancel := context.WithTimeout(ctx, firstMeasureTimeout)
 	defer cancel()
@@ -48,7 +48,8 @@ func (r *regionFinder) findFirstNode(ctx context.Context, configured []string) s
 	return ""
 }
 
-// findNearest returns the address of a node in the nearest region, or "" if the client should stay at addr.
+// findNearest measures the regions that the node at addr lists, and returns the address of a node in the nearest one. It returns "" if that
+// is addr itself or the measurement fails, so that the client stays.
 func (r *regionFinder) findNearest(ctx context.Context, addr string) string {
 	nearest, ok := r.nearestFrom(ctx, addr)
 	if ok && nearest != addr {
@@ -57,8 +58,9 @@ func (r *regionFinder) findNearest(ctx context.Context, addr string) string {
 	return ""
 }
 
-// nearestFrom asks the node at addr for the regions, probes them all, and returns the address of the one that answers first. It returns
-// addr if that is the node's own region, or if no region answers about as fast as addr did.
+// nearestFrom asks the node at addr for the regions, adds them to the known ones, probes them all, and returns the address of the one that
+// answers first. It returns addr if that is the node's own region, or if no region answers about as fast as addr did. ok is false if the
+// node does not list the regions.
 func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest string, ok bool) {
 	u, err := url.Parse(addr)
 	if err != nil {
