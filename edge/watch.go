@@ -107,8 +107,9 @@ func (r *Router) reconcileAll() {
 	}
 }
 
-// reconcileBackend closes stale connections to a backend, updates its rooms, and tells the app's subscribers that its backends have changed.
-// It then notifies a live backend of users who left while it was unreachable. It stops early if owner.Reconcile has not settled the backend.
+// reconcileBackend closes stale connections to a backend, updates its rooms, and tells the app's subscribers that its backends have
+// changed. It then notifies a live backend of users who left while it was unreachable. While a superseded tunnel of the backend is still
+// closing, it stops after reconciling the owner node's side.
 func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 	// Read the backend's table entry before reconciling anything. If the backend moves during this call, SendSynced must not notify the new
 	// owner node before the sessions have reopened there.

@@ -26,7 +26,7 @@ const (
 	maxHandshakeRecords = 64
 	// handshakeQueueSize is the number of packets that may wait for a handshake's goroutine.
 	handshakeQueueSize = 32
-	// handshakeBacklog is how many handshake goroutines may exist beyond Config.MaxHalfOpen, for handshakes that have yet to begin or were just
+	// handshakeBacklog is how many handshake goroutines may exist beyond Config.MaxHalfOpen, for handshakes that have not begun or were just
 	// evicted.
 	handshakeBacklog = 128
 )
@@ -42,7 +42,7 @@ func isLate(record []byte) bool {
 	return binary.BigEndian.Uint64(record[epochOffset:])<<16>>16 >= maxHandshakeRecords
 }
 
-// handleHandshake queues a copy of a packet for the DTLS handshake with its sender. If there is none and the packet can begin one, it starts
+// handleHandshake queues a copy of a packet for the DTLS handshake with its sender. If there is none and the packet begins one, it starts
 // a goroutine that runs the handshake and then serves the client. It drops packets that are malformed or have a late record, and those for
 // which the queue or the number of handshakes is at its limit.
 func (l *listener) handleHandshake(ctx context.Context, from *returnAddr, b []byte) {
