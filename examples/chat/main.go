@@ -26,7 +26,7 @@ func main() {
 		return err
 	}
 
-	// show sends the whole history, so clients catch up after a crash.
+	// show broadcasts the room's whole history from its file, so that clients catch up after a crash.
 	show := func(room *sdk.Room) error {
 		history, err := os.ReadFile(room.Data.(*os.File).Name())
 		if err != nil {

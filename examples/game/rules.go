@@ -14,7 +14,7 @@ const (
 	closeFull  = 4100 // application-defined close code for a full room
 )
 
-// match is the state of one room. It needs no lock, because a room's handlers run one at a time.
+// match is one room's state: the secret number and each user's count of guesses. A room's handlers run one at a time, so it has no lock.
 type match struct {
 	secret  int
 	guesses map[string]int // number of guesses per user
@@ -24,7 +24,7 @@ func handlers() sdk.Handlers {
 	return sdk.Handlers{NewRoom: create, Load: load, Join: join, Leave: leave, Message: handleGuess}
 }
 
-// create starts a match. The room's creator may send the secret number as data.
+// create starts a match with a random secret number, or with the one that the room's creator sends as data. An invalid number fails.
 func create(r *sdk.Room, _ string, data []byte) error {
 	secret := 1 + rand.IntN(maxNumber)
 	if len(data) > 0 {
@@ -39,7 +39,7 @@ func create(r *sdk.Room, _ string, data []byte) error {
 	return nil
 }
 
-// load starts a new match, because the previous backend kept its state only in memory.
+// load starts a new match with a random number, because the previous backend kept its state only in memory.
 func load(r *sdk.Room) error { return create(r, "", nil) }
 
 func join(r *sdk.Room, player *sdk.Session) error {
@@ -56,7 +56,8 @@ func leave(r *sdk.Room, _ *sdk.Session) {
 	_ = r.Broadcast(fmt.Appendf(nil, "%d in the room", len(r.Sessions())))
 }
 
-// handleGuess replies to a player's guess. A correct guess starts the next match.
+// handleGuess counts a player's guess and replies "higher" or "lower", or with an error if it is no valid number. After a correct guess, it
+// tells the whole room the number and that player's count of guesses, and starts the next match.
 func handleGuess(r *sdk.Room, from *sdk.Session, data []byte) {
 	m := r.Data.(*match)
 	n, err := parseNumber(data)

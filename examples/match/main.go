@@ -37,7 +37,7 @@ func main() {
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+*port, m))
 }
 
-// ServeHTTP serves one player's WebSocket until it closes.
+// ServeHTTP upgrades a request to a WebSocket, adds its player to the match, and treats each text message as a guess until it closes.
 func (m *match) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
 	if err != nil {
@@ -45,7 +45,7 @@ func (m *match) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer conn.Close()
 
-	// The agent names the player in headers. A player without a name goes by her user ID.
+	// Read the player's name from the headers that the agent has set. A player without a name goes by her user ID.
 	name, _ := url.PathUnescape(cmp.Or(r.Header.Get("Trunkline-User-Name"), r.Header.Get("Trunkline-User-Id")))
 	m.join(conn, name)
 	defer m.leave(conn)
@@ -97,7 +97,7 @@ func (m *match) broadcast(text string) {
 	}
 }
 
-// send writes text to one player. It disconnects a player who does not read, so that the others can play on.
+// send writes text to one player. It disconnects her if the write fails or takes over a second, so that the others can play on.
 func send(conn net.Conn, text string) {
 	conn.SetWriteDeadline(time.Now().Add(time.Second))
 	if err := wsutil.WriteServerText(conn, []byte(text)); err != nil {

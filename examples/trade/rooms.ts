@@ -31,7 +31,7 @@ export class Bag extends Room {
     this.post(Bag, offer.from).answered(id, yes);
   });
 
-  // Other rooms ask or post to these methods. Pages can reach only calls.
+  // Other rooms use these methods to ask for an item, deliver an offer, and settle an answered one. Pages can reach only calls.
   has(item: string) { return this.state.items.includes(item); }
   offered(offer: Offer) { this.state.incoming.push(offer); }
   answered(id: string, yes: boolean) {

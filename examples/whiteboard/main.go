@@ -49,7 +49,7 @@ func main() {
 	}
 }
 
-// openBoard opens the room's file for appending, and keeps it in room.Data.
+// openBoard creates or opens the room's file in the temporary folder for appending, and keeps it in room.Data.
 func openBoard(room *sdk.Room) (err error) {
 	dir := filepath.Join(os.TempDir(), "whiteboard")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -59,7 +59,7 @@ func openBoard(room *sdk.Room) (err error) {
 	return err
 }
 
-// sendBoard replaces the drawing on one player's page with the stored one.
+// sendBoard sends one player "clear" and all stored strokes in one message, which replaces the drawing on that player's page.
 func sendBoard(room *sdk.Room, to *sdk.Session) error {
 	strokes, err := os.ReadFile(room.Data.(*os.File).Name())
 	if err != nil {
@@ -68,7 +68,8 @@ func sendBoard(room *sdk.Room, to *sdk.Session) error {
 	return to.Send(append([]byte("clear"), strokes...))
 }
 
-// handleLine handles a page's command or stroke. It stores a change before it broadcasts the change.
+// handleLine handles one line from a page. "reload" resends the board to that page, "clear" empties the file, and a stroke is appended
+// unless the board is full. It stores a change before it broadcasts the change, and closes a session that sends an invalid stroke.
 func handleLine(room *sdk.Room, from *sdk.Session, line []byte) error {
 	file := room.Data.(*os.File)
 	info, err := file.Stat()

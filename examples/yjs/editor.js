@@ -20,7 +20,7 @@ login({ nodes: `http://${NODE}`, app: APP, remember: true }).then((token) => {
     state.textContent = synced ? `Connected to the room "${room}".` : "Waiting for the server. Keep typing.";
   });
 
-  // The other editors show this name and color at the user's cursor.
+  // Give this user a guest name and a color from the document's client ID. The other editors show both at the user's cursor.
   const hue = doc.clientID % 360;
   provider.awareness.setLocalStateField("user", { name: `Guest ${hue}`, color: `hsl(${hue} 70% 40%)`, colorLight: `hsl(${hue} 70% 40% / .2)` });
 
