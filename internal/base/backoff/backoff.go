@@ -29,13 +29,14 @@ func Jitter(pause time.Duration) time.Duration {
 	return pause/2 + rand.N(pause/2)
 }
 
-// Pause is the latest pause of a series, for a caller that compares times instead of sleeping. The zero value has already ended.
+// Pause holds the length and the end of the latest pause in a series, for a caller that compares times instead of sleeping. The zero value
+// has already ended.
 type Pause struct {
 	Length time.Duration // 0 before the first pause of a series
 	End    time.Time
 }
 
-// StartNext begins the next pause of the series at the time now. [Next] gives its length.
+// StartNext begins the next pause of the series at the time now. It is twice as long as the last, but at least first and at most limit.
 func (p *Pause) StartNext(now time.Time, first, limit time.Duration) {
 	p.Length = Next(p.Length, first, limit)
 	p.End = now.Add(p.Length)

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// TrySend sends v, unless the send would block.
+// TrySend sends v on the channel c, and drops v if the send would block.
 func TrySend[T any](c chan<- T, v T) {
 	select {
 	case c <- v:
@@ -54,14 +54,15 @@ func (s *Signal) Next() <-chan struct{} {
 	}
 }
 
-// Broadcast wakes all waiters. Call it after the change.
+// Broadcast wakes all waiters, by closing the channel that Next has returned. Call it after the change.
 func (s *Signal) Broadcast() {
 	if c := s.next.Swap(nil); c != nil {
 		close(*c)
 	}
 }
 
-// Await is like [sync.Cond.Wait], but fails if ctx ends first. The caller holds mu, which is unlocked during the wait.
+// Await waits for the next Broadcast like [sync.Cond.Wait], but returns the error of ctx if that ends first. The caller holds mu, which is
+// unlocked during the wait.
 func (s *Signal) Await(ctx context.Context, mu *sync.Mutex) error {
 	next := s.Next()
 	mu.Unlock()

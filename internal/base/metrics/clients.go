@@ -2,7 +2,8 @@ package metrics
 
 import "sync/atomic"
 
-// Clients counts the connections of clients, on all transports.
+// Clients has the metrics of client connections on all transports: how many are open, have joined or have ended, their HTTP requests to
+// rooms, and their panics, throttling, pings and dropped messages.
 type Clients struct {
 	HalfOpen    atomic.Int64  `client_half_open:"Connections that have not sent a complete request yet."`
 	Sockets     atomic.Int64  `client_sockets:"Open client connections, including those outside a room."`
@@ -20,7 +21,7 @@ type Clients struct {
 	DroppedLate atomic.Uint64 `labels:"reason=late"`
 }
 
-// Load describes how busy the node's processors are.
+// Load has the gauges of whether the node is busy or overloaded, and of how many handshakes, logins and held clients wait for a slot.
 type Load struct {
 	Busy       bool `busy:"1 while the node postpones usage records and measurements, because input waits for a processor."`
 	Overloaded bool `overloaded:"1 while the node is overloaded, and refuses new clients."`
@@ -32,7 +33,7 @@ type Delays struct {
 	Input Histogram `input_delay_seconds:"Time that input waits for a processor, sampled ten times a second."`
 }
 
-// QUIC counts the events of the QUIC port.
+// QUIC counts the QUIC port's unfinished handshakes, Retry packets, rejected connections and dropped datagrams.
 type QUIC struct {
 	HalfOpen       atomic.Int64  `quic_half_open:"QUIC connections with an unfinished handshake."`
 	Retries        atomic.Uint64 `quic_retries_total:"QUIC Retry packets sent to validate client addresses."`
@@ -41,7 +42,7 @@ type QUIC struct {
 	Dropped        atomic.Uint64 `quic_datagrams_dropped_total:"Datagrams dropped because a client's send queue was full."`
 }
 
-// UDP counts the events of the DTLS port.
+// UDP counts the DTLS port's unfinished, failed and evicted handshakes, and its retransmitted datagrams.
 type UDP struct {
 	HalfOpen    atomic.Int64  `udp_half_open:"DTLS handshakes in progress."`
 	Failed      atomic.Uint64 `udp_handshakes_failed_total:"DTLS handshakes that failed or timed out."`
@@ -49,7 +50,7 @@ type UDP struct {
 	Retransmits atomic.Uint64 `udp_datagrams_repeated_total:"Datagrams retransmitted to UDP clients."`
 }
 
-// API counts the events of the public HTTP API.
+// API counts the public HTTP API's panics, its rate-limited and unstored logins, and its replayed creates and idempotency keys.
 type API struct {
 	Panics          atomic.Uint64 `http_panics_total:"Panics recovered while serving an HTTP request."`
 	LoginsLimited   atomic.Uint64 `logins_limited_total:"Logins rejected by --limit-logins-per-ip."`
@@ -63,7 +64,7 @@ type Responses struct {
 	Count atomic.Uint64 `http_requests_total:"HTTP requests by endpoint and status."`
 }
 
-// Tokens counts the tokens that a node signs and checks.
+// Tokens counts the tokens that a node signs and rejects, and the hits, misses and entries of its cache of valid tokens.
 type Tokens struct {
 	Minted  atomic.Uint64 `tokens_minted_total:"Tokens signed."`
 	Hits    atomic.Uint64 `token_cache_hits_total:"Tokens found in the cache of valid tokens."`
@@ -72,7 +73,7 @@ type Tokens struct {
 	Refused Tally         `tokens_refused_total:"Tokens rejected, by reason." labels:"reason"`
 }
 
-// Providers counts the logins with identity providers.
+// Providers counts the logins by result, the identity providers whose keys are in memory, and the requests for those keys.
 type Providers struct {
 	Done          atomic.Uint64 `logins_total:"Logins by result." labels:"outcome=done"`
 	Disabled      atomic.Uint64 `labels:"outcome=disabled"`
@@ -83,7 +84,7 @@ type Providers struct {
 	FetchFailures atomic.Uint64 `login_key_fetches_failed_total:"Requests for an identity provider's keys that failed."`
 }
 
-// LoginStore counts the changes of the login store.
+// LoginStore counts the logins that the login store has queued, written, refused, removed or imported, and its failed writes.
 type LoginStore struct {
 	Queued   atomic.Int64  `login_store_queued:"Logins waiting to be written."`
 	Written  atomic.Uint64 `login_store_written_total:"Logins written."`
@@ -93,14 +94,15 @@ type LoginStore struct {
 	Imported atomic.Uint64 `login_store_imported_total:"Logins copied from other nodes."`
 }
 
-// LoginStoreState has the values that the login store reads from its parts for each scrape.
+// LoginStoreState has the values that the login store reads for each scrape: how full it is, how many logins it has evicted, and how many
+// of its requests to other nodes have failed.
 type LoginStoreState struct {
 	UsedRatio  float64 `login_store_used_ratio:"Used share of the login store's limit. At 1, the oldest logins are dropped."`
 	Evicted    uint64  `login_store_evicted_total:"Logins dropped because the login store was full."`
 	AsksFailed uint64  `login_store_asks_failed_total:"Failed requests to the login stores of other nodes."`
 }
 
-// DNS counts the queries of the name server.
+// DNS counts the name server's queries, responses, rate-limited responses and choices of a region, and the nodes that it may answer with.
 type DNS struct {
 	UDP        atomic.Uint64 `dns_queries_total:"DNS queries, by transport." labels:"transport=udp"`
 	TCP        atomic.Uint64 `labels:"transport=tcp"`

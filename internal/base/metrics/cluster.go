@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Table describes a node's copy of the table.
+// Table has the gauges of a node's copy of the table: its numbers of rooms, reminders, apps, backends, leases and keys, its last applied
+// index, and the proposals that are queued.
 type Table struct {
 	Rooms        int    `table_rooms:"Rooms in the table."`
 	Reminders    int    `table_reminders:"Reminders to load a room for its alarm. A resting room has only its reminder in the table." labels:"state=placed"`
@@ -19,14 +20,14 @@ type Table struct {
 	Waiting      int    `table_proposals_waiting:"Proposals in the queue."`
 }
 
-// Proposer counts the changes that a node proposes.
+// Proposer counts the batches of proposals that a node forwards and the unused rooms that it removes, and measures the time to commit.
 type Proposer struct {
 	Forwarded  atomic.Uint64 `table_batches_forwarded_total:"Batches of proposals that this node sent to the leader."`
 	RowsSwept  atomic.Uint64 `table_rows_swept_total:"Rooms removed because they were unused."`
 	CommitTime Histogram     `table_commit_seconds:"Time until a table change is committed and applied on this node."`
 }
 
-// Leader counts what a node has done as the leader.
+// Leader counts what a node has done as the leader: batches written, commands applied or rejected, leases expired, and failovers won.
 type Leader struct {
 	Batches          atomic.Uint64 `table_batches_total:"Batches of entries written."`
 	Commands         atomic.Uint64 `table_commands_total:"Commands applied."`
@@ -35,14 +36,14 @@ type Leader struct {
 	Failovers        atomic.Uint64 `leader_failovers_total:"Elections that this node won without a handover from the previous leader."`
 }
 
-// NodeLease describes a node's own lease.
+// NodeLease has the time left on a node's own lease, and counts its successful and failed renewals.
 type NodeLease struct {
 	LeaseLeft      Duration      `lease_seconds_left:"Time until this node's lease expires; 0 without a lease."`
 	Renewals       atomic.Uint64 `lease_renewals_total:"Successful renewals of this node's lease."`
 	RenewalsFailed atomic.Uint64 `lease_renewals_failed_total:"Failed renewals of this node's lease."`
 }
 
-// Members counts the nodes of the cluster, and their requests to join.
+// Members counts the cluster's nodes by status and in gossip, and the join requests that this node has accepted or rejected.
 type Members struct {
 	ByStatus      map[string]int `members:"Nodes known to this node, by status." labels:"status"`
 	InGossip      int            `gossip_members:"Nodes known to gossip, including this one."`
@@ -50,7 +51,7 @@ type Members struct {
 	JoinsRejected uint64         `node_joins_rejected_total:"Join requests from other nodes that this node rejected."`
 }
 
-// NodePort describes the connections between nodes.
+// NodePort counts the connections between nodes: those that are open, and those that were accepted, dialed, cut or rejected, or failed.
 type NodePort struct {
 	Open       atomic.Int64  `node_port_open:"Open connections with other nodes."`
 	Accepted   atomic.Uint64 `node_port_accepted_total:"Connections accepted at the node port."`
@@ -60,13 +61,13 @@ type NodePort struct {
 	Rejected   Tally         `node_port_refused_total:"Connections that the node port rejected, by reason." labels:"reason"`
 }
 
-// Calls counts a node's calls to other nodes.
+// Calls counts the calls that a node has sent to other nodes, and those of them that have failed.
 type Calls struct {
 	Sent   atomic.Uint64 `control_calls_total:"RPCs sent to other nodes."`
 	Failed atomic.Uint64 `control_calls_failed_total:"RPCs to other nodes that failed or timed out."`
 }
 
-// Relay counts what a node relays between other nodes.
+// Relay counts the open connections and the bytes that a node relays between other nodes.
 type Relay struct {
 	Connections atomic.Int64  `relay_connections:"Connections that this node relays between other nodes."`
 	Bytes       atomic.Uint64 `relay_bytes_total:"Bytes that this node has relayed between other nodes."`
@@ -89,7 +90,7 @@ type RaftEvents struct {
 	Transfers atomic.Uint64 `raft_watchdog_transfers_total:"Leadership transfers because this node could not commit in time."`
 }
 
-// RaftDisk counts the writes of a replica with a data directory.
+// RaftDisk counts and times the syncs of Raft's log to a node's data directory, and counts the snapshots that were taken or have failed.
 type RaftDisk struct {
 	Syncs            atomic.Uint64 `raft_syncs_total:"Syncs of the log to disk."`
 	SyncTime         Duration      `raft_sync_seconds_total:"Total time spent syncing the log to disk."`

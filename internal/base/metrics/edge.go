@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Edge counts the sessions, messages and rooms of a node's router.
+// Edge has the metrics of a node's router: its sessions, joins, requests and creates, its forwarded and dropped messages, the placements
+// and moves of rooms, its tunnels and flows, and how long rooms have waited for a backend.
 type Edge struct {
 	Sessions       atomic.Int64 `edge_sessions:"Client sessions open on this node."`
 	RemoteSessions atomic.Int64 `edge_remote_sessions:"Sessions on other nodes whose backend is connected to this node."`
@@ -74,7 +75,7 @@ type Edge struct {
 	HoldLongest  Duration      `edge_room_hold_longest_seconds:"Longest time that a room with sessions waited to regain a backend since the node started."`
 }
 
-// Tunnels has the counters that all tunnels of a process share.
+// Tunnels has the counters that all tunnels of a process share: skipped frames, rejected connections, and dropped messages by reason.
 type Tunnels struct {
 	Skipped           atomic.Uint64 `tunnel_skipped_frames_total:"Frames ignored because the backend had not registered yet."`
 	Refused           Tally         `tunnel_refused_total:"Connections to the tunnel port that were rejected, by reason." labels:"reason"`
@@ -85,7 +86,7 @@ type Tunnels struct {
 	DroppedUnreliable atomic.Uint64 `labels:"reason=unreliable"` // the connection is congested
 }
 
-// TunnelsOfKind counts the tunnels of one kind, and their frames. It has the label "kind".
+// TunnelsOfKind counts the registrations, the frames and the closed connections of the tunnels of one kind. It has the label "kind".
 type TunnelsOfKind struct {
 	Accepted  atomic.Uint64 `tunnel_accepted_total:"Backend registrations received, by kind."`
 	FramesIn  atomic.Uint64 `tunnel_frames_total:"Frames exchanged with backends, by kind and direction." labels:"direction=in"`
@@ -93,7 +94,7 @@ type TunnelsOfKind struct {
 	Ended     Tally         `tunnel_ended_total:"Closed backend connections, by kind and reason." labels:"reason"`
 }
 
-// Links counts a node's links and their failures.
+// Links counts a node's links and their failures, and measures how long peers take to acknowledge a write.
 type Links struct {
 	Opened      atomic.Int64  `link_streams:"Ordered streams to and from other nodes." labels:"direction=opened"`
 	Accepted    atomic.Int64  `labels:"direction=taken"`
@@ -105,7 +106,8 @@ type Links struct {
 	ForwardTime Histogram     `link_forward_seconds:"Time until a peer acknowledges a write, sampled at most ten times a second."`
 }
 
-// LinkTotals has the sums over the links of one peer, or of all peers. The byte counts exclude TLS overhead.
+// LinkTotals sums the flows, bytes, frames, broken connections and resumed streams over the links of one peer, or of all peers. The byte
+// counts exclude TLS overhead.
 type LinkTotals struct {
 	Flows     int    `link_flows:"Open flows on links to other nodes."`
 	Unacked   int    `link_unacknowledged_bytes:"Bytes sent to other nodes that they have not acknowledged."`
@@ -117,13 +119,13 @@ type LinkTotals struct {
 	Resumed   uint64 `link_streams_resumed_total:"Streams that continued over a new connection without loss."`
 }
 
-// LinkToPeer describes the link to one other node. It has the label "peer".
+// LinkToPeer tells whether the link to one other node is connected, and whether a third node relays it. It has the label "peer".
 type LinkToPeer struct {
 	Connected bool `link_connected:"1 while the link to the peer is connected, otherwise 0."`
 	Relayed   bool `link_relayed:"1 while a third node relays the link to the peer, otherwise 0."`
 }
 
-// ObserveHold records how long the sessions of a room waited for a backend.
+// ObserveHold counts one wait of a room's sessions for a backend, adds its duration to the total, and keeps the longest such duration.
 func (e *Edge) ObserveHold(d time.Duration) {
 	e.Holds.Add(1)
 	e.HoldTotal.Add(d)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// bounds holds the upper bounds of the buckets, in ascending order.
+// bounds holds the upper bounds of a Histogram's buckets, in ascending order from 100 microseconds to 30 seconds.
 var bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
@@ -15,13 +15,13 @@ var bounds = [...]time.Duration{
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, 30 * time.Second,
 }
 
-// Histogram counts durations in fixed buckets. It is safe for concurrent use, and the zero value is ready to use.
+// Histogram counts durations in fixed buckets, and keeps their sum. It is safe for concurrent use, and the zero value is ready to use.
 type Histogram struct {
 	buckets [len(bounds) + 1]atomic.Uint64 // the last bucket is +Inf
 	sum     atomic.Int64                   // nanoseconds
 }
 
-// Observe adds d to the histogram without allocating.
+// Observe counts d in its bucket and adds it to the sum, without allocating.
 func (h *Histogram) Observe(d time.Duration) {
 	i, _ := slices.BinarySearch(bounds[:], d)
 	h.buckets[i].Add(1)

@@ -39,7 +39,8 @@ func Help() map[string]string {
 	return help
 }
 
-// Collect emits the samples of the set that set points to. Each gets the given labels, which alternate between key and value.
+// Collect emits the samples of every field of a set, which is a pointer to a struct of metrics. A Histogram emits its buckets and its sum,
+// and a Tally or a map one sample for each key. All but a Histogram's samples get the given labels, which alternate between key and value.
 func Collect(emit Emit, set any, labels ...string) {
 	for f := range fields(set) {
 		switch v := f.value.Addr().Interface().(type) {
@@ -83,7 +84,7 @@ func fields(set any) iter.Seq[field] {
 	}
 }
 
-// withLabels appends the field's labels to labels. A label without a value gets key as its value.
+// withLabels returns labels followed by the names and values of the labels in the field's tag. A label without a value gets key.
 func (f field) withLabels(labels []string, key string) []string {
 	labels = slices.Clip(labels)
 	for label := range strings.FieldsFuncSeq(f.labels, func(r rune) bool { return r == ',' }) {

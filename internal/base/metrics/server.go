@@ -11,43 +11,44 @@ type Node struct {
 	ClockOffset time.Duration `clock_offset_seconds:"How far this node's clock is ahead of the median of its peers; negative if behind."`
 }
 
-// DataDir describes the file system of a node with a data directory.
+// DataDir has the free space and the size of the file system that holds a node's data directory.
 type DataDir struct {
 	Free uint64 `data_dir_free_bytes:"Free space in the file system of --data-dir, on Linux and macOS."`
 	Size uint64 `data_dir_size_bytes:"Size of the file system of --data-dir, on Linux and macOS."`
 }
 
-// Buffers describes the memory budget.
+// Buffers has the bytes of the memory budget that are in use, and counts the connections that were closed because it was exhausted.
 type Buffers struct {
 	Used int64  `buffer_bytes:"Bytes of --buffer-memory in use."`
 	Cuts uint64 `buffer_cuts_total:"Connections closed because --buffer-memory was exhausted."`
 }
 
-// Certificates describes the certificates of a node.
+// Certificates has the expiry of each of a node's certificates, and the number of names in --acme-domain that lack one.
 type Certificates struct {
 	Missing int              `certificates_missing:"Names in --acme-domain for which this node has no certificate."`
 	Expiry  map[string]int64 `certificate_expiry_timestamp_seconds:"Expiry of each certificate in Unix time, labeled with its first name." labels:"name"`
 }
 
-// CertificateFiles counts the reloads of --tls-cert.
+// CertificateFiles counts the successful and the failed reloads of --tls-cert.
 type CertificateFiles struct {
 	Reloads uint64 `certificate_reloads_total:"Reloads of changed certificate files, by result." labels:"result=done"`
 	Failed  uint64 `labels:"result=failed"`
 }
 
-// ACME counts the orders of certificates.
+// ACME counts this node's successful and failed orders of certificates from the ACME server.
 type ACME struct {
 	Ordered atomic.Uint64 `certificate_orders_total:"Certificates ordered from the ACME server by this node, by result." labels:"result=done"`
 	Failed  atomic.Uint64 `labels:"result=failed"`
 }
 
-// OTLP counts the failures of the export to --otlp-endpoint.
+// OTLP counts the failed requests and the dropped events of the export to --otlp-endpoint.
 type OTLP struct {
 	Failures atomic.Uint64 `otlp_failures_total:"Failed requests to --otlp-endpoint."`
 	Dropped  atomic.Uint64 `otlp_events_dropped_total:"Events dropped because the queue for --otlp-endpoint was full or a request failed."`
 }
 
-// Scaling describes one app's demand for backends. It has the label "app".
+// Scaling has one app's demand for backends in the whole cluster: the backends that it needs, its rooms, its capacity, and the sessions and
+// creates that wait. It has the label "app".
 type Scaling struct {
 	WantedBackends int `scaling_wanted_backends:"Backends that each app needs. Every node reports the whole cluster."`
 	Rooms          int `scaling_rooms:"Rooms on each app's live backends, in the whole cluster."`
@@ -60,7 +61,8 @@ type CrashingRoom struct {
 	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, up to 10 for each app."`
 }
 
-// RoomProcesses describes the processes of the agents on this node. It has the label "app".
+// RoomProcesses counts the starts, failed starts and crashes of rooms' processes on the agents at this node, and the refusals by full
+// agents. It has totals, and the failures and refusals of the last 10 minutes. It has the label "app".
 type RoomProcesses struct {
 	Starts       uint64 `room_process_starts_total:"Processes of rooms that have become ready, on the agents of each app at this node."`
 	FailedStarts uint64 `room_process_failed_starts_total:"Processes of rooms that have failed before they were ready."`
@@ -73,7 +75,7 @@ type RoomProcesses struct {
 	RecentRefusals     int            `agent_full_recent_refusals:"Refusals by full agents in the last 10 minutes."`
 }
 
-// Webhook counts the deliveries to one app's webhook. It has the label "app".
+// Webhook counts the delivered, dropped and queued events of one app's webhook, and its failed requests. It has the label "app".
 type Webhook struct {
 	Delivered uint64 `webhook_events_total:"Events for each app's webhook, by result: delivered or dropped." labels:"result=delivered"`
 	Dropped   uint64 `labels:"result=dropped"`
@@ -89,7 +91,7 @@ type UsageFile struct {
 	FailedWrites  uint64 `usage_writes_failed_total:"Failed writes to the usage file."`
 }
 
-// UsagePackets counts the packets sent to clients. It has the labels of the usage metric "loss".
+// UsagePackets counts the packets sent to clients, and those that were lost. It has the labels of the usage metric "loss".
 type UsagePackets struct {
 	Out  uint64 `usage_packets_out_total:"Packets sent to clients."`
 	Lost uint64 `usage_packets_lost_total:"Packets to clients that were lost."`
@@ -100,14 +102,14 @@ type Scrape struct {
 	Refused map[string]int `metrics_refused:"Samples omitted from the last scrape, by reason." labels:"reason"`
 }
 
-// Wakes counts the leader's attempts to load rooms for their alarms.
+// Wakes counts the leader's successful and failed attempts to load rooms for their alarms, and measures how late the rooms were loaded.
 type Wakes struct {
 	Loaded   atomic.Uint64 `alarm_wakes_total:"Attempts of this node, as leader, to load a room for its alarm, by result." labels:"result=loaded"`
 	Failed   atomic.Uint64 `labels:"result=failed"`
 	Lateness Histogram     `alarm_wake_lateness_seconds:"Time from a released room's alarm until the room is loaded, or 0 if it was loaded before."`
 }
 
-// WaitingWakes describes the rooms that the leader cannot load for their alarms.
+// WaitingWakes counts the rooms that the leader cannot load for their alarms, either for lack of a backend or after a failure.
 type WaitingWakes struct {
 	NoBackend int `alarm_rooms_waiting:"Rooms that the leader cannot load for their alarm, by reason. Other nodes report 0." labels:"reason=no_backend"`
 	Failed    int `labels:"reason=failed"`

@@ -19,7 +19,7 @@ type Tally struct {
 	counts map[string]int64
 }
 
-// Add adds n to the count of label.
+// Add adds n to the count of label, or to that of "other" if the label is new and the Tally already has MaxLabels labels.
 func (t *Tally) Add(label string, n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -7,11 +7,11 @@ import (
 	"encoding/json"
 )
 
-// Names maps the name of a field to its deprecated name, at any depth.
+// Names maps the names of JSON fields to their deprecated names. It applies to the fields at any depth of a value.
 type Names map[string]string
 
 var (
-	// Common holds the deprecated names of nodes, apps, backends and rooms.
+	// Common maps the JSON field names of nodes, apps, backends and rooms to their deprecated names.
 	Common = Names{
 		"backend":            "instance",
 		"backendName":        "storeId",
@@ -22,7 +22,7 @@ var (
 		"rooms":              "states",
 		"taintedBackendName": "taintedStoreId",
 	}
-	// Member holds the deprecated names in a list of members.
+	// Member maps the JSON field names in a list of the cluster's members to their deprecated names.
 	Member = Names{"leaseId": "nodeSession", "status": "state"}
 )
 
@@ -51,7 +51,8 @@ func (v value) MarshalJSON() ([]byte, error) {
 	return v.rewrite(text.Bytes())
 }
 
-// rewrite returns the JSON value in text with the deprecated names. It keeps the order of the fields.
+// rewrite returns the JSON value in text with each renamed field, at any depth, under its deprecated name, and also under its current one
+// if v.both is set. It keeps the order of the fields, and leaves the value of userField as it is.
 func (v value) rewrite(text []byte) ([]byte, error) {
 	end, nested := map[byte]byte{'{': '}', '[': ']'}[text[0]]
 	if !nested {
