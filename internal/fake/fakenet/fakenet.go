@@ -16,12 +16,12 @@ type Host interface {
 
 type hostKey struct{}
 
-// WithHost returns a context for a node or a backend that runs on host.
+// WithHost returns a context that carries host, so that a node or a backend that runs with it opens its sockets there.
 func WithHost(ctx context.Context, host Host) context.Context {
 	return context.WithValue(ctx, hostKey{}, host)
 }
 
-// HostOf returns the host in a context, or nil for the operating system.
+// HostOf returns the Host that WithHost has put in a context, or nil if there is none, which stands for the operating system.
 func HostOf(ctx context.Context) Host {
 	host, _ := ctx.Value(hostKey{}).(Host)
 	return host

@@ -11,7 +11,8 @@ import (
 	"sync"
 )
 
-// Bucket implements store.Bucket, whose comments describe the methods. The zero value is empty, and is safe for concurrent use.
+// Bucket keeps a store's files in memory, by folder and name. It implements store.Bucket, whose comments describe the methods. The zero
+// value is empty, and is safe for concurrent use.
 type Bucket struct {
 	mu      sync.Mutex
 	folders map[string]map[string][]byte

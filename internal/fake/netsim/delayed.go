@@ -107,7 +107,8 @@ func (p packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	return len(b), nil
 }
 
-// delayedConn sends its writes through a Link.
+// delayedConn is a net.Conn whose writes reach the wrapped connection in order after a simulated delay, through a Link. It limits the bytes
+// in flight, and does not delay reads.
 type delayedConn struct {
 	net.Conn
 	link *Link
@@ -173,7 +174,7 @@ func (c *delayedConn) completeWrite(n int, err error) {
 	c.changed.Broadcast()
 }
 
-// Close interrupts reads immediately. It closes the socket after the data in flight has been delivered.
+// Close interrupts reads and fails further writes immediately. It closes the socket after the data in flight has been delivered.
 func (c *delayedConn) Close() error {
 	c.completeWrite(0, net.ErrClosed)
 	c.interrupt()
@@ -181,14 +182,14 @@ func (c *delayedConn) Close() error {
 	return nil
 }
 
-// interrupt ends reads, and limits the time in which the peer must take the data in flight.
+// interrupt sets the socket's deadlines so that reads fail at once, and the peer has only a limited time to take the data in flight.
 func (c *delayedConn) interrupt() {
 	p := c.path()
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(p.Delay + p.Jitter + p.resendDelay() + lingerTimeout))
 	_ = c.Conn.SetReadDeadline(time.Unix(1, 0))
 }
 
-// CloseWrite ends the output after the data in flight has been delivered.
+// CloseWrite half-closes the connection after the data in flight has been delivered. It returns without waiting for that.
 func (c *delayedConn) CloseWrite() error {
 	c.send(func() { _ = closeWrite(c.Conn) })
 	return nil

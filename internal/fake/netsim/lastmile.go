@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// LastMile is the network between a server and all its clients. The zero value is a perfect network. It is safe for concurrent use.
+// LastMile simulates the network between a server and all its clients, with one setting of delay and loss for all their connections. The
+// zero value is a perfect network. It is safe for concurrent use.
 type LastMile struct{ path atomic.Pointer[Path] }
 
 // SetPath sets the delay and loss of each direction, also for the open connections.
@@ -24,7 +25,7 @@ func (m *LastMile) Path() Path {
 	return Path{}
 }
 
-// Wrap returns the server's end of a connection whose client is behind the last mile.
+// Wrap wraps the server's end of a client's connection in a Conn, which applies the last mile's delay and loss to it.
 func (m *LastMile) Wrap(nc net.Conn) *Conn { return &Conn{Conn: nc, network: m} }
 
 // Conn delays both directions of a connection. Until the last mile has a delay or loss, the Conn is inactive: it runs no goroutine, and
@@ -51,7 +52,7 @@ func (c *Conn) Rewrap(nc net.Conn) *Conn {
 	return c.network.Wrap(nc)
 }
 
-// Exempt ends the delay and loss for this connection.
+// Exempt turns the simulated delay and loss off for this connection. It does nothing for a nil Conn.
 func (c *Conn) Exempt() {
 	if c != nil {
 		c.exempt.Store(true)
@@ -74,7 +75,7 @@ func (c *Conn) LosesMessage() bool { return c != nil && c.drawLoss() }
 func (c *Conn) drawLoss() bool { return rand.Float64() < c.path().Loss }
 
 // IsActive reports whether the Conn simulates delay or loss, so that all further reads and writes must go through it instead of the
-// wrapped connection.
+// wrapped connection. It first activates the Conn if the last mile has begun to have either.
 func (c *Conn) IsActive() bool { return c != nil && c.activeRelay() != nil }
 
 // activeRelay returns the relay that delays the connection's data, and starts it if the simulated network has begun to have delay or loss.
@@ -100,8 +101,8 @@ func (c *Conn) InFlight() int {
 	return c.relay.Load().toClient.bytesInFlight()
 }
 
-// startReceiving makes the relay read the wrapped connection. Only the reader may call it, because the reader would otherwise compete
-// with the relay for the input.
+// startReceiving starts the relay's goroutine that reads the wrapped connection, unless it runs already or c is closed, and moves the read
+// deadline to the relay's pipe. Only the reader may call it, because the reader would otherwise compete with the relay for the input.
 func (c *Conn) startReceiving(r *relay) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,8 +116,8 @@ func (c *Conn) startReceiving(r *relay) {
 	go r.receive(c.Conn)
 }
 
-// AwaitArrival waits for the simulated delay of input that the reader has taken directly from the wrapped connection. Only the reader may
-// call it, before its first Read of an active Conn.
+// AwaitArrival waits for the simulated delay of input that the reader has taken directly from the wrapped connection, and lets the relay
+// read all later input. It returns at once if the Conn is inactive. Only the reader may call it, before its first Read of an active Conn.
 func (c *Conn) AwaitArrival() {
 	r := c.activeRelay()
 	if r == nil {
@@ -169,7 +170,7 @@ func (c *Conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// CloseWrite ends the output, behind the data in flight.
+// CloseWrite half-closes the connection once the data in flight has been delivered, or at once if the Conn is inactive.
 func (c *Conn) CloseWrite() error {
 	r := c.activeRelay()
 	if r == nil {

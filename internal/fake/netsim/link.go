@@ -42,7 +42,8 @@ func (p Path) resendDelay() time.Duration { return max(2*p.Delay, minResendDelay
 // maxQueue is the maximum number of packets in flight on a link. Send drops packets beyond this limit.
 const maxQueue = 4000
 
-// Link delivers packets in order along a Path. It is safe for concurrent use.
+// Link simulates one direction of a network connection. It delivers packets in order with the delay and loss of a Path, and can be cut. It
+// is safe for concurrent use.
 type Link struct {
 	mu      sync.Mutex
 	path    Path
@@ -88,8 +89,8 @@ func (l *Link) Dropped() int {
 	return l.dropped
 }
 
-// Send queues a simulated packet without blocking. The link calls deliver when the packet arrives, or never if the packet is
-// dropped.
+// Send queues a simulated packet without blocking, and the link calls deliver when it arrives. Send drops and counts the packet instead if
+// the link is cut, if its queue is full, or at random by the path's loss.
 func (l *Link) Send(deliver func()) {
 	l.mu.Lock()
 	drop := l.cut || l.path.ShouldDrop(l.random) || len(l.queue) >= maxQueue
@@ -102,7 +103,8 @@ func (l *Link) Send(deliver func()) {
 	}
 }
 
-// sendReliably is like Send, but a lost packet arrives late, and delays those behind it. The caller must bound the queue.
+// sendReliably queues a packet like Send, but never drops it. A packet that the path would lose arrives after a retransmission delay
+// instead, and holds up those behind it. The caller must bound the queue.
 func (l *Link) sendReliably(deliver func()) {
 	var late time.Duration
 	l.mu.Lock()
@@ -122,8 +124,8 @@ func (l *Link) enqueue(deliver func(), late time.Duration) {
 	}
 }
 
-// drain delivers the queued packets. Each packet stays in the queue during its delivery, so that enqueue does not see an
-// empty queue and start a second goroutine.
+// drain delivers each queued packet at its arrival time, or discards it if the link is cut, until the queue is empty. Each packet stays in
+// the queue during its delivery, so that enqueue does not see an empty queue and start a second goroutine.
 func (l *Link) drain() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
