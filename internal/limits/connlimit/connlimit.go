@@ -44,7 +44,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// add records c. If that exceeds the limit, it returns the connection to evict, which may be c itself. Otherwise it returns nil.
+// add puts c in the set of open connections. If that exceeds the limit, it removes and returns the unprotected connection that has been
+// silent for longest, or c itself if all others are protected. The caller must close that one. Within the limit, it returns nil.
 func (l *listener) add(c *conn) (evicted *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +90,7 @@ func (c *conn) Close() error {
 
 type connKey struct{}
 
-// ConnContext is the ConnContext of an http.Server whose handlers call [Protect].
+// ConnContext stores a connection in its context, where [Protect] finds it. Use it as the ConnContext of an http.Server.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }

@@ -21,7 +21,8 @@ const (
 	maxKeys  = 50 // of each kind, so that one kind cannot silence the others
 )
 
-// Limiter decides which lines may be logged. It is safe for concurrent use, and the zero value uses the constant Interval.
+// Limiter decides which lines may be logged: one for each kind and key per interval. It is safe for concurrent use, and the zero value uses
+// the constant Interval.
 type Limiter struct {
 	Interval time.Duration
 
@@ -34,14 +35,14 @@ type keyState struct {
 	suppressed int
 }
 
-// Allow returns true at most once per interval for each kind and key. A key tells lines of one kind apart, such as the
-// address of a peer.
+// Allow returns true at most once per interval for each kind and key, and for at most maxKeys keys of one kind. A key tells lines of one
+// kind apart, such as the address of a peer.
 func (l *Limiter) Allow(kind, key string) bool {
 	_, ok := l.allow(kind, key)
 	return ok
 }
 
-// Reset lets the next line of every kind pass.
+// Reset clears all intervals and counts of suppressed lines, so that the next line of every kind passes.
 func (l *Limiter) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +75,7 @@ func (l *Limiter) allow(kind, key string) (suppressed int, ok bool) {
 	return state.suppressed, true
 }
 
-// Logger writes the lines that a Limiter allows. It is safe for concurrent use.
+// Logger writes to a slog.Logger at most one line of each kind per interval, and counts the others. It is safe for concurrent use.
 type Logger struct {
 	log   *slog.Logger
 	limit Limiter

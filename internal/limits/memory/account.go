@@ -27,14 +27,15 @@ type Account struct {
 	charged  int64              // sum of the charges; 0 once the account is closed
 }
 
-// Values of Account.state. Most accounts are never charged, and close without locking the Budget.
+// These values of Account.state tell whether an account was never charged, has been charged, or is closed. Most accounts are never charged,
+// and close without locking the Budget.
 const (
 	accountUnused = iota
 	accountCharged
 	accountClosed
 )
 
-// Open makes the account a part of b, which may be nil. It must precede all other calls.
+// Open makes the account a part of b, which may be nil, and sets its consumer to ratelimit.Stranger. It must precede all other calls.
 func (a *Account) Open(b *Budget) {
 	a.budget = b
 	a.consumer = ratelimit.Stranger
@@ -97,7 +98,7 @@ func (a *Account) Consumer() ratelimit.Consumer {
 // Evicted reports whether the Budget has taken the memory back. Owner.Evict may not have run yet.
 func (a *Account) Evicted() bool { return a.evicted.Load() }
 
-// Close returns the account's memory to the Budget. Further calls do nothing.
+// Close returns the account's memory to the Budget, and makes the account ignore later charges. Further calls do nothing.
 func (a *Account) Close() {
 	if a.budget == nil {
 		return
@@ -114,7 +115,8 @@ func (a *Account) Close() {
 	}
 }
 
-// evict closes the account and tells its owner. The caller holds the Budget's lock.
+// evict closes the account, marks and counts it as evicted, and calls its owner's Evict in a new goroutine. Until that returns, the Budget
+// treats the owner's backlog as about to be freed. The caller holds the Budget's lock.
 func (a *Account) evict(owner Owner) {
 	b := a.budget
 	backlog := owner.Backlog()

@@ -30,7 +30,7 @@ func NewBudget(max int64) *Budget {
 	return &Budget{max: max, accounts: make(map[*Account]Owner), reservations: make(map[*Reservation]struct{})}
 }
 
-// HalfUsed reports whether half of the Budget is in use. Optional buffers should stop growing then.
+// HalfUsed reports whether at least half of the Budget is in use, which a nil Budget never is. Optional buffers should stop growing then.
 func (b *Budget) HalfUsed() bool {
 	used, _ := b.Used()
 	return b != nil && used >= b.max/2
@@ -51,7 +51,7 @@ func (b *Budget) add(consumer ratelimit.Consumer, n int64) {
 	b.byConsumer.Add(consumer, n)
 }
 
-// evictToFit evicts until the Budget is within its limit, or nothing is left to evict.
+// evictToFit evicts accounts and reservations, highest rank first, until the Budget is within its limit or nothing is left to evict.
 //
 // Closing a connection may free less than expected, because other connections can refer to the same shared messages. A later
 // call then closes more connections.
@@ -64,10 +64,10 @@ func (b *Budget) evictToFit() {
 	}
 }
 
-// lacks reports whether n more bytes would exceed the limit.
+// lacks reports whether n more bytes would exceed the limit. It does not count the bytes that evicted owners are about to free.
 func (b *Budget) lacks(n int64) bool { return b.used-b.freeing+n > b.max }
 
-// evictAbove evicts the account or reservation with the highest rank. It returns false if none is above floor.
+// evictAbove evicts the account or reservation with the highest rank, provided that this rank is above floor, and reports whether it did.
 func (b *Budget) evictAbove(floor ratelimit.Rank) bool {
 	r, highest := b.highestReservation(floor)
 	a := b.highestAccount(highest)
@@ -95,7 +95,7 @@ func (b *Budget) highestAccount(floor ratelimit.Rank) (found *Account) {
 	return found
 }
 
-// highestReservation returns the reservation with the highest rank, or nil and floor if none is above floor.
+// highestReservation returns the reservation with the highest rank for eviction, and that rank, or nil and floor if none is above floor.
 func (b *Budget) highestReservation(floor ratelimit.Rank) (found *Reservation, highest ratelimit.Rank) {
 	highest = floor
 	for r := range b.reservations {

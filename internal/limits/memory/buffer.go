@@ -9,7 +9,8 @@ import (
 // MinBuffer is the capacity of the smallest pooled buffer.
 const MinBuffer = 1 << 10
 
-// pools has buffers of 1, 4, 16, 64, 256 and 1,024 KiB. It stores pointers, because storing a slice would allocate.
+// pools has one pool each for buffers of 1, 4, 16, 64, 256 and 1,024 KiB. It stores pointers to their first bytes, because storing a slice
+// would allocate.
 var pools [6]sync.Pool
 
 // sizeClass returns the index and buffer size of the smallest pool that fits n bytes. If no pool is large enough, index is

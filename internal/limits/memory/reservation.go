@@ -30,7 +30,8 @@ func (b *Budget) Reserve(consumer ratelimit.Consumer, expected int64, onEvict fu
 	return &Reservation{budget: b, consumer: consumer, expected: expected, onEvict: onEvict}
 }
 
-// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting consumers that use more.
+// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting consumers that use more, and
+// fails if that is not enough, or if the Reservation itself has been evicted.
 func (r *Reservation) GrowTo(size int) bool {
 	b := r.budget
 	if b == nil {
@@ -56,8 +57,8 @@ func (r *Reservation) GrowTo(size int) bool {
 	return true
 }
 
-// makeSpace evicts reservations and accounts that rank above this Reservation, until the Budget has space for the additional bytes. It
-// returns false if the Reservation itself would be the next to be evicted.
+// makeSpace evicts reservations and accounts that rank above this Reservation, until the additional bytes fit both in the Budget and in the
+// half of it that reservations may use. It returns false if the Reservation itself would be the next to be evicted.
 //
 // r competes with the size that its buffer may reach. If it competed with its present size, new uploads would keep evicting those
 // that are almost complete, and under overload none would finish.
@@ -84,7 +85,8 @@ func (r *Reservation) makeSpace(more int64) bool {
 	return true
 }
 
-// finalSize returns the size that a buffer for the expected length reaches if it doubles, or comes from a pool.
+// finalSize estimates the largest size that the body's buffer may reach: twice the expected length, or the size of the pooled buffer for
+// that length if that is larger.
 func (r *Reservation) finalSize() int64 {
 	if index, size := sizeClass(int(r.expected)); r.expected > MinBuffer && index < len(pools) {
 		return max(2*r.expected, int64(size))
@@ -116,7 +118,7 @@ func (r *Reservation) remove() {
 // Evicted reports whether the Budget has taken the memory back. It returns false if r is nil.
 func (r *Reservation) Evicted() bool { return r != nil && r.evicted.Load() }
 
-// Release gives the memory back. It does nothing if r is nil or has been released.
+// Release returns the reserved memory to the Budget, and ensures that onEvict no longer runs. It does nothing if r is nil or released.
 func (r *Reservation) Release() {
 	if r == nil || r.budget == nil {
 		return

@@ -18,13 +18,14 @@ type Shared struct {
 
 var sharedPool = sync.Pool{New: func() any { return new(Shared) }}
 
-// Share copies p into a message and charges its memory to consumer. The caller has one reference and must
-// call Release.
+// Share copies p into a new Shared message and charges its memory to consumer, which may cause evictions. The caller has one reference and
+// must call Release.
 func (b *Budget) Share(consumer ratelimit.Consumer, p []byte) *Shared {
 	return b.ShareNoCopy(consumer, append(TakeBuffer(len(p)), p...))
 }
 
-// ShareNoCopy is like Share but takes ownership of buf, which must come from TakeBuffer.
+// ShareNoCopy returns a Shared message with one reference, and takes ownership of buf, which must come from TakeBuffer. It charges the
+// buffer's capacity to consumer, and evicts accounts or reservations if the Budget is then exceeded.
 func (b *Budget) ShareNoCopy(consumer ratelimit.Consumer, buf []byte) *Shared {
 	s := sharedPool.Get().(*Shared)
 	s.b = buf
@@ -47,7 +48,7 @@ func (s *Shared) Bytes() []byte { return s.b }
 // Retain adds a reference. The caller must have one already.
 func (s *Shared) Retain() { s.refs.Add(1) }
 
-// Release drops one reference. The last call frees the message.
+// Release drops one reference. The last call takes the message's bytes off the Budget, and returns its buffer to the pool.
 func (s *Shared) Release() {
 	remaining := s.refs.Add(-1)
 	if remaining > 0 {

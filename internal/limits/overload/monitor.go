@@ -32,7 +32,8 @@ const noticeInterval = 10 * time.Minute
 // Refusal is the reason that an overloaded node gives to a new client.
 const Refusal = "The node is overloaded. Try again later, or at another node."
 
-// Monitor measures how long the input of connected clients waits for a processor. A nil Monitor never finds the node busy.
+// Monitor measures how long the input of connected clients waits for a processor, and decides from that whether the node is busy or
+// overloaded. A nil Monitor never finds the node busy.
 type Monitor struct {
 	slots     *Slots
 	loopDelay func() time.Duration
@@ -52,7 +53,8 @@ type Monitor struct {
 	counters   metrics.Delays
 }
 
-// NewMonitor returns a Monitor of Go's scheduler, and of the loops whose delay loopDelay returns.
+// NewMonitor returns a Monitor that measures the delay of Go's scheduler, and that of the event loops, which loopDelay returns. While input
+// is late, the Monitor makes the given slots pause.
 func NewMonitor(slots *Slots, loopDelay func() time.Duration, log *slog.Logger) *Monitor {
 	return &Monitor{slots: slots, loopDelay: loopDelay, log: log, notices: loglimit.New(log, noticeInterval), usage: usage{quota: slots.rests.quota}}
 }
@@ -60,7 +62,7 @@ func NewMonitor(slots *Slots, loopDelay func() time.Duration, log *slog.Logger) 
 // IsBusy reports whether the node should postpone work that can wait. An overloaded node is busy too.
 func (m *Monitor) IsBusy() bool { return m != nil && m.busy.Load() }
 
-// IsLate reports whether input has just waited for long. That may explain why the node misses a deadline.
+// IsLate reports whether the node's lateness is above 0, as after input has waited overloadDelay. That may explain a missed deadline.
 func (m *Monitor) IsLate() bool { return m != nil && m.lateness.Load() > 0 }
 
 // IsOverloaded reports whether the node should refuse new clients.
@@ -75,7 +77,8 @@ func (m *Monitor) RefusesNewcomer() bool {
 	return true
 }
 
-// Run measures, once per sampleInterval, how late Go's scheduler and the event loops are, and records the larger delay, until ctx ends.
+// Run measures, once per sampleInterval, how late Go's scheduler and the event loops are, until ctx ends. From the larger delay, it updates
+// the histogram, the pauses of the slots, and whether the node is busy or overloaded.
 func (m *Monitor) Run(ctx context.Context) error {
 	for due := time.Now().Add(sampleInterval); chans.Sleep(ctx, time.Until(due)); due = time.Now().Add(sampleInterval) {
 		m.record(max(time.Since(due), m.loopDelay()))
@@ -132,7 +135,7 @@ func (m *Monitor) updateOverloaded(delay time.Duration) {
 	}
 }
 
-// Collect emits the metrics of the intake of new clients.
+// Collect emits whether the node is busy or overloaded, how many goroutines wait for a slot, and the histogram of input delays.
 func (m *Monitor) Collect(emit metrics.Emit) {
 	metrics.Collect(emit, &metrics.Load{Busy: m.IsBusy(), Overloaded: m.IsOverloaded(), Waiting: m.slots.Waiting()})
 	metrics.Collect(emit, &m.counters)

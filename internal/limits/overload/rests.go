@@ -13,17 +13,19 @@ const (
 	lateRest = 3 * workTime
 
 	// quotaShare is the fraction of a CPU quota up to which the intake of new clients continues at full speed. Above it, the
-	// intake gets about leastShare.
+	// intake gets only about the fraction leastShare of the quota.
 	quotaShare = 0.8
 	leastShare = 0.1
-	// These bound the longest rest for the CPU quota. It stays well below the kernel's period of 100 ms by default, and below stuckAfter.
+	// These constants bound the longest pause in admission that the CPU quota may demand. That pause stays well below the kernel's period of
+	// 100 ms by default, and below stuckAfter.
 	minRestLimit = 10 * time.Millisecond
 	maxRestLimit = 50 * time.Millisecond
 	// quotaRefresh is how often the CPU quota is read again, because a container may be resized.
 	quotaRefresh = 5 * time.Second
 )
 
-// rests makes the slots pause from time to time while connected clients need the processors.
+// rests decides when the admission of new clients pauses, and for how long: while the input of connected clients is late, or the process is
+// close to its CPU quota.
 type rests struct {
 	quota  *Quota      // may be nil
 	isLate atomic.Bool // set by the Monitor

@@ -6,8 +6,9 @@ import (
 	"io"
 )
 
-// LimitSigning returns a copy of config whose certificates sign only in a slot. It is for the handshakes of QUIC and DTLS. Their
-// libraries run those handshakes, and the signature is the only step that a caller can delay. config must have GetCertificate.
+// LimitSigning returns a copy of config whose certificates wait for one of the slots before they sign, and hold it meanwhile. It is for the
+// handshakes of QUIC and DTLS. Their libraries run those handshakes, and the signature is the only step that a caller can delay. config
+// must have GetCertificate.
 func (s *Slots) LimitSigning(config *tls.Config) *tls.Config {
 	limited := config.Clone()
 	inLine := make(chan struct{}, s.size)

@@ -30,7 +30,7 @@ type Slots struct {
 // Slot is a goroutine's permission to do the work of admitting a client. It is never zero, so a caller can use zero for none.
 type Slot uint32
 
-// queue has a channel for each waiter, oldest first.
+// queue has a channel for each goroutine that waits for a slot, oldest first. The waiter receives its slot on that channel.
 type queue []chan Slot
 
 func (q *queue) pop() chan Slot {
@@ -40,12 +40,13 @@ func (q *queue) pop() chan Slot {
 	return first
 }
 
-// NewSlots returns size slots. If quota is not nil, they also leave a part of it unused.
+// NewSlots returns Slots for size goroutines at a time. If quota is not nil, they pause so as to leave a part of that CPU quota unused.
 func NewSlots(size int, quota *Quota) *Slots {
 	return &Slots{size: size, free: size, rests: rests{quota: quota}, generation: 1}
 }
 
-// Take waits for a slot, behind all earlier callers. The caller must release it before it waits for anything, above all for a client.
+// Take waits for a slot, behind all earlier callers, and then for the end of any pause in admission, and returns the slot. The caller must
+// release it before it waits for anything, above all for a client.
 func (s *Slots) Take() Slot {
 	if s == nil {
 		return 1
@@ -85,7 +86,7 @@ func (s *Slots) take(line *queue) Slot {
 	return <-turn
 }
 
-// Release gives a slot to the next waiter.
+// Release gives a slot to the next waiter, or frees it if nobody waits. It ignores a slot that has been replaced because it was stuck.
 func (s *Slots) Release(slot Slot) {
 	if s == nil {
 		return

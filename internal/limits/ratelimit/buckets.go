@@ -25,7 +25,8 @@ func NewBuckets[K comparable](perSecond float64, burst int) *Buckets[K] {
 	return &Buckets[K]{limit: rate.Limit(perSecond), burst: max(1, burst), buckets: make(map[K]*rate.Limiter)}
 }
 
-// Allow tries to take a token from the key's bucket and reports whether it succeeded.
+// Allow tries to take a token from the key's bucket and reports whether it succeeded, which it always does at a rate of 0. For a new key,
+// it creates a full bucket, and first evicts others if there are too many.
 func (b *Buckets[K]) Allow(key K, now time.Time) bool {
 	if b.limit == 0 {
 		return true

@@ -8,7 +8,7 @@ import (
 // Kind is a kind of party against which the use of a resource counts, such as an app, a room, a user or an address.
 type Kind uint8
 
-// The kinds of parties, from the widest to the narrowest.
+// The kinds of parties against which a resource counts are, from widest to narrowest: strangers, app, room, user, subnet, address.
 const (
 	Strangers Kind = iota // all unlisted apps, and all connections of no app: anyone can make up more of those
 	App
@@ -26,7 +26,7 @@ type Consumer [kinds]party
 // party is the hash of a party's name, or 0 for none.
 type party uint32
 
-// seed is random, so that nobody can choose a name whose resources count against another party.
+// seed is the seed for hashing the names of parties. It is random, so that nobody can choose a name that counts against another party.
 var seed = maphash.MakeSeed()
 
 // partyOf returns the nonzero hash that identifies an app, room, user or address, from its kind and the hash of its name. scope is the
@@ -38,7 +38,8 @@ func partyOf(kind Kind, scope party, nameHash uint64) party {
 // Stranger is the Consumer of a connection whose app is unknown.
 var Stranger = Consumer{Strangers: partyOf(Strangers, 0, 0)}
 
-// AppConsumer returns the Consumer for an app. listed tells whether an operator has created the app.
+// AppConsumer returns the Consumer that names an app. Unless the app is listed, which means that an operator has created it, the Consumer
+// also names the party Strangers, which all unlisted apps share.
 func AppConsumer(app [32]byte, listed bool) (h Consumer) {
 	if !listed {
 		h = Stranger

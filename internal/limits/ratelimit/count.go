@@ -2,7 +2,7 @@ package ratelimit
 
 import "sync"
 
-// Quota counts the resources that each key uses, such as connections per address. The zero value is ready to use.
+// Quota counts and limits the resources that each key uses, such as connections per address. The zero value is ready to use.
 type Quota[K comparable] struct {
 	mu   sync.Mutex
 	used map[K]int
@@ -23,7 +23,7 @@ func (q *Quota[K]) Acquire(key K, limit int) bool {
 	return true
 }
 
-// Release undoes one successful Acquire.
+// Release gives back one of the resources that Acquire has reserved for key, and deletes the key with its last one.
 func (q *Quota[K]) Release(key K) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// Addr extracts the IP address from a network address. It returns the zero netip.Addr for a non-IP address.
+// Addr extracts the IP address from a network address, and unmaps an IPv4-mapped one. It returns the zero Addr for a non-IP address.
 func Addr(a net.Addr) netip.Addr {
 	if tcp, ok := a.(*net.TCPAddr); ok { // a fast path without formatting, because each request calls Addr
 		return tcp.AddrPort().Addr().Unmap()

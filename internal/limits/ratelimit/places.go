@@ -13,10 +13,11 @@ type Places[K comparable] struct {
 	spare Tally
 }
 
-// SpareOf returns how many of limit places are spare, which means kept for consumers that have few of them.
+// SpareOf returns a tenth of limit, which is the number of places that are spare: kept for consumers that have few of them.
 func SpareOf(limit int) int { return limit / 10 }
 
-// Place is the result of [Places.Acquire]. The zero value stands for a refusal.
+// Place is one unit of a resource that [Places.Acquire] has granted. A spare place also holds the consumer against whom it counts. The zero
+// value stands for a refusal.
 type Place struct {
 	consumer *Consumer // of a spare place, or else ordinary
 }
@@ -24,11 +25,12 @@ type Place struct {
 // ordinary marks a Place that is not spare. Such a place counts against no party, so its real consumer is not stored.
 var ordinary = new(Consumer)
 
-// Taken reports whether Acquire has succeeded.
+// Taken reports whether Acquire has granted this place, and not refused it.
 func (p Place) Taken() bool { return p.consumer != nil }
 
-// Acquire tries to give h one of key's limit places. A limit of 0 means unlimited. h must not name a party to which all of
-// key's consumers belong; see [Consumer.Within].
+// Acquire tries to give h one of key's limit places, and returns the zero Place if it cannot. Once only the spare tenth is left, h gets a
+// place only if more are free than its parties have of the spare ones. A limit of 0 means unlimited. h must not name a party to which all
+// of key's consumers belong; see [Consumer.Within].
 func (p *Places[K]) Acquire(key K, limit int, h Consumer) Place {
 	if p.all.Acquire(key, limit-SpareOf(limit)) {
 		return Place{ordinary}
@@ -46,7 +48,7 @@ func (p *Places[K]) Acquire(key K, limit int, h Consumer) Place {
 	return Place{new(h)}
 }
 
-// Release gives back one of key's places. It ignores the zero Place.
+// Release gives back one of key's places, and takes a spare one off its consumer's count. It ignores the zero Place.
 func (p *Places[K]) Release(key K, place Place) {
 	if !place.Taken() {
 		return

@@ -1,6 +1,6 @@
 package ratelimit
 
-// Share describes one app's use of a table that all apps share.
+// Share has the figures that decide whether one app may add an entry to a table that all apps share.
 //
 // Anyone can make up unlisted apps, so they may add entries only while the table is less than half full. The last tenth of the capacity
 // that is open to an app is reserved for apps with few entries: fewer than a thousandth of the table, or none.
@@ -11,7 +11,8 @@ type Share struct {
 	Listed   bool // an operator has created the app
 }
 
-// HasRoom reports whether the app may add an entry to the shared table, given how full that is and how many entries the app has.
+// HasRoom reports whether the app may add an entry to the shared table. A listed app may fill the whole capacity, and an unlisted one half
+// of it, but the last tenth of either is only for an app with few entries.
 func (s Share) HasRoom() bool {
 	open := s.Capacity
 	if !s.Listed {

@@ -16,7 +16,7 @@ func (t *Tally) counters(p party) (first, second *int64) {
 	return &t.rows[0][p%(1<<tallyBits)], &t.rows[1][p>>(32-tallyBits)]
 }
 
-// Add adds n, which may be negative, to each party of h.
+// Add adds n, which may be negative, to the amount of each party that the consumer h names, such as its app, room, user and address.
 func (t *Tally) Add(h Consumer, n int64) {
 	for _, p := range h {
 		if p != 0 {
@@ -56,7 +56,8 @@ func (t *Tally) TakeSpare(h Consumer, free int) bool {
 // decides, and so on. A user is thus not charged with the excess of another one in the same app, room or network.
 type Rank [kinds + 1]int64
 
-// Rank returns the rank for eviction of something that belongs to h, such as a connection, and that uses size of the resource.
+// Rank returns the rank for eviction of something that belongs to h, such as a connection, and that uses size of the resource. It consists
+// of size and the amounts of h's parties, largest first.
 func (t *Tally) Rank(h Consumer, size int64) (r Rank) {
 	for i, p := range h {
 		r[i] = t.amount(p)
@@ -67,5 +68,5 @@ func (t *Tally) Rank(h Consumer, size int64) (r Rank) {
 	return r
 }
 
-// Above reports whether r loses before other.
+// Above reports whether r is higher than other, so that its owner is evicted first. It compares their amounts in order, largest first.
 func (r Rank) Above(other Rank) bool { return slices.Compare(r[:], other[:]) > 0 }
