@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// ClientAddr returns the client's address from X-Forwarded-For, or else from Forwarded (RFC 7239). Each proxy
-// appends its peer's address, so the last untrusted address is the client. Earlier entries may be forged.
+// ClientAddr returns the client's address from X-Forwarded-For, or else from Forwarded (RFC 7239). It starts at the peer's address from,
+// and follows the entries backwards for as long as the current address is a trusted proxy and the next entry is valid. Each proxy appends
+// its peer's address, so the last untrusted address is the client. Earlier entries may be forged.
 func ClientAddr(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, forwarded []string) netip.Addr {
 	lines := xForwardedFor
 	split := strings.Split

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// Origin is the beginning of the URL that a client has requested from a proxy. A field is empty if the proxy did not report
-// it. The values are unvalidated.
+// Origin is the beginning of the URL that a client has requested from a proxy: its scheme, host, port and path prefix. A field is empty if
+// the proxy did not report it. The values are unvalidated.
 type Origin struct {
 	Scheme string // in lower case
 	Host   string // may include a port
@@ -20,8 +20,9 @@ type Origin struct {
 	Prefix string // the path under which the proxy serves the node
 }
 
-// ParseOrigin reads the Origin from a request's headers. An X-Forwarded header takes precedence over Forwarded. In a chain of
-// proxies, the first one has seen the client's URL, and each one may have removed a prefix.
+// ParseOrigin reads the scheme, host, port and path prefix of the client's URL from a request's headers. An X-Forwarded header takes
+// precedence over Forwarded. In a chain of proxies, the first one has seen the client's URL, so its values count. The prefixes of all
+// proxies are joined, because each one may have removed its own.
 //
 // A client can forge these values unless its proxy overwrites them. Like Host, they may affect only that client's response.
 func ParseOrigin(h http.Header) Origin {
@@ -47,7 +48,8 @@ func ParseOrigin(h http.Header) Origin {
 
 type originKey struct{}
 
-// WithOrigin returns a copy of r that carries the Origin in its headers. Call it only for requests from a trusted proxy.
+// WithOrigin parses the Origin from the headers of r, and returns a copy of r that has it in its context, for OriginOf. Call it only for
+// requests from a trusted proxy.
 func WithOrigin(r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), originKey{}, ParseOrigin(r.Header)))
 }
@@ -63,8 +65,8 @@ const MaxPrefix = 128
 
 var segmentPattern = regexp.MustCompile(`^([\w.~!$&()*+,;=:@-]|%[[:xdigit:]]{2})+$`)
 
-// CleanPrefix removes the trailing slashes of an escaped path. It reports whether the result is empty or a path that browsers
-// and proxies leave unchanged: one without empty segments, dot segments and unescaped special characters.
+// CleanPrefix removes the trailing slashes of an escaped path. It reports whether the result is empty, or an absolute path of at most
+// MaxPrefix bytes that browsers and proxies leave unchanged: one without empty segments, dot segments and unescaped special characters.
 func CleanPrefix(path string) (prefix string, ok bool) {
 	prefix = strings.TrimRight(path, "/")
 	segments := strings.Split(prefix, "/")

@@ -14,7 +14,8 @@ type App struct {
 	// NeedsRoomTokens is set if any of the app's routes accepts only tokens for one room. The node's own entrances then refuse tokens for
 	// all rooms too, but the app's other routes do not. See [Route.NeedsRoomTokens].
 	NeedsRoomTokens bool
-	// RoomRules is the wire.JoinBody.RoomRules of a client whose token is for one room. It must not be modified.
+	// RoomRules has the app's ID, followed by the rules of all its routes, one on each line. It is the wire.JoinBody.RoomRules of a client
+	// whose token is for one room, and must not be modified.
 	RoomRules []byte
 	// HasTooManyRules reports that the rules exceed wire.MaxRoomRules. An agent then refuses all such clients.
 	HasTooManyRules bool
@@ -26,7 +27,8 @@ type App struct {
 func (a App) With(route *Route) App { return AppOf(append(slices.Clone(a.routes), route)) }
 
 // AppOf combines the routes of one app into an App. It is exclusive, or needs room tokens, if any route is or does. Its RoomRules list the
-// rules of all routes, because they all lead to the same servers, so each rule counts on every host.
+// rules of all routes, because they all lead to the same servers, so each rule counts on every host. If the rules exceed wire.MaxRoomRules,
+// AppOf omits them and sets HasTooManyRules.
 func AppOf(routes []*Route) App {
 	a := App{routes: routes}
 	var rules []string

@@ -13,10 +13,10 @@ import (
 	"unicode/utf8"
 )
 
-// This file reads the origins whose pages may show a room's host in a frame.
+// This file parses, validates and normalizes the origins whose pages may show a room's host in a frame.
 
 const (
-	// MaxFrameAncestors limits the origins of one route.
+	// MaxFrameAncestors is the maximum number of origins that one route may allow to show its rooms in a frame.
 	MaxFrameAncestors = 16
 	// maxOrigin is the maximum size of an origin in bytes. With frameMark, it fits into a stored rule.
 	maxOrigin = 200
@@ -31,7 +31,8 @@ func SplitOrigins(values []string) []string {
 	return strings.FieldsFunc(strings.Join(values, ","), func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 }
 
-// parseFrameAncestors parses the origins that may frame the rooms of a wildcard route, and removes duplicates.
+// parseFrameAncestors parses the origins that may frame the rooms of a wildcard route, and removes duplicates. It fails for an invalid
+// origin, for one whose host the wildcard itself matches, and for more than MaxFrameAncestors.
 func parseFrameAncestors(texts []string, wildcard string) (origins []string, err error) {
 	for _, text := range texts {
 		origin, err := parseOrigin(text)
@@ -59,7 +60,8 @@ func TakesOrigin(wildcard, origin string) bool {
 	return Takes(wildcard, HostOf(host))
 }
 
-// parseOrigin returns the form in which browsers send an origin. A name with a dot may lack its scheme, which is then https.
+// parseOrigin validates an origin, and returns it in the form in which browsers send it. A name with a dot may lack its scheme, which is
+// then https, unless it is an IP address or under localhost. Its errors omit any password or query of the text.
 func parseOrigin(text string) (string, error) {
 	if strings.Contains(text, "@") { // the text may have a password, so the error omits it
 		return "", fmt.Errorf("invalid origin: remove the part that ends with %q", "@")
@@ -115,7 +117,8 @@ func normalizeOrigin(text string) (string, error) {
 	return origin, nil
 }
 
-// portSuffix returns the colon and the port of a URL's origin, or "" for the default port of its scheme.
+// portSuffix returns the colon and the port of a URL's origin, or "" if the URL has no port or the default one of its scheme. ok is false
+// for a port that is 0 or out of range.
 func portSuffix(u *url.URL) (suffix string, ok bool) {
 	if u.Port() == "" {
 		return "", true

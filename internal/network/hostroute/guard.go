@@ -11,15 +11,17 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Guard keeps a token for one room from naming another room to an app's server. Unlike a Route, it cannot stop at the first
-// match or rely on one spelling, because it does not know which rule and which parser the server uses.
+// Guard checks the requests of a client whose token is for one room against all rules of the app, so that they cannot name another room to
+// the app's server. Unlike a Route, it cannot stop at the first match or rely on one spelling, because it does not know which rule and
+// which parser the server uses.
 type Guard struct {
 	app   wire.AppID
 	room  wire.RoomID
 	rules []rule
 }
 
-// NewGuard parses App.RoomRules, for a token that opens only the given room.
+// NewGuard returns the Guard for a token that opens only the given room, with the app and the rules in App.RoomRules. It fails if a rule is
+// unknown, or if there are none, which means that the app has too many.
 func NewGuard(roomRules []byte, room wire.RoomID) (*Guard, error) {
 	g := &Guard{room: room}
 	lines := roomRules[copy(g.app[:], roomRules):]
@@ -37,7 +39,8 @@ func NewGuard(roomRules []byte, room wire.RoomID) (*Guard, error) {
 }
 
 // Allows reports whether a request may go to the app's server. It returns false if any of the app's rules finds the name of another room
-// than the token's in the request's path, query or headers.
+// than the token's in the request's path, query or headers. A path rule also refuses a path with dot segments, and one that servers may
+// split in different ways and that could match the rule.
 func (g *Guard) Allows(target string, header http.Header) bool {
 	path, query, _ := strings.Cut(target, "?")
 	r := &guardedRequest{Guard: g, path: path, query: query, header: header}
@@ -99,7 +102,8 @@ func (p *pathRule) findsOther(r *guardedRequest) bool {
 	return p.matches(segments) && r.isOther(segments[position]) && !r.isFixed(position)
 }
 
-// firstSegments decodes up to n segments of the path. It reports whether all servers agree on them.
+// firstSegments decodes up to n segments of the path, and reports whether all servers agree on them. They may not if a segment is empty, or
+// has a character at which some servers end it and is not the name of the token's room. It then returns no segments.
 func (r *guardedRequest) firstSegments(n int) (segments []string, plain bool) {
 	for rest := strings.TrimPrefix(r.path, "/"); rest != "" && len(segments) < n; {
 		var segment string
@@ -113,8 +117,8 @@ func (r *guardedRequest) firstSegments(n int) (segments []string, plain bool) {
 	return segments, true
 }
 
-// isFixed reports whether a matching rule has plain text at a position of the path. With the rules path:/docs/{room} and
-// path:/{room}, the path /docs/plan does not name the room "docs".
+// isFixed reports whether the path's segment at a position is plain text of some path rule that finds the token's room in the path, and so
+// names no room. With the rules path:/docs/{room} and path:/{room}, the path /docs/plan does not name the room "docs".
 func (r *guardedRequest) isFixed(position int) bool {
 	return slices.ContainsFunc(r.rules, func(each rule) bool {
 		p, ok := each.(*pathRule)
@@ -154,7 +158,7 @@ func HasDotSegment(path string) bool {
 	return false
 }
 
-// unescape decodes the valid escapes and keeps the others, as most servers do.
+// unescape decodes the valid percent escapes in text and keeps the invalid ones as they are, as most servers do.
 func unescape(text string) string {
 	start, rest, found := strings.Cut(text, "%")
 	if !found {

@@ -13,8 +13,9 @@ import (
 // MaxHost is the maximum size of a host name in bytes. The name of a certificate's record in the table contains it twice.
 const MaxHost = 90
 
-// ParseHost returns the form in which browsers send a host name: lowercase ASCII, without a trailing dot. It also accepts a URL
-// without a path, and drops a port, because cookies and certificates apply to all ports of a host.
+// ParseHost validates a host name, and returns the form in which browsers send it: lowercase ASCII, without a trailing dot. It also accepts
+// a URL without a path, and drops a port, because cookies and certificates apply to all ports of a host. It refuses IP addresses,
+// wildcards, underscores, names without a dot, and names longer than MaxHost.
 func ParseHost(text string) (string, error) {
 	invalid := func(advice string) error { return fmt.Errorf("invalid host %.100q: %s", text, advice) }
 	address := strings.TrimSpace(text)
@@ -60,13 +61,13 @@ func ParseHost(text string) (string, error) {
 	return host, nil
 }
 
-// toASCII encodes a name as browsers do, and drops a trailing dot.
+// toASCII converts a host name to lowercase ASCII with Punycode, as browsers do, and drops a trailing dot.
 func toASCII(name string) (string, error) {
 	name, err := idna.New(idna.MapForLookup(), idna.BidiRule(), idna.CheckHyphens(false), idna.Transitional(false)).ToASCII(name)
 	return strings.TrimSuffix(name, "."), err
 }
 
-// HostOf returns the name in a Host header, in the form of ParseHost. It does not allocate for a lowercase name.
+// HostOf returns the name in a Host header in lower case, without its port and trailing dot. It does not allocate for a lowercase name.
 func HostOf(header string) string {
 	if i := strings.LastIndexByte(header, ':'); i > strings.LastIndexByte(header, ']') {
 		header = header[:i]

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// ValuesOf returns the decoded values that some server reads for a parameter in pair, which is the text between two ampersands
-// of a query. Older servers also separate parameters at a semicolon.
+// ValuesOf returns every decoded value that some server could read for the named parameter from pair, which is the text between two
+// ampersands of a query. It accepts other servers' spellings of the name, and also splits pair at semicolons, as older servers do.
 func ValuesOf(pair, parameter string) (values []string) {
 	readings := []string{pair}
 	if strings.Contains(pair, ";") {
@@ -36,7 +36,7 @@ func isSpellingOf(key, parameter string) bool {
 	return len(want) > 0 && len(got) >= len(want) && slices.EqualFunc(got[:len(want)], want, same)
 }
 
-// bracketParts splits filter[doc] into filter and doc.
+// bracketParts splits a query parameter's name at square brackets, so that filter[doc] gives filter and doc.
 func bracketParts(key string) []string {
 	return strings.FieldsFunc(key, func(c rune) bool { return c == '[' || c == ']' })
 }

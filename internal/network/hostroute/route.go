@@ -14,13 +14,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Limits of a route.
+// These constants limit the number of a route's rules, and the size of each rule.
 const (
 	MaxRules = 8
 	MaxRule  = 255 // bytes
 )
 
-// Route leads the requests of one host to the rooms of an app.
+// Route leads the requests of one host to the rooms of an app. It holds the rules that find a request's room, a default room, and the
+// settings for logins, exclusive access and frames.
 type Route struct {
 	App         wire.AppID
 	ServerLogin bool // the app's server checks logins, so the node requires no token
@@ -38,8 +39,9 @@ type Route struct {
 	defaultRoom string
 }
 
-// New parses a stored route, whose rules have the forms path:/parties/*/{room}, query:NAME and header:NAME, or are only
-// [HostRule]. If defaultRoom is not empty, it takes the requests that match no rule.
+// New validates and parses a stored route, whose rules have the forms path:/parties/*/{room}, query:NAME and header:NAME, or are only
+// [HostRule]. The stored rules may also carry the route's exclusive mark and frame ancestors. If defaultRoom is not empty, it takes the
+// requests that match no rule.
 func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) (*Route, error) {
 	spec := SpecOfRules(stored)
 	rules, exclusive := spec.Rules, spec.Exclusive
@@ -77,8 +79,8 @@ func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) 
 	return r, nil
 }
 
-// Room returns the name that the first matching rule finds, or else the default room. Path and query are percent-encoded, and
-// the query has no "?". The function header must ignore the case of its argument.
+// Room returns the name of a request's room that the first matching rule finds, or else the default room. ok is false if there is neither.
+// Path and query are percent-encoded, and the query has no "?". The function header must ignore the case of its argument.
 //
 // The caller checks the name with wire.RoomOf. It is empty, and thus invalid, if the request has a malformed name or several,
 // because the app's server might then choose another room than the node.
@@ -91,7 +93,7 @@ func (r *Route) Room(path, query string, header func(name string) string) (name 
 	return r.defaultRoom, r.defaultRoom != ""
 }
 
-// HasPathRule reports whether a request's path can name its room.
+// HasPathRule reports whether any of the route's rules takes the room's name from a request's path.
 func (r *Route) HasPathRule() bool {
 	return slices.ContainsFunc(r.rules, func(each rule) bool { _, ok := each.(*pathRule); return ok })
 }
@@ -130,7 +132,7 @@ const (
 	anySegment  = "*"
 )
 
-// pathRule matches the first segments of a path.
+// pathRule is a rule that matches the first segments of a path against plain text and "*", and takes the room's name from {room}.
 type pathRule struct{ segments []string }
 
 func parsePathRule(pattern string) (rule, error) {
@@ -167,7 +169,7 @@ func (p *pathRule) find(path, _ string, _ func(string) string) (name string, ok 
 	return name, true
 }
 
-// queryRule is the name of a query parameter.
+// queryRule is a rule that takes the room's name from a query parameter. Its value is that parameter's name.
 type queryRule string
 
 func (q queryRule) find(_, query string, _ func(string) string) (name string, ok bool) {
@@ -189,7 +191,7 @@ func (q queryRule) find(_, query string, _ func(string) string) (name string, ok
 	return name, ok
 }
 
-// headerRule is the name of a header.
+// headerRule is a rule that takes the room's name from a request header. Its value is that header's name.
 type headerRule string
 
 func (h headerRule) find(_, _ string, header func(string) string) (name string, ok bool) {

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// exclusiveMark follows the stored rules of an exclusive route. Nodes below feature level 4 ignore such a route.
+// exclusiveMark is the last stored rule of a route that closes /room/ and /agent/. Nodes below feature level 4 ignore such a route.
 const exclusiveMark = "exclusive"
 
 // frameMark begins a stored rule that holds one of a route's frame ancestors. Nodes below feature level 6 ignore such a route.
@@ -25,8 +25,9 @@ type Spec struct {
 	FrameAncestors []string
 }
 
-// ForHost checks that the rules suit the result of [ParseRouteHost]. It gives [HostRule] to a wildcard without rules, and
-// spells the frame ancestors as browsers do.
+// ForHost returns the Spec completed for a host from [ParseRouteHost]: it gives [HostRule] to a wildcard without rules, and validates the
+// frame ancestors and spells them as browsers do. It fails if a wildcard lacks HostRule, or if any other host has that rule or has frame
+// ancestors.
 func (s Spec) ForHost(host string) (Spec, error) {
 	_, isWildcard := CutWildcard(host)
 	if isWildcard && len(s.Rules) == 0 {
@@ -47,7 +48,8 @@ func (s Spec) ForHost(host string) (Spec, error) {
 	return s, err
 }
 
-// StoredRules returns the rules as the table stores them, and as [New] takes them.
+// StoredRules returns the list that the table stores and [New] takes: the rules, then each frame ancestor after frameMark, and last
+// exclusiveMark if the route is exclusive.
 func (s Spec) StoredRules() []string {
 	stored := slices.Clone(s.Rules)
 	for _, origin := range s.FrameAncestors {
@@ -59,7 +61,8 @@ func (s Spec) StoredRules() []string {
 	return stored
 }
 
-// SpecOfRules reverses [Spec.StoredRules]. The result lacks DefaultRoom and ServerLogin, which the table stores separately.
+// SpecOfRules splits the result of [Spec.StoredRules] back into the rules, the frame ancestors and the exclusive flag. The result lacks
+// DefaultRoom and ServerLogin, which the table stores separately.
 func SpecOfRules(stored []string) (s Spec) {
 	if last := len(stored) - 1; last >= 0 && stored[last] == exclusiveMark {
 		s.Exclusive = true
@@ -76,10 +79,11 @@ func SpecOfRules(stored []string) (s Spec) {
 	return s
 }
 
-// joinedRules matches the start of a second rule after punctuation that is not a valid separator.
+// joinedRules matches the start of a second rule after ";", "|" or "+", none of which is a valid separator.
 var joinedRules = regexp.MustCompile(`[;|+](path|query|header):`)
 
-// Parse is like [New], but also refuses likely mistakes. New must accept those, because stored routes may have them.
+// Parse builds the app's Route from the Spec with [New], but first refuses likely mistakes: several rules in one item, and a default room
+// with a dot segment. New must accept those, because stored routes may have them.
 func (s Spec) Parse(app wire.AppID) (*Route, error) {
 	for _, text := range s.Rules {
 		_, err := parseRule(text)

@@ -25,12 +25,14 @@ const (
 var ErrRoomLabel = errors.New("a room with a host of its own needs a name of 1 to 63 lower-case letters, digits and hyphens, " +
 	"without a hyphen at either end; for any other name, use the room's ID, as 'trunkline token --link' does")
 
-// CutWildcard returns the domain of a host such as *.notes.example.com. It returns any other host unchanged.
+// CutWildcard removes the leading "*." from a host such as *.notes.example.com, and reports whether it was there. It returns any other host
+// unchanged.
 func CutWildcard(host string) (domain string, isWildcard bool) {
 	return strings.CutPrefix(host, wildcardPrefix)
 }
 
-// ParseRouteHost is like [ParseHost], but also accepts a wildcard such as *.notes.example.com or {room}.notes.example.com.
+// ParseRouteHost validates and normalizes a host like [ParseHost], but also accepts a wildcard such as *.notes.example.com or
+// {room}.notes.example.com, which it returns with a star. It refuses a wildcard that is too long, or whose domain is a public suffix.
 func ParseRouteHost(text string) (string, error) {
 	address := strings.Replace(strings.TrimSpace(text), roomSegment+".", wildcardPrefix, 1)
 	if domain, err := ParseHost(strings.TrimPrefix(address, ".")); err == nil && strings.HasPrefix(address, ".") {
@@ -86,10 +88,12 @@ func LabelsOf(room wire.RoomID, name string) []string {
 	return []string{room.String()}
 }
 
-// NeedsRoomTokens reports whether the route refuses tokens for all rooms, which any visitor can get as a guest.
+// NeedsRoomTokens reports whether the route refuses tokens for all rooms, which any visitor can get as a guest. It does if each room has a
+// host of its own, and the node, not the app's server, checks logins.
 func (r *Route) NeedsRoomTokens() bool { return r.HostPerRoom && !r.ServerLogin }
 
-// RoomOfHost returns the name of the room that a Host header names, or ErrRoomLabel. The route must have HostPerRoom.
+// RoomOfHost returns the first label of a Host header as the room's name. It returns ErrRoomLabel unless that label is valid and the rest
+// is the domain of the route's wildcard. The route must have HostPerRoom.
 //
 // Upper case is refused and not folded, because "Plan" and "plan" are different rooms at every other entrance.
 func (r *Route) RoomOfHost(header string) (name string, err error) {

@@ -11,7 +11,8 @@ import (
 
 // This file makes a Socket a net.Conn and a syscall.Conn, whose calls block like those of a net.TCPConn.
 
-// SyscallConn returns the socket's descriptor. A callback of its Read must follow the rules of TakeInput and ExpectInput.
+// SyscallConn returns a syscall.RawConn that gives access to the socket's descriptor, and never fails. A callback of its Read must follow
+// the rules of TakeInput and ExpectInput.
 func (s *Socket) SyscallConn() (syscall.RawConn, error) { return rawConn{s}, nil }
 
 type rawConn struct{ s *Socket }
@@ -43,8 +44,9 @@ func (r rawConn) Write(f func(fd uintptr) bool) error {
 	}
 }
 
-// try calls f once with the socket's descriptor, which stays open during the call. It returns an error instead if the socket is closed,
-// or if the deadline of the direction d has passed. d may be nil.
+// try calls f once with the socket's descriptor, which stays open during the call, and returns f's result as done. It reports done with an
+// error instead if the socket is closed, or if the deadline of the direction d has passed. d may be nil. Before a write, it marks the
+// output as not ready.
 func (s *Socket) try(d *direction, f func(fd uintptr) bool) (done bool, err error) {
 	s.mu.Lock()
 	switch {

@@ -16,7 +16,7 @@ package loop
 // Flusher is a connection with queued messages. Flush must not block.
 type Flusher = interface{ Flush() }
 
-// Config configures a Group.
+// Config has the settings of a Group: how many loops it may run, how the last one waits, and where panics are reported.
 type Config struct {
 	// MaxLoops is the number of loops that may run at once.
 	MaxLoops int

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchInterval is the time between two checks of the loops. A reader that blocks without notice holds its loop up for at most twice that.
+// watchInterval is the time between two of the watchdog's checks for a stuck loop. A reader that blocks without notice holds its loop up
+// for at most twice that.
 const watchInterval = 5 * time.Millisecond
 
 // Group is a set of sockets and the loops that serve them. All loops take their events from one epoll instance, so a socket belongs to
@@ -35,8 +36,8 @@ type Group struct {
 // NewGroup returns an empty Group. It starts no goroutine before the first Adopt.
 func NewGroup(cfg Config) *Group { return &Group{cfg: cfg} }
 
-// Adopt moves c's socket into the Group, and closes c. Nothing else may use c meanwhile. If the Group is closed, or the process has no
-// descriptor left, Adopt returns nil and c stays as it is.
+// Adopt moves c's socket into the Group, closes c, and returns the Socket that replaces it. Nothing else may use c meanwhile. If the Group
+// is closed, or the process has no descriptor left, Adopt returns nil and c stays as it is.
 //
 // The socket has to leave Go's poller, or each input would wake that poller too. Only closing its descriptor achieves this, so Adopt
 // keeps a duplicate.
@@ -88,7 +89,7 @@ func (g *Group) add(s *Socket) error {
 	return nil
 }
 
-// remove closes a socket's descriptor, which also ends its registration.
+// remove deletes a socket from the Group and closes its descriptor, which also ends its registration with epoll.
 func (g *Group) remove(s *Socket) {
 	g.mu.Lock()
 	g.sockets[s.fd] = nil
@@ -139,7 +140,8 @@ func (g *Group) grow() {
 	}
 }
 
-// retire removes a loop that has found no work, and reports whether it has. The last loop stays until Close.
+// retire removes a loop that has found no work, and reports whether it has. The last loop stays until Close, and its removal then closes
+// the Group's epoll instance and eventfd.
 func (g *Group) retire(l *loop) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -156,7 +158,8 @@ func (g *Group) retire(l *loop) bool {
 }
 
 // beginTurn maps a batch of epoll events to their sockets, counts those as active, and returns them with the plan for what the loop does
-// after handling them. A descriptor may by now belong to another socket, whose reader then finds nothing.
+// after handling them. It starts the watchdog if any socket is ready, and completes the measurement of Delay if the eventfd has an event.
+// A descriptor may by now belong to another socket, whose reader then finds nothing.
 func (g *Group) beginTurn(events []unix.EpollEvent, ready []event, now time.Time) (_ []event, plan turnPlan) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -177,8 +180,8 @@ func (g *Group) beginTurn(events []unix.EpollEvent, ready []event, now time.Time
 	return ready, turnPlan{isLast: len(g.loops) == 1 && !g.closed, collects: g.activity.hasMany}
 }
 
-// Delay returns how long input waits for a loop. Each call sends an event through the same epoll queue, and returns the delay of the
-// previous call's event.
+// Delay returns how long input waits for a loop. It sends an event through the same epoll queue, and returns the delay of the previous such
+// event. While that one is still waiting, it returns its age and sends none. It returns 0 if the loops sleep, or if there are none.
 func (g *Group) Delay() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 
 const (
 	eventsPerTurn = 256
-	// fullBatch is the number of queued bytes that a loop flushes within its turn, while they are still in the processor's cache.
+	// fullBatch is the number of queued bytes at which a loop flushes before its turn ends, while they are still in the processor's cache.
 	fullBatch = 96 << 10
-	// longTurn is the length of a turn after which another loop starts.
+	// longTurn is the duration that a loop's turn must exceed for the Group to start another loop.
 	longTurn = 2 * time.Millisecond
 	// shortWait is how long the last loop waits for input before it gives up its processor.
 	shortWait = 10 * time.Millisecond
@@ -84,7 +84,8 @@ func (l *loop) run() {
 	}
 }
 
-// handle runs the socket's reader if that is parked, and reports whether the caller still owns the loop.
+// handle applies an epoll event to its socket, and runs the socket's reader if that is parked. It uses a new goroutine for the reader if
+// the watchdog has already freed the loop in this turn. It reports whether the caller still owns the loop.
 func (l *loop) handle(e event) bool {
 	resume := e.socket.notify(e.flags)
 	if resume == nil {
@@ -139,7 +140,8 @@ func (l *loop) leaveLocked() {
 	go l.run()
 }
 
-// touch queues f for a flush at the end of the turn, and reports whether it has. It does so only while the loop runs the reader of s.
+// touch lists f once for a flush at the end of the turn, adds size to the turn's queued bytes, and returns true. Unless the loop is running
+// the reader of s, it does nothing and returns false.
 func (l *loop) touch(s *Socket, f Flusher, size int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -220,8 +222,8 @@ func (l *loop) poll() (n int) {
 	return n
 }
 
-// wait waits up to timeout for events, and returns their number. When Go needs the processor, as for a garbage collection, its signal
-// interrupts the system call.
+// wait waits up to timeout for epoll events, and returns their number. When Go needs the processor, as for a garbage collection, its signal
+// interrupts the system call, and wait then tries again with half the timeout.
 func (l *loop) wait(timeout time.Duration) int {
 	for {
 		if n, err := l.waitOnce(int(timeout.Milliseconds())); err == nil {

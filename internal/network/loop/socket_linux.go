@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Socket is a TCP connection of a Group. One goroutine at a time may read, and one may write.
+// Socket is a TCP connection whose events come from a Group's loops, not Go's poller. One goroutine at a time may read, and one may write.
 type Socket struct {
 	group         *Group
 	local, remote net.Addr
@@ -67,7 +67,8 @@ func (s *Socket) notify(flags uint32) (resume func()) {
 	return s.in.takeWaiter()
 }
 
-// TakeInput reports whether a read may find anything. Call it before each read, to save the system call that would find nothing.
+// TakeInput reports whether a read may find anything, because input has arrived since its last call or the peer has hung up. It clears the
+// mark for new input. Call it before each read, to save the system call that would find nothing.
 func (s *Socket) TakeInput() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -29,7 +29,7 @@ func bypassesProxy(target *url.URL, noProxy string) bool {
 	return proxy == nil
 }
 
-// CleanEnvironment separates the entries of the process's NO_PROXY with commas, for the libraries that read it themselves.
+// CleanEnvironment rewrites the process's NO_PROXY and no_proxy with commas between the entries, for libraries that read them directly.
 func CleanEnvironment() {
 	for _, name := range []string{"NO_PROXY", "no_proxy"} {
 		if value := os.Getenv(name); value != "" {
@@ -38,7 +38,8 @@ func CleanEnvironment() {
 	}
 }
 
-// NewTransport returns a copy of [http.DefaultTransport] that reads NO_PROXY as a [Dialer] does.
+// NewTransport returns a copy of [http.DefaultTransport] that reads NO_PROXY as a [Dialer] does, so that white space, semicolons, bars and
+// quotes separate its entries too.
 func NewTransport() *http.Transport {
 	transport, ok := http.DefaultTransport.(*http.Transport)
 	if !ok {

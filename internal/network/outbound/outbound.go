@@ -23,24 +23,26 @@ import (
 const (
 	// maxResponse limits the head of a proxy's response, in bytes.
 	maxResponse = 16 << 10
-	// slowFailure is how long a direct dial must take to fail before later dials stop waiting for that failure.
+	// slowFailure is how long a direct dial must take to fail for later calls of DialDirectFirst to try the proxy at the same time, instead of
+	// waiting for that failure.
 	slowFailure = 250 * time.Millisecond
 )
 
-// Dialer opens connections. It is safe for concurrent use.
+// Dialer opens TCP connections, directly or through the HTTP proxy that its environment names. It is safe for concurrent use.
 type Dialer struct {
 	// Direct opens a TCP connection, to a proxy or to the destination.
 	Direct func(ctx context.Context, addr string) (net.Conn, error)
 	// Env has the variables HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
 	Env httpproxy.Config
-	// TLS verifies a proxy with the scheme https. Only its RootCAs are used.
+	// TLS has the root certificates that verify a proxy with the scheme https. Only its RootCAs are used.
 	TLS *tls.Config
 
 	directWorks atomic.Bool // a direct dial of DialDirectFirst has succeeded
 	failsSlowly atomic.Bool // a direct dial has failed only after slowFailure, as behind a firewall that drops packets
 }
 
-// Dial connects to addr through the proxy, if one applies. secure says whether the caller will use TLS.
+// Dial connects to addr through the proxy if one applies, and otherwise directly. secure says whether the caller will use TLS, and so
+// selects HTTPS_PROXY instead of HTTP_PROXY.
 func (d *Dialer) Dial(ctx context.Context, addr string, secure bool) (net.Conn, error) {
 	if variable, value := d.setting(addr, secure); value != "" {
 		return d.throughProxy(ctx, addr, variable, value)
@@ -96,7 +98,8 @@ func (d *Dialer) DialDirectFirst(ctx context.Context, addr string) (net.Conn, er
 	return proxied, nil
 }
 
-// setting returns the variable that names the proxy for addr, and its value. The value is empty if no proxy applies.
+// setting returns the name and the value of the variable with the proxy for addr: HTTPS_PROXY if secure is set, or else HTTP_PROXY. The
+// value is empty if that variable is unset, or if addr is on loopback or listed in NO_PROXY.
 func (d *Dialer) setting(addr string, secure bool) (variable, value string) {
 	if bypassesProxy(&url.URL{Scheme: "http", Host: strings.ToLower(addr)}, d.Env.NoProxy) {
 		return "", ""
@@ -132,7 +135,8 @@ func (d *Dialer) throughProxy(ctx context.Context, addr, variable, value string)
 	return nc, nil
 }
 
-// connect asks the proxy on raw for a connection to addr. On failure it closes raw.
+// connect sends a CONNECT request for addr to the proxy on raw, over TLS if its scheme is https, and returns the resulting connection. On
+// failure, or if ctx ends first, it closes raw.
 func (d *Dialer) connect(ctx context.Context, raw net.Conn, proxy *url.URL, addr string) (net.Conn, error) {
 	nc := raw
 	if proxy.Scheme == "https" { // the first write performs the handshake
@@ -151,8 +155,8 @@ func (d *Dialer) connect(ctx context.Context, raw net.Conn, proxy *url.URL, addr
 	return nc, nil
 }
 
-// exchange sends the CONNECT request and reads the response. Its buffered reader loses no byte after the response, because a node never
-// speaks first.
+// exchange sends the CONNECT request, with any proxy credentials, and reads the response. For any status but 2xx, it returns an error
+// that explains it. Its buffered reader loses no byte after the response, because a node never speaks first.
 func exchange(nc net.Conn, user *url.Userinfo, addr string) error {
 	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: addr}, Host: addr, Header: http.Header{}}
 	if user != nil {

@@ -37,7 +37,8 @@ type backlog struct {
 	deadline time.Time // counts only while bytesDue is positive
 }
 
-// insert is a piece of a shared message, together with its position in the batch's buffer.
+// insert is a piece of a shared message, together with its position in the batch's buffer, a reference to that message, and an optional
+// Encoder.
 type insert struct {
 	offset int            // the piece precedes this byte of the buffer
 	p      []byte         // the unwritten part of the piece
@@ -47,7 +48,7 @@ type insert struct {
 
 var backlogPool = sync.Pool{New: func() any { return new(backlog) }}
 
-// startBatch replaces the current batch with buf and the shared pieces in l.nextInserts.
+// startBatch releases the current batch, starts a new one from buf and the shared pieces in l.nextInserts, and sums up its bytes.
 func (l *backlog) startBatch(buf []byte) {
 	l.releaseBatch()
 	l.buf = buf
@@ -59,8 +60,9 @@ func (l *backlog) startBatch(buf []byte) {
 	}
 }
 
-// seal moves the Writer's buffer into l.nextInserts, so that the Writer can start a new buffer. m must wrap the old buffer.
-// Sealing avoids copying a slow peer's bytes into ever larger buffers.
+// seal moves the Writer's buffer into l.nextInserts, as pieces between the shared pieces that are already there, so that the Writer can
+// start a new buffer. m must wrap the old buffer, and seal takes over the caller's reference to it. Sealing avoids copying a slow peer's
+// bytes into ever larger buffers.
 func (l *backlog) seal(m *memory.Shared) {
 	inner := append([]insert(nil), l.nextInserts[l.sealed:]...)
 	l.nextInserts = l.nextInserts[:l.sealed]
@@ -102,7 +104,7 @@ func releaseInserts(ins []insert) {
 	}
 }
 
-// peekSpan returns the next contiguous bytes of the batch.
+// peekSpan returns the next contiguous bytes of the batch without consuming them: either copied bytes, or the rest of a shared piece.
 func (l *backlog) peekSpan() []byte {
 	switch {
 	case l.next == len(l.inserts):
@@ -127,8 +129,9 @@ func (l *backlog) advance(n int) {
 	}
 }
 
-// takePiece removes the next bytes to write from the batch and returns them. If copied is true, p combines several small
-// spans, and the caller must pass p to ReturnBuffer. Otherwise p is valid until the next call.
+// takePiece removes up to pieceSize next bytes from the batch and returns them, after releasing the shared pieces that were already
+// written. If copied is true, p combines several small spans, and the caller must pass p to ReturnBuffer. Otherwise p is valid until the
+// next call.
 func (l *backlog) takePiece() (p []byte, copied bool) {
 	releaseInserts(l.inserts[l.released:l.next])
 	l.released = l.next

@@ -23,7 +23,7 @@ var ErrSlow = errors.New("pipe: peer is reading too slowly")
 // ErrMemory means that the connection was closed to free memory, because its budget was exhausted.
 var ErrMemory = errors.New("pipe: connection closed because the memory budget is exhausted")
 
-// Options limits the data that a Conn buffers for a slow peer.
+// Options limits how much data a Conn buffers for a slow peer, for how long, and against which memory budget.
 type Options struct {
 	// MaxPending is the maximum number of bytes that the Conn buffers while the kernel's send buffer is full. Exceeding it
 	// closes the Conn with ErrSlow. Values above 2 GiB are capped. A single Write can be larger, as long as its buffered
@@ -43,7 +43,8 @@ const (
 	defaultWriteTimeout = 10 * time.Second
 )
 
-// Conn is a net.Conn with a non-blocking Write. It is safe for concurrent use, and concurrent writes are never interleaved.
+// Conn is a net.Conn with a non-blocking Write. It queues what the kernel does not accept at once, and closes if the peer reads too slowly.
+// It is safe for concurrent use, and concurrent writes are never interleaved.
 type Conn struct {
 	net.Conn
 	raw       syscall.RawConn       // nil if the underlying connection has no file descriptor
@@ -81,8 +82,8 @@ type Conn struct {
 	closing      bool // CloseAfterFlush was called
 }
 
-// NewConn wraps nc. MaxPending defaults to 1 MiB and WriteTimeout to 10 s. If nc has no file descriptor, a background
-// goroutine does all writing.
+// NewConn wraps nc in a Conn with the given options. MaxPending defaults to 1 MiB and WriteTimeout to 10 s. With MaxDelay, it also
+// caps the unsent bytes in the kernel. If nc has no file descriptor, a background goroutine does all writing.
 func NewConn(nc net.Conn, opt Options) *Conn {
 	c := &Conn{Conn: nc, rawFD: -1, peeked: -1}
 	c.account.Open(opt.Budget)
@@ -132,8 +133,9 @@ func Base(c net.Conn) *Conn {
 
 const maxTLSRecord = 16 << 10
 
-// enqueueAndUnlock queues p, starts the drain goroutine if needed, and unlocks c.mu. On success it returns total, the size
-// of the caller's whole write.
+// enqueueAndUnlock queues a copy of p, charges it to the budget, starts the drain goroutine if needed, and unlocks c.mu. On success it
+// returns total, the size of the caller's whole write. It fails if the Conn is closed, and closes it with ErrSlow if p exceeds MaxPending
+// together with the queued bytes.
 func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 	if c.err != nil {
 		defer c.mu.Unlock()
@@ -187,7 +189,7 @@ func (c *accountOwner) Evict()         { _ = (*Conn)(c).fail(ErrMemory) }
 // maxUncharged is the capacity of the largest buffer that does not count against the budget.
 const maxUncharged = 64 << 10
 
-// chargedSize returns how many bytes b counts against the budget. Small buffers count as zero.
+// chargedSize returns how many bytes b counts against the budget: its capacity, or 0 if that is at most maxUncharged.
 func chargedSize(b []byte) int {
 	if cap(b) <= maxUncharged {
 		return 0
@@ -195,7 +197,8 @@ func chargedSize(b []byte) int {
 	return cap(b)
 }
 
-// drain writes pending bytes until there are none. No other goroutine writes to the socket while drain runs.
+// drain writes pending bytes until there are none, and closes the Conn if a write fails. At the end, it half-closes a Conn that is closing,
+// and calls the onDrained callback. No other goroutine writes to the socket while drain runs.
 func (c *Conn) drain() {
 	for {
 		c.mu.Lock()
@@ -229,7 +232,8 @@ func (c *Conn) drain() {
 	}
 }
 
-// writeAll writes all of p. It returns ErrSlow if the peer reads nothing for timeout.
+// writeAll writes all of p, to the socket or through an active simulated network, and subtracts it from the queued bytes. It blocks
+// meanwhile, and returns ErrSlow if the peer reads nothing for timeout.
 func (c *Conn) writeAll(p []byte, timeout time.Duration, simulated *netsim.Conn) error {
 	to := c.Conn
 	isSocket := c.raw != nil
@@ -286,7 +290,7 @@ func (c *Conn) Err() error {
 	return c.err
 }
 
-// KeepAlive enables TCP keepalive with the given interval and probe count. It ignores connections other than TCP, and must precede EnterLoop.
+// KeepAlive enables TCP keepalive with the given interval and probe count. It ignores non-TCP connections, and must precede EnterLoop.
 func (c *Conn) KeepAlive(interval time.Duration, count int) {
 	if tc, ok := c.Conn.(*net.TCPConn); ok {
 		_ = tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: interval, Interval: interval, Count: count})
@@ -349,8 +353,9 @@ func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	}
 }
 
-// startLingerTimerLocked starts a timer that closes the Conn after linger, unless the peer is still reading. lastUndelivered
-// is the number of undelivered bytes at the previous check, and idle is the time without progress.
+// startLingerTimerLocked starts a timer that closes the Conn after linger. While bytes are undelivered, the timer restarts instead, until
+// the peer has made no progress for WriteTimeout. lastUndelivered is the number of undelivered bytes at the previous check, and idle is the
+// time without progress.
 func (c *Conn) startLingerTimerLocked(linger time.Duration, lastUndelivered int, idle time.Duration) {
 	c.linger = time.AfterFunc(linger, func() {
 		left := c.Undelivered()

@@ -6,11 +6,12 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 )
 
-// An Encoder returns the bytes to write for p, in a buffer from TakeBuffer.
+// An Encoder converts a piece p of a shared message to the bytes that a Writer sends in its place, in a buffer from TakeBuffer.
 type Encoder func(p []byte) []byte
 
-// AppendEncoded is like Append with a shared message, but the Writer sends the result of encode. It calls encode when the piece is
-// due, without its lock and in a goroutine of its own, so that slow work delays only this connection. p may have up to 63 KiB.
+// AppendEncoded adds p, a piece of the shared message m, to the batch like Append, but the Writer sends encode(p) in its place. It calls
+// encode when the piece is due, without its lock and in a goroutine of its own, so that slow work delays only this connection. p may have
+// up to 63 KiB.
 func (w *Writer) AppendEncoded(b, p []byte, m *memory.Shared, encode Encoder) []byte {
 	if w.err != nil || len(p) == 0 {
 		return b
@@ -33,7 +34,7 @@ func (w *Writer) encodeAndContinue(encode Encoder, p []byte) {
 	_ = w.writeAndUnlock()
 }
 
-// nextEncoder returns the Encoder of the bytes that peekSpan returns, if they have one.
+// nextEncoder returns the Encoder for the batch's next bytes, or nil if those are copied bytes or a shared piece without one.
 func (l *backlog) nextEncoder() Encoder {
 	if l.next == len(l.inserts) || l.offset < l.inserts[l.next].offset {
 		return nil

@@ -15,8 +15,8 @@ import (
 
 // This file has the fast path: reading a socket, and writing a batch that the kernel accepts at once.
 
-// Fill reads until at least n bytes are buffered, and returns all buffered bytes. The slice is valid until the next Fill,
-// Discard, Unread or Close. The buffer grows to fit n bytes, so the caller must bound n.
+// Fill reads until at least n bytes are buffered, and returns all buffered bytes. The slice is valid until the next Fill, Discard, Unread
+// or Close. The buffer grows to fit n bytes, so the caller must bound n. The connection gives up any overload slot while Fill reads.
 //
 // If the stream ends early, Fill returns the remaining bytes with io.ErrUnexpectedEOF, or io.EOF if there are none.
 func (rd *Reader) Fill(n int) (_ []byte, failed error) {
@@ -49,7 +49,7 @@ func (rd *Reader) Fill(n int) (_ []byte, failed error) {
 // Buffered returns the unread bytes without reading more.
 func (rd *Reader) Buffered() []byte { return rd.buf[rd.r:rd.w] }
 
-// Discard drops the first n unread bytes.
+// Discard drops the first n unread bytes, and recycles the buffer if none are left.
 func (rd *Reader) Discard(n int) {
 	rd.r += n
 	if rd.r >= rd.w {
@@ -57,7 +57,7 @@ func (rd *Reader) Discard(n int) {
 	}
 }
 
-// Close discards the unread bytes and recycles the buffer. The connection stays open.
+// Close discards the unread bytes, recycles the buffer, and releases its charge on the memory budget. The connection stays open.
 func (rd *Reader) Close() {
 	memory.ReturnBuffer(rd.buf)
 	rd.buf = nil
@@ -68,8 +68,9 @@ func (rd *Reader) Close() {
 	}
 }
 
-// makeSpace ensures that the buffer has space for at least one more byte. It grows the buffer only when full, so a peer cannot
-// force a large allocation just by announcing a large message.
+// makeSpace ensures that the buffer has space for at least one more byte. It takes a buffer from the pool, moves the unread bytes to the
+// front, or grows the buffer and charges it to the budget. It grows the buffer only when full, so a peer cannot force a large allocation
+// just by announcing a large message.
 func (rd *Reader) makeSpace() {
 	switch {
 	case rd.buf == nil:
@@ -90,7 +91,8 @@ func (rd *Reader) makeSpace() {
 	}
 }
 
-// readPlain is the RawConn callback for a plain socket. It returns false to wait for input.
+// readPlain is the RawConn callback for a plain socket. It reads once into the Reader's buffer without blocking, and returns false to wait
+// for input. It reads nothing if the simulated network has become active.
 func (rd *Reader) readPlain(fd uintptr) bool {
 	if rd.base.simulated.IsActive() {
 		return true // Fill reads again
@@ -101,7 +103,8 @@ func (rd *Reader) readPlain(fd uintptr) bool {
 	return rd.finishRead(n, err)
 }
 
-// readTLS is the RawConn callback for TLS. It decrypts records until the socket is empty or the buffer is full.
+// readTLS is the RawConn callback for TLS. It decrypts records into the Reader's buffer until the socket is empty or the buffer is full,
+// and returns false to wait for input. It reads nothing if the simulated network has become active.
 func (rd *Reader) readTLS(fd uintptr) bool {
 	if rd.base.simulated.IsActive() {
 		return true // Fill reads again
@@ -127,8 +130,9 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 	return rd.finishRead(got, err)
 }
 
-// finishRead records the result of a read. It returns false if the caller must wait for input. An error that arrives
-// together with data is ignored, because the next read will return that error again.
+// finishRead returns false if a read has found nothing and the caller must wait for input. After any other read without data, it stores the
+// error for Fill. In both cases it recycles an empty buffer. An error that arrives together with data is ignored, because the next read
+// will return that error again.
 func (rd *Reader) finishRead(n int, err error) bool {
 	if n > 0 {
 		return true
@@ -143,7 +147,8 @@ func (rd *Reader) finishRead(n int, err error) bool {
 	return true
 }
 
-// Read reads from the underlying connection. Inside a Reader's callback it returns ErrWouldBlock instead of waiting.
+// Read returns the byte that PeekByte has consumed, if any, or else reads from the underlying connection, and gives up any overload slot
+// meanwhile. Inside a Reader's callback it returns ErrWouldBlock instead of waiting.
 func (c *Conn) Read(p []byte) (n int, err error) {
 	if c.rawFD < 0 {
 		if c.peeked >= 0 && len(p) > 0 {
@@ -260,8 +265,9 @@ func (w *Writer) FlushShared() error {
 	}
 }
 
-// yieldAndFlush lets other goroutines run, and then writes the batch. own is the batch's size before the yield. The caller has set
-// w.yielding.
+// yieldAndFlush lets other goroutines run, and then flushes the batch. If the batch has not grown beyond own, its size before the yield, it
+// makes exponentially more of the next FlushShared calls skip their yield. It also sets w.slowYields if the yield took long. The caller has
+// set w.yielding.
 func (w *Writer) yieldAndFlush(own int) error {
 	start := time.Now()
 	runtime.Gosched()
@@ -302,8 +308,9 @@ func (w *Writer) skipAndUnlock() error {
 	return err
 }
 
-// writeAndUnlock writes until the batch is empty, a write fails, or the Writer has to pause. After maxWritesPerFlush writes,
-// it continues in a new goroutine. The caller must hold w.mu and have set w.flushing.
+// writeAndUnlock writes until the batch is empty, a write fails, or the Writer has to pause, and returns the Writer's error. It continues
+// in a new goroutine after maxWritesPerFlush writes, and for a piece that needs encoding. At the end, it frees the backlog, and closes the
+// connection if CloseAfterFlush has asked for that. The caller must hold w.mu and have set w.flushing.
 func (w *Writer) writeAndUnlock() error {
 	for calls := 0; w.err == nil && !w.isEmptyLocked(); calls++ {
 		if calls == maxWritesPerFlush {
@@ -348,7 +355,7 @@ func (w *Writer) writeAndUnlock() error {
 	return err
 }
 
-// sendAndLock writes out, locks w.mu, and records the result of the write.
+// sendAndLock writes out, and recycles it if it is pooled. It then locks w.mu, counts the write, and keeps the Writer's first error.
 func (w *Writer) sendAndLock(out []byte, pooled bool) {
 	err := w.send(out)
 	if pooled {
@@ -383,8 +390,8 @@ func (w *Writer) send(p []byte) (err error) {
 	return err
 }
 
-// Write passes as much of p as possible to the kernel and queues a copy of the rest. It never blocks. After the Conn has
-// closed, it returns the same error as Err.
+// Write passes as much of p as possible to the kernel and queues a copy of the rest. It never blocks, but closes the Conn with ErrSlow if
+// the queue would exceed MaxPending. After the Conn has closed, it returns the same error as Err, and after CloseAfterFlush net.ErrClosed.
 func (c *Conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	if c.err != nil {
@@ -435,8 +442,8 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	return n, err
 }
 
-// writeNow writes p to the socket and queues any remainder. The caller must have set c.writing, which is cleared once all
-// bytes are written.
+// writeNow writes p to the socket without blocking, queues any remainder, and closes the Conn if the write fails. The caller must have set
+// c.writing, which is cleared once all bytes are written.
 func (c *Conn) writeNow(p []byte) (int, error) {
 	rest, err := c.tryWrite(p, false)
 	if err != nil {
@@ -468,7 +475,8 @@ func (c *Conn) tryWrite(p []byte, wait bool) ([]byte, error) {
 	return rest, err
 }
 
-// writeSocket is the RawConn callback that writes c.out. It returns false to wait until the socket is writable.
+// writeSocket is the RawConn callback that writes c.out. It leaves the unwritten bytes in c.out and any error in c.outErr. It returns false
+// to wait until the socket is writable, but only if c.waitWritable is set and it has written nothing.
 func (c *Conn) writeSocket(fd uintptr) bool {
 	progress := false
 	for len(c.out) > 0 {

@@ -49,8 +49,8 @@ func (c *Conn) FlushAfterTurn(f loop.Flusher, size int) {
 	}
 }
 
-// TryFill is like Fill, but returns ErrWouldBlock instead of waiting. It requires [Conn.InLoop]. On an active simulated network,
-// it leaves the loop and waits.
+// TryFill reads until n bytes are buffered and returns the buffered bytes, like Fill, but returns ErrWouldBlock instead of waiting. It
+// requires [Conn.InLoop]. On an active simulated network, it leaves the loop and waits.
 func (rd *Reader) TryFill(n int) ([]byte, error) {
 	rd.noWait = true
 	b, err := rd.Fill(n)
@@ -65,7 +65,8 @@ func (rd *Reader) TryFill(n int) ([]byte, error) {
 // never called, and the caller must read again.
 func (rd *Reader) Park(resume func()) bool { return rd.base.socket.Park(resume) }
 
-// readSocket does one non-blocking read. It returns ErrWouldBlock if no data is available.
+// readSocket does one non-blocking read, and returns ErrWouldBlock if no data is available. For a socket in an event loop, it skips the
+// system call if no input has arrived, and marks the socket as still readable after a read that fills p.
 func (c *Conn) readSocket(fd int, p []byte) (int, error) {
 	if c.socket == nil {
 		return readSocket(fd, p)

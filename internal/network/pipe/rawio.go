@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Non-blocking socket calls return within microseconds, so they use RawSyscall and bypass the scheduler. syscall.Read and
-// syscall.Write would wake the runtime's monitor thread. At 5,000 messages per second, those wakeups took 40% of the CPU
+// readFD and writeFD do non-blocking socket I/O. Such calls return within microseconds, so they use RawSyscall and bypass the scheduler.
+// syscall.Read and syscall.Write would wake the runtime's monitor thread. At 5,000 messages per second, those wakeups took 40% of the CPU
 // time.
 //
 // recvfrom and sendto skip the kernel's file layer and its permission checks, which read and write pass first.

@@ -4,7 +4,7 @@ package pipe
 
 import "syscall"
 
-// These versions call syscall.Read and syscall.Write, which let the race detector see synchronization through sockets.
+// These versions of readFD and writeFD call syscall.Read and syscall.Write, so the race detector sees synchronization through sockets.
 
 func readFD(fd int, p []byte) (int, error) { return syscall.Read(fd, p) }
 

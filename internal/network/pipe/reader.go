@@ -73,7 +73,8 @@ func (rd *Reader) Append(p []byte) {
 // Truncate drops all but the first n unread bytes. The buffer stays valid.
 func (rd *Reader) Truncate(n int) { rd.w = rd.r + n }
 
-// readBlocking reads once from a connection without a file descriptor, or from its simulated network.
+// readBlocking reads once into the buffer, from a connection without a file descriptor or from its simulated network. It first leaves any
+// event loop. If the Reader is idle and the connection has an Await method, it waits there before it takes a buffer.
 func (rd *Reader) readBlocking() error {
 	if rd.base != nil {
 		rd.base.LeaveLoop()
@@ -150,8 +151,8 @@ func (c *Conn) PeekByte() (_ byte, failed error) {
 // IsTLS reports whether a connection that starts with the given byte uses TLS.
 func IsTLS(first byte) bool { return first == 0x16 }
 
-// TakeSlot waits for one of the slots, on behalf of the goroutine that reads the connection. That goroutine gives the slot up during
-// each read, so a client that sends nothing uses none.
+// TakeSlot waits for one of the overload slots, which limit the work of admitting clients, and keeps it for the goroutine that reads the
+// connection. That goroutine gives the slot up during each read, so a client that sends nothing uses none.
 func (c *Conn) TakeSlot(slots *overload.Slots) {
 	c.slots = slots
 	c.slot = slots.Take()

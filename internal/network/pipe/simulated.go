@@ -32,5 +32,5 @@ func (c *Conn) Stream() net.Conn {
 // SetReadDeadline sets the deadline of Read and of a Reader.
 func (c *Conn) SetReadDeadline(t time.Time) error { return c.Stream().SetReadDeadline(t) }
 
-// usesSocket reports whether reads and writes may use the file descriptor.
+// usesSocket reports whether reads and writes may use the file descriptor directly: there is one, and no simulated network is active.
 func (c *Conn) usesSocket() bool { return c.raw != nil && !c.simulated.IsActive() }

@@ -16,7 +16,7 @@ const (
 	uncheckedBytes = 8 << 10
 )
 
-// sendQueue is the kernel's view of a TCP connection's output.
+// sendQueue describes a TCP connection's output: its unsent bytes, its bytes in flight, and its round-trip time.
 type sendQueue struct {
 	unsent, inFlight int // bytes
 	roundTrip        time.Duration
@@ -46,7 +46,9 @@ type StaleFilter struct {
 
 var processStart = time.Now()
 
-// Drops reports whether the caller should drop a message of size bytes, instead of writing it to c. c may be nil.
+// Drops reports whether the caller should drop an unreliable message of size bytes, because it would wait too long in the send queue of c.
+// It checks the kernel's queue at most once per decisionTime, and while the connection keeps up, only after uncheckedBytes. It returns
+// false if c is nil.
 func (f *StaleFilter) Drops(c *Conn, size int) bool {
 	if c == nil {
 		return false
@@ -64,7 +66,8 @@ func (f *StaleFilter) Drops(c *Conn, size int) bool {
 	return f.drops
 }
 
-// IsStrict reports whether the filter has dropped a message in the last seconds.
+// IsStrict reports whether the filter had dropped a message within strictTime at its last check. It then gives the connection no time to
+// catch up.
 func (f *StaleFilter) IsStrict() bool { return f.strictUntil != 0 }
 
 func (f *StaleFilter) check(now time.Duration, q sendQueue) {

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sendQueue asks the kernel for the connection's unsent bytes, its bytes in flight and its round trip. It returns the zero value if the
-// kernel has sent all that it has accepted, or if c is not a TCP connection.
+// sendQueue asks the kernel for the connection's unsent bytes, its bytes in flight and its round trip, and counts the Conn's own pending
+// bytes as unsent too. It returns the zero value if the kernel has sent all that it has accepted, or if c is not a TCP connection.
 func (c *Conn) sendQueue() (q sendQueue) {
 	if c.Unsent() == 0 {
 		return q

@@ -6,14 +6,16 @@ import (
 	"time"
 )
 
-// Stats has the totals that the kernel or a transport keeps for a connection. An unknown value is 0.
+// Stats has the totals that the kernel or a transport keeps for a connection: its round-trip time, its bytes in both directions, and its
+// sent and lost packets. An unknown value is 0.
 type Stats struct {
 	RTT                     time.Duration // round-trip time; for TCP, the lowest of the last five minutes
 	BytesIn, BytesOut       uint64
 	PacketsOut, PacketsLost uint64
 }
 
-// TCPInfo has the kernel's statistics for a TCP connection.
+// TCPInfo has the kernel's statistics for a TCP connection: its Stats, the times since its last sent data and its last acknowledgement, and
+// whether it is closing.
 type TCPInfo struct {
 	Stats
 	LastDataSent time.Duration // time since this end last sent data, or else since the kernel established the connection
@@ -21,7 +23,8 @@ type TCPInfo struct {
 	Closing      bool          // the connection is no longer established
 }
 
-// Stats returns the connection's totals. It supports TCP on Linux, and connections with a Stats method.
+// Stats returns the connection's round-trip time, including any simulated delay, and its totals of bytes and packets. It supports TCP on
+// Linux, and connections with a Stats method, and otherwise returns the zero value.
 func (c *Conn) Stats() Stats {
 	stats := c.transportStats()
 	if stats != (Stats{}) {
@@ -41,7 +44,7 @@ func (c *Conn) transportStats() Stats {
 	return Stats{}
 }
 
-// RTT returns Stats.RTT, or 0 if it is unknown.
+// RTT returns the connection's round-trip time from Stats. If that is unknown, it returns the simulated one, or else 0.
 func (c *Conn) RTT() time.Duration { return cmp.Or(c.Stats().RTT, c.simulated.RoundTrip()) }
 
 // PeerHasLeft reports whether the connection has ended, even behind unread input. It supports only TCP on Linux.

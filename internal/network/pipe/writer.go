@@ -82,7 +82,8 @@ func (w *Writer) addBacklogged(n int) {
 	}
 }
 
-// pauseAndUnlock suspends writing until the Conn has drained and calls resume. It disconnects a peer that is too slow.
+// pauseAndUnlock suspends writing until the Conn has drained and calls resume. It moves a large buffer into the backlog, and charges the
+// backlog to the memory budget. It disconnects a peer that is too slow or has been evicted, and returns the Writer's error.
 func (w *Writer) pauseAndUnlock() error {
 	w.paused = true
 	l := w.ensureBacklog()
@@ -112,7 +113,8 @@ func (w *Writer) pauseAndUnlock() error {
 	return err
 }
 
-// checkLimits returns the reason to disconnect the peer of a paused Writer, or nil.
+// checkLimits returns the reason to disconnect the peer of a paused Writer, or nil. That is ErrMemory if the budget has evicted the
+// connection, and ErrSlow if the pending bytes exceed MaxPending or the peer has missed its deadline for reading them.
 func (w *Writer) checkLimits(pending int) error {
 	if w.base.account.Evicted() {
 		return ErrMemory
@@ -162,7 +164,8 @@ const (
 	slowYield         = 2 * time.Millisecond
 )
 
-// FlushAndWait is like Flush, but also waits for another goroutine that is writing the batch. It does not wait for a slow peer.
+// FlushAndWait writes the batch like Flush. If another goroutine is flushing, it first waits until that one has stopped, or has finished
+// two writes. It does not wait for a slow peer.
 func (w *Writer) FlushAndWait() error {
 	const pause = 50 * time.Microsecond
 	w.mu.Lock()
@@ -185,8 +188,8 @@ func (w *Writer) Queued() int {
 	return n
 }
 
-// CloseAfterFlush writes the batch, shuts down TLS, and calls [Conn.CloseAfterFlush]. If another goroutine is flushing,
-// CloseAfterFlush returns immediately and that goroutine closes the connection.
+// CloseAfterFlush writes the batch, shuts down a layer such as TLS, and calls [Conn.CloseAfterFlush], or Close if there is no Conn. If
+// another goroutine is flushing, CloseAfterFlush returns immediately and that goroutine closes the connection.
 func (w *Writer) CloseAfterFlush(linger time.Duration) {
 	w.mu.Lock()
 	w.linger = max(linger, 1)

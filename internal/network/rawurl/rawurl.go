@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Location is a URL that has a host or begins with a slash. Its parts are as they were written.
+// Location is a URL that has a host or begins with a slash, split into its origin, its path and the rest, each as it was written.
 type Location struct {
 	Origin string // "http://host", "//host" or empty
 	Path   string // empty, or with a leading slash
@@ -33,7 +33,8 @@ func ParseLocation(text string) (l Location, origin *url.URL) {
 
 func (l Location) String() string { return l.Origin + l.Path + l.Rest }
 
-// CutSegments removes a prefix that consists of whole segments, however each side has escaped them.
+// CutSegments removes from path a prefix that consists of whole segments, however each side has escaped them, and reports whether it was
+// there. Otherwise it returns path unchanged.
 func CutSegments(path, prefix string) (rest string, found bool) {
 	wanted, segments := strings.Split(prefix, "/"), strings.Split(path, "/")
 	for i := range wanted {
@@ -53,7 +54,7 @@ func unescape(text string) string {
 
 var escapeOrInvalid = regexp.MustCompile(`%[[:xdigit:]]{2}|[^\w/.~!$&'()*+,;=:@\[\]-]`)
 
-// Escape encodes only the bytes of a path that net/url does not accept in URL.RawPath.
+// Escape percent-encodes only the bytes of a path that net/url does not accept in URL.RawPath, and keeps all valid escapes as they are.
 func Escape(path string) string {
 	return escapeOrInvalid.ReplaceAllStringFunc(path, func(match string) string {
 		if match[0] == '%' && len(match) > 1 {

@@ -22,23 +22,24 @@ import (
 )
 
 const (
-	// maxResponse limits the bytes before the first frame, including interim responses.
+	// maxResponse limits the bytes that a client reads of a server's response before the first frame, including interim responses.
 	maxResponse = 256 << 10
-	// maxRefusal and refusalWait limit the body of a Refusal. Many servers state no length, and leave the connection open.
+	// maxRefusal limits the size of a Refusal's body, and refusalWait the time for reading it. Many servers state no length, and leave the
+	// connection open.
 	maxRefusal  = 16 << 10
 	refusalWait = 500 * time.Millisecond
-	// acceptSuffix is the constant of RFC 6455 §1.3.
+	// acceptSuffix is the constant of RFC 6455 §1.3 that is appended to the client's key to compute Sec-WebSocket-Accept.
 	acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 )
 
-// StatusError is the status of a response that refuses the upgrade.
+// StatusError is an error that holds the HTTP status of a response that refuses the upgrade.
 type StatusError int
 
 func (e StatusError) Error() string {
 	return "unexpected HTTP response status: " + strconv.Itoa(int(e))
 }
 
-// Refusal is a response that refuses the upgrade. It wraps a StatusError.
+// Refusal is an error that holds the status, the headers and the body of a response that refuses the upgrade. It wraps a StatusError.
 type Refusal struct {
 	Status int
 	Header http.Header // nil if it is malformed
@@ -48,12 +49,13 @@ type Refusal struct {
 func (r *Refusal) Error() string { return r.Unwrap().Error() }
 func (r *Refusal) Unwrap() error { return StatusError(r.Status) }
 
-// HandshakeError describes a response that a browser would reject too.
+// HandshakeError is the error for an invalid response to the WebSocket handshake, which a browser would reject too. It holds the reason.
 type HandshakeError string
 
 func (e HandshakeError) Error() string { return "invalid WebSocket handshake: " + string(e) }
 
-// Options are the optional parts of a request.
+// Options are the optional settings of Dial and Upgrade: the request's headers, subprotocols and extensions, how to connect, and whether to
+// read a refusal in full.
 type Options struct {
 	Header   http.Header
 	Host     string // replaces the URL's host in the header Host
@@ -70,7 +72,8 @@ type Options struct {
 	ReadRefusal bool
 }
 
-// Conn is an upgraded connection. Read its frames from Reader, which may have the first ones already.
+// Conn is a connection that was upgraded to a WebSocket, with the chosen subprotocol and the response's headers. Read its frames from
+// Reader, which may have the first ones already.
 type Conn struct {
 	net.Conn
 	Reader   io.Reader
@@ -78,7 +81,7 @@ type Conn struct {
 	Header   http.Header // of the response
 }
 
-// Addr returns the host and the port of a ws or wss URL.
+// Addr returns the HOST:PORT of a ws or wss URL. The port defaults to 80 for ws, and to 443 for wss.
 func Addr(u *url.URL) string {
 	port := "80"
 	if u.Scheme == "wss" {
@@ -87,7 +90,7 @@ func Addr(u *url.URL) string {
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
 }
 
-// Dial connects to a ws or wss URL. ctx limits the dial and the handshake.
+// Dial connects to a ws or wss URL, with TLS for wss, and performs the WebSocket handshake. ctx limits the dial and the handshake.
 func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	if u.Scheme != "ws" && u.Scheme != "wss" {
 		return nil, fmt.Errorf("invalid scheme %q: must be ws or wss", u.Scheme)
@@ -110,7 +113,8 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	return Upgrade(ctx, nc, u, o)
 }
 
-// Upgrade performs the handshake on nc, which already has TLS if u needs it. On failure it closes nc.
+// Upgrade performs the client's WebSocket handshake for u on nc, which already has TLS if u needs it, and returns the upgraded connection.
+// On failure, or if ctx ends first, it closes nc.
 func Upgrade(ctx context.Context, nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
 	conn, err := upgrade(nc, u, o)
@@ -166,7 +170,8 @@ func request(u *url.URL, key string, o Options) []byte {
 	return append(b.Bytes(), "\r\n"...)
 }
 
-// readResponse returns the header of a response with status 101. It skips interim responses, and empty lines before a response.
+// readResponse reads a response with status 101, and returns its header. It skips interim responses, and empty lines before a response. For
+// a final status, it returns a StatusError and leaves the header unread, and for anything but HTTP a HandshakeError.
 func readResponse(r *bufio.Reader) (http.Header, error) {
 	for {
 		line, err := r.ReadString('\n')
@@ -194,7 +199,7 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 }
 
 // readRefusal reads the headers and up to maxRefusal bytes of the body of a response that refuses the upgrade, and returns them as a
-// Refusal. The caller has already read the status line.
+// Refusal. It drops an encoded body that reaches that limit, because a part cannot be decoded. The caller has already read the status line.
 func readRefusal(status int, r io.Reader) *Refusal {
 	refusal := &Refusal{Status: status}
 	line := fmt.Sprintf("HTTP/1.1 %d\r\n", status)
@@ -233,7 +238,7 @@ func readHeader(r *bufio.Reader) (http.Header, error) {
 	}
 }
 
-// splitList returns the elements of comma-separated lists.
+// splitList splits header values at commas, spaces and tabs, and returns all their nonempty elements in one list.
 func splitList(lists ...string) []string {
 	return strings.FieldsFunc(strings.Join(lists, ","), func(c rune) bool { return c == ',' || c == ' ' || c == '\t' })
 }

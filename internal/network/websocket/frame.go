@@ -6,7 +6,7 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// AppendHeader appends the header of a server's frame.
+// AppendHeader appends to dst the header of a server's WebSocket frame, which is final and unmasked, for an opcode and a payload size.
 func AppendHeader(dst []byte, op ws.OpCode, size int) []byte {
 	dst = append(dst, 0x80|byte(op))
 	switch {
@@ -18,7 +18,8 @@ func AppendHeader(dst []byte, op ws.OpCode, size int) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, 127), uint64(size))
 }
 
-// AppendMasked appends a client's frame. RFC 6455 requires an unpredictable mask.
+// AppendMasked appends a client's whole WebSocket frame to dst: the header, the mask, and the payload masked with it. RFC 6455 requires an
+// unpredictable mask.
 func AppendMasked(dst []byte, op ws.OpCode, payload []byte, mask [4]byte) []byte {
 	start := len(dst)
 	dst = append(append(AppendHeader(dst, op, len(payload)), mask[:]...), payload...)
@@ -27,7 +28,8 @@ func AppendMasked(dst []byte, op ws.OpCode, payload []byte, mask [4]byte) []byte
 	return dst
 }
 
-// headerSize returns the size of the header that begins with b. If b is too short to tell, it returns the minimum size.
+// headerSize returns the size of the WebSocket frame header that begins with b, including its extended length and its mask. If b is too
+// short to tell, it returns the minimum size of 2.
 func headerSize(b []byte) int {
 	if len(b) < 2 {
 		return 2

@@ -21,7 +21,7 @@ const (
 	// level is the compression level. Higher ones would slow a tunnel's reader, which compresses small messages itself, and lower ones miss
 	// many repeats in JSON.
 	level = 5
-	// maxCached lets a Cache keep the pieces of the largest message.
+	// maxCached is the number of compressed pieces that a Cache keeps at most, which is enough for the largest message.
 	maxCached = wire.MaxMessage / MaxPiece
 	// cacheTime is how long a Cache keeps a piece at most.
 	cacheTime = 10 * time.Second
@@ -32,15 +32,17 @@ var compressors = sync.Pool{New: func() any {
 	return w
 }}
 
-// Cache compresses equal pieces once. It recognizes them by their content, because the broadcast of a server behind an agent
-// arrives as one message for each client. It is safe for concurrent use, and the zero value is ready.
+// Cache keeps the compressed form of recent pieces of messages, for at most cacheTime, so that equal pieces are compressed once. It
+// recognizes them by their content, because the broadcast of a server behind an agent arrives as one message for each client. It is safe
+// for concurrent use, and the zero value is ready.
 type Cache struct {
 	mu     sync.Mutex
 	pieces map[pieceKey]*piece
 	order  []pieceKey // oldest first
 }
 
-// pieceKey includes the app, so that the timing of a cache hit cannot reveal to one app what another one sends.
+// pieceKey identifies a cached piece by its app and the hash of its content. It includes the app, so that the timing of a cache hit cannot
+// reveal to one app what another one sends.
 type pieceKey struct {
 	app  wire.AppID
 	hash uint64
@@ -53,7 +55,8 @@ type piece struct {
 	content, blocks []byte
 }
 
-// Deflate returns the DEFLATE blocks for at most MaxPiece bytes. The caller must not modify them.
+// Deflate returns the DEFLATE blocks for at most MaxPiece bytes of content. It reuses the cached blocks if the app has recently sent the
+// same content, and otherwise compresses and caches it. The caller must not modify the blocks.
 func (c *Cache) Deflate(app wire.AppID, content []byte) (blocks []byte) {
 	p := c.findOrAdd(pieceKey{app, maphash.Bytes(seed, content)})
 	p.once.Do(func() {

@@ -15,8 +15,8 @@ import (
 // storedHeaderSize is the size of the header of an uncompressed block (RFC 1951 §3.2.4).
 const storedHeaderSize = 5
 
-// Frame is a server's compressed message on its way to one client. It is a single WebSocket frame, because Safari fails on a
-// compressed message in several.
+// Frame compresses a server's message for one client piece by piece, and tracks what has yet to be sent. The result is a single WebSocket
+// frame, because Safari fails on a compressed message in several.
 type Frame struct {
 	Cache *Cache
 	App   wire.AppID
@@ -32,7 +32,8 @@ type Frame struct {
 	due   int // bytes that the header has announced, and that have yet to be appended
 }
 
-// AppendPiece compresses the next MaxPiece bytes of Content, and appends them to dst, a pooled buffer.
+// AppendPiece compresses the next MaxPiece bytes of Content, removes them from it, and appends the blocks to dst, a pooled buffer. Its
+// first call appends the frame's header and Prefix before that.
 //
 // The header states the frame's length, so the first call compresses all pieces. The Frame keeps none of them, so that a slow client
 // uses no memory. A piece that has left the Cache by its turn is compressed again. ok is false if that has changed the piece's length,
@@ -69,7 +70,7 @@ func (f *Frame) compressedSize(content []byte) (size int) {
 	return size
 }
 
-// appendHeader appends the frame's header and the block with its Prefix.
+// appendHeader appends the frame's header, with its whole length and the mark for compression, and any Prefix as an uncompressed block.
 func (f *Frame) appendHeader(dst []byte) []byte {
 	var prefixSize int
 	if len(f.Prefix) > 0 {

@@ -22,22 +22,24 @@ var (
 )
 
 const (
-	// flushTail ends the output of a flushed compressor. A message omits it.
+	// flushTail is the four bytes that end the output of a flushed compressor. A compressed WebSocket message omits them.
 	flushTail = "\x00\x00\xff\xff"
-	// streamEnd makes a message a complete stream, with an empty final block.
+	// streamEnd is appended to a received message to make it a complete DEFLATE stream. It has the omitted flushTail and an empty final block.
 	streamEnd = flushTail + "\x01" + flushTail
 )
 
 // MaxCompressed returns how large a message of size bytes can be in compressed form. Fixed codes take up to 9 bits for a byte.
 func MaxCompressed(size int) int { return size + size/8 + 64 }
 
-// Inflater inflates the messages of one sender. The zero value is for a sender without context takeover, and keeps no state.
+// Inflater decompresses the messages of one sender. With context takeover, it keeps the end of the earlier messages, to which later ones
+// may refer. The zero value is for a sender without context takeover, and keeps no state.
 type Inflater struct {
 	keepsWindow bool
 	window      []byte // the end of the earlier messages
 }
 
-// decompressor replaces wsflate.Reader, which cannot reuse its flate reader or give it a window.
+// decompressor is a reusable flate reader together with its buffered source. It replaces wsflate.Reader, which cannot reuse its flate
+// reader or give it a window.
 type decompressor struct {
 	source *bufio.Reader
 	flate  io.Reader
@@ -48,8 +50,8 @@ var decompressors = sync.Pool{New: func() any {
 	return &decompressor{source, flate.NewReader(source)}
 }}
 
-// Inflate writes the content of a compressed message to w. It stops at ErrTooBig, ErrCorrupt or an error of w, and never writes
-// more than limit bytes.
+// Inflate decompresses a message and writes its content to w, but never more than limit bytes. It returns ErrTooBig if the content exceeds
+// that, ErrCorrupt for invalid data, or the error of w.
 func (f *Inflater) Inflate(w io.Writer, message []byte, limit int) error {
 	if len(message) == 0 {
 		return nil

@@ -10,8 +10,8 @@ import (
 // Header is the header that negotiates the extension.
 const Header = "Sec-WebSocket-Extensions"
 
-// Offer is a client's value of Header. It prefers a server whose messages do not refer to earlier ones. Its second half is what
-// browsers send.
+// Offer is the value of Header with which a client offers permessage-deflate, in two variants. The first, which it prefers, asks that the
+// server's messages do not refer to earlier ones. The second is what browsers send.
 const Offer = "permessage-deflate; server_no_context_takeover; client_max_window_bits, permessage-deflate; client_max_window_bits"
 
 // Accept returns the server's answer to a client's offers, as a value of Header, or "" to decline. The answer makes all messages
