@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/dns"
 )
 
-// ignoredFlag is a flag that has no effect under a condition.
+// ignoredFlag has a flag's name, whether the other settings leave the flag without effect, and the reason to give in the warning.
 type ignoredFlag struct {
 	name   string
 	when   bool

@@ -19,7 +19,7 @@ const (
 	// syncTimeout limits the copying of peers' records before a query. It leaves time for a new connection to a distant region.
 	syncTimeout     = 2 * time.Second
 	handOverTimeout = time.Second
-	// maxPullBytes keeps a response below the size limit of a call between nodes.
+	// maxPullBytes limits the usage records in one response to a peer, which keeps it below the size limit of a call between nodes.
 	maxPullBytes = 384 << 10
 	// minSyncInterval is the least time between two syncs with the peers, which limits the writes that queries can cause.
 	minSyncInterval = 250 * time.Millisecond
@@ -38,7 +38,7 @@ type pullRequest struct {
 	Seen  map[uint64]uint64 // the highest Seq of each origin
 	All   bool              // whether to include the records of other origins than the peer's own
 	Flush flushScope        // the records to write first
-	// PullFrom asks the peer to pull from the named node instead.
+	// PullFrom, if set, asks the receiver to copy the records of the named node, instead of returning its own.
 	PullFrom string
 }
 
@@ -60,7 +60,8 @@ type replication struct {
 	readers                sync.Map // a mutex for each app
 }
 
-// syncs records when the peers' records were last copied for one kind of query, and which peers failed.
+// syncs records when the peers' records were last copied for one kind of query, which peers failed, and the earliest time for the next
+// copying.
 type syncs struct {
 	mu        sync.Mutex
 	startedAt time.Time
@@ -99,8 +100,8 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	return json.Marshal(response)
 }
 
-// since returns the records that a peer has not seen, as far as they fit into one response. This node's own come first, and those of
-// other nodes and earlier starts follow if all is set.
+// since returns the records that a peer has not seen, as far as they fit into one response, and whether more may follow. This node's own
+// come first. If all is set, those of other nodes and earlier starts follow, with the times up to which records were deleted to save space.
 func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
 	response := pullResponse{Origin: s.origin}
 	budget := maxPullBytes
@@ -121,7 +122,8 @@ func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
 	return response, err
 }
 
-// merge stores the records of a peer's response.
+// merge stores the records of a peer's response, and the times up to which the peer has deleted records to save space. It remembers the
+// peer's origin, which identifies its current start, and reports whether the peer has more records.
 func (r *Recorder) merge(peer string, body []byte) (more bool, err error) {
 	var response pullResponse
 	if err := json.Unmarshal(body, &response); err != nil {
@@ -142,8 +144,8 @@ func (t tx) allSeen() map[uint64]uint64 {
 	return seen
 }
 
-// pull copies a peer's new records. A peer sends the records of an origin in their order, so one number per origin tells
-// which records this node has.
+// pull asks a peer for the records that this node lacks and stores them, until the peer has no more. A peer sends the records of an origin
+// (one start of a node) in their order, so one number per origin tells which records this node has.
 func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) error {
 	for more := true; more; request.Flush = flushNothing {
 		err := r.store.view(func(t tx) {
@@ -223,8 +225,8 @@ func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f
 	return cmp.Or(viewErr, err)
 }
 
-// sync writes and copies the latest records, and returns the nodes that have failed. Concurrent queries share one sync, and syncs are
-// spaced so that their writes take only a small share of the time.
+// sync writes this node's latest records to its file, copies those of the peers, and returns the nodes that have failed. Concurrent queries
+// share one sync. It sleeps if the last sync was too recent, so that the writes take only a small share of the time.
 func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	asked := time.Now()
 	s := &r.eventSyncs
@@ -280,7 +282,8 @@ func except(peers, others []Peer) []Peer {
 	})
 }
 
-// handOver asks the peers to copy this node's records now. It returns when one of them has the records.
+// handOver asks all peers to copy this node's records now. It returns when one of them has the records, when all have failed, or after
+// handOverTimeout.
 func (r *Recorder) handOver(ctx context.Context) {
 	var calls sync.WaitGroup
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)

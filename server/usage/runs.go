@@ -23,7 +23,8 @@ type run struct {
 	stopped    bool // the node has shut down, so no records are missing after end
 }
 
-// record encodes a run or an outage as a record with the key at. The key stays the same if the clock is set back.
+// record encodes a run or an outage as a record with the key at: its node, its start and end, and whether the node has shut down. The key
+// stays the same if the clock is set back.
 func (r run) record(k kind, at time.Time) record {
 	e := r.source.encoder()
 	e.number(nanosOf(r.start))
@@ -44,14 +45,14 @@ func (t tx) runs(k kind) (runs []run) {
 	return runs
 }
 
-// noteOutages tracks since when each failed peer has been failing. A node with --usage off writes no records, so its peers record that
-// period for it.
+// noteOutages starts or extends an outage in memory for each failed peer, and ends the outages of all other peers. A node with --usage off
+// writes no records, so its peers record that period for it.
 func (r *Recorder) noteOutages(failed []Peer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	outages := map[string]*run{}
 	for i, peer := range failed {
-		// The start is the record's key, so it must differ between peers.
+		// Extend the peer's outage, or start one. The start is the record's key, so it is shifted by nanoseconds to differ between peers.
 		outage := cmp.Or(r.outages[peer.Node], &run{source: source{peer.Node, peer.Region}, start: r.clock.now().Add(-time.Duration(i))})
 		outage.end = r.clock.now()
 		outages[peer.Node] = outage
@@ -59,7 +60,7 @@ func (r *Recorder) noteOutages(failed []Peer) {
 	r.outages = outages
 }
 
-// coverage tells for which times the file has each node's records.
+// coverage holds the periods in which each node was recording usage, and those for which the file lacks a node's records.
 type coverage struct {
 	runs   []run
 	silent []admin.Silence

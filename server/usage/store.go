@@ -39,7 +39,8 @@ const (
 	kindOutage      kind = 'o' // At: the time since which a peer has not responded. The app is zero
 )
 
-// A record is the unit of storage and replication. A record replaces its origin's earlier record with the same app, kind and At.
+// A record holds one piece of an app's usage data, such as a chunk of events or a period's totals, and is the unit of storage and
+// replication. It replaces the earlier record with the same app, kind and At from its origin, which is one start of a node.
 type record struct {
 	Origin uint64 // random for each start of a node
 	Seq    uint64 // rises with each record of the origin
@@ -105,7 +106,8 @@ type store struct {
 	writing  sync.Mutex   // makes a write and the following cleanup one step
 }
 
-// openStore opens the file. It replaces a damaged file with an empty one, because the other nodes have copies of the records.
+// openStore opens or creates the usage file. It replaces a damaged file with an empty one, because the other nodes have copies of the
+// records, and reports whether it has done so.
 func openStore(path string, maxBytes int64, origin uint64) (s *store, replaced bool, err error) {
 	open := func() (*store, error) {
 		s := &store{path: path, maxBytes: maxBytes, origin: origin}
@@ -159,7 +161,8 @@ func (s *store) open() (err error) {
 	})
 }
 
-// recoverDamage converts bbolt's panic on a damaged file into *err, and deletes the file. It must be deferred.
+// recoverDamage converts bbolt's panic on a damaged file into *err, deletes the file, and marks the store as damaged, so that later
+// transactions fail. It also restores the setting of debug.SetPanicOnFault. It must be deferred.
 func (s *store) recoverDamage(panicOnFault bool, err *error) {
 	debug.SetPanicOnFault(panicOnFault)
 	if p := recover(); p != nil {
@@ -197,7 +200,8 @@ func (s *store) transact(begin func(func(*bbolt.Tx) error) error, f func(tx) err
 	return begin(func(t *bbolt.Tx) error { return f(tx{t}) })
 }
 
-// batchBytes limits the size of a transaction, which needs free pages for all that it changes.
+// batchBytes returns the size limit of a transaction: 1/64 of the file's limit, and at most 2 MiB. A transaction needs free pages for all
+// that it changes.
 func (s *store) batchBytes() int64 { return min(s.maxBytes/64, 2<<20) }
 
 // write stores records in batches, in their order. After each batch, it applies deletions, the daily budgets and the file's size limit. A
@@ -231,8 +235,9 @@ func (s *store) write(records []record) error {
 	return nil
 }
 
-// accept stores a record without its deleted or thinned-out parts, and ignores one that this node has seen before. If the record is a
-// deletion or a halving, accept also queues it to be applied to the older records.
+// accept stores a record without its deleted or thinned-out parts, and saves its sequence number as the highest of its origin. It ignores a
+// record that this node has seen before, and numbers one without an origin as this node's next. If the record is a deletion or a halving
+// (which thins out events), accept also queues it to be applied to the older records.
 func (s *store) accept(t tx, r record) error {
 	if r.Origin == 0 {
 		r.Origin, r.Seq = s.origin, t.seen(s.origin)+1
@@ -265,7 +270,8 @@ func (t tx) group(app wire.AppID, k kind) *bbolt.Bucket {
 	return t.Bucket(bucketGroups).Bucket(groupOf(app, k))
 }
 
-// put replaces a record, or deletes it if Data is empty.
+// put inserts or replaces a record, or deletes it if Data is empty. It keeps the index by sequence number up to date, and also the byte
+// counts of the record's group and, for events, of their budget. It deletes a group that becomes empty.
 func (t tx) put(r record) error {
 	name := groupOf(r.App, r.Kind)
 	key := keyOf(nil, r.At, r.Origin)
@@ -302,7 +308,7 @@ func (t tx) put(r record) error {
 	return errors.Join(err, t.Bucket(bucketGroups).DeleteBucket(name))
 }
 
-// records iterates over the records with from <= At <= to, in ascending order. Their Data is valid during the transaction.
+// records iterates over an app's records of one kind with from <= At <= to, in ascending order. Their Data is valid during the transaction.
 func (t tx) records(app wire.AppID, k kind, from, to uint64) iter.Seq[record] {
 	return func(yield func(record) bool) {
 		group := t.group(app, k)

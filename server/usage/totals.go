@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A step is the length of time that one record of totals covers.
+// A step is a resolution of the usage totals: a minute, an hour or a day. It has the length of time that one record covers, the interval
+// between a gauge's samples, and how long the records are kept.
 type step struct {
 	name      string
 	kind      kind
@@ -119,8 +120,8 @@ func (c cells) quantile(q float64) (float64, bool) {
 	return 0, false
 }
 
-// longestAtLeast returns a lower bound of the longest duration, in milliseconds. It is the start of the highest bucket, or
-// that bucket's mean if all shorter durations were as long as their buckets allow. It is exact for equal durations.
+// longestAtLeast returns a lower bound of the longest duration in a histogram, in milliseconds. It is the larger of the highest used
+// bucket's start, and that bucket's mean if all shorter durations were as long as their buckets allow. It is exact for equal durations.
 func (c cells) longestAtLeast() float64 {
 	top := len(c) - 1
 	for c[top] == 0 {
@@ -147,7 +148,7 @@ type totals struct {
 const (
 	maxLabels  = 100
 	otherLabel = "other"
-	// faultSeparator precedes the fault in the label of a reason.
+	// faultSeparator separates a reason from its fault, where one label of a metric has both.
 	faultSeparator = "\x00"
 )
 
@@ -195,8 +196,8 @@ func (t *totals) merge(other *totals) {
 	}
 }
 
-// encode writes each series as its key and its runs of equal cells. A run is its length, its offset after the previous run, and
-// its value. Runs of zeros are omitted.
+// encode returns the totals as a record's data: the node that they come from, and then each series as its key and its runs of equal cells.
+// A run is its length, its offset after the previous run, and its value. Runs of zeros are omitted.
 func (t *totals) encode(from source) []byte {
 	e := from.encoder()
 	for key, c := range t.series {
@@ -219,7 +220,8 @@ func (t *totals) encode(from source) []byte {
 	return e.b
 }
 
-// decodeTotals calls f for each series of a record. f must not retain the cells.
+// decodeTotals decodes a record of totals, and calls f with the node, the key and the numbers of each series. It fails for malformed data.
+// f must not retain the cells.
 func decodeTotals(data []byte, f func(source, seriesKey, cells)) error {
 	d := newDecoder(data)
 	from := d.source()

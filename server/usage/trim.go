@@ -24,7 +24,8 @@ var (
 	trimOrder = slices.Concat(dataKinds, []kind{kindHalvings, kindDeletedUser, kindDeletedApp})
 )
 
-// trim deletes the oldest records of the largest app until the file's content is at most target bytes.
+// trim repeatedly deletes the oldest records of whichever app is largest, until the file's content is at most target bytes. For each app
+// and kind, it stores the time of the newest record that it has deleted.
 func (s *store) trim(target int64) error {
 	for more, atOnce := true, s.batchBytes()/2; more && s.usedBytes() > target; {
 		err := s.update(func(t tx) error {
@@ -76,7 +77,8 @@ func (t tx) allTrimmed() map[string]uint64 {
 	return trimmed
 }
 
-// adoptTrimmed notes which records a peer has deleted to save space, so that queries do not count their absence as zero.
+// adoptTrimmed stores the times up to which a peer has deleted each app's and kind's records to save space, where they are later than this
+// node's own. It deletes no records. Queries then do not count the absence of those records as zero.
 func (s *store) adoptTrimmed(trimmed map[string]uint64) error {
 	err := s.view(func(t tx) {
 		own := t.allTrimmed()
@@ -118,7 +120,7 @@ func (t tx) nextToTrim() (largest wire.AppID, next kind) {
 	return largest, next
 }
 
-// expire deletes the records that have exceeded their retention.
+// expire deletes the records that have exceeded their retention by an hour, and then applies the pending deletions and halvings.
 func (s *store) expire(now time.Time) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()

@@ -19,7 +19,8 @@ const noLimit = 1 << 32
 
 func newSample() *userSample { return &userSample{limit: noLimit} }
 
-// add adds a user's hash, and reports whether the sample has changed.
+// add inserts a user's hash if it is new and below the sample's limit, and reports whether it has. A sample that exceeds sampleSize drops
+// its highest hash, which becomes the limit.
 func (s *userSample) add(hash uint32) bool {
 	i, found := slices.BinarySearch(s.hashes, hash)
 	if found || uint64(hash) >= s.limit {

@@ -32,7 +32,8 @@ const (
 	requestTimeout   = 10 * time.Second
 )
 
-// Hook holds the settings of one webhook. Its URL and its secret must never reach a log.
+// Hook holds the settings of one webhook: its URL, its signing secret and the kinds of events that it gets. The URL and the secret must
+// never reach a log.
 type Hook struct {
 	URL    string   `json:"url"`
 	Secret string   `json:"secret"`
@@ -46,7 +47,8 @@ func NewSecret() string {
 	return secretPrefix + base64.StdEncoding.EncodeToString(key[:])
 }
 
-// Check validates the settings. Its errors quote neither the URL nor the secret.
+// Check returns an error unless the hook has an HTTP or HTTPS URL, a whsec_ secret of 24 to 64 bytes, and only known kinds of events. Its
+// errors quote neither the URL nor the secret.
 func (h Hook) Check() error {
 	u, err := url.Parse(h.URL)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
@@ -101,7 +103,8 @@ func (h Hook) sign(m message, timestamp string) string {
 	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// post makes one attempt to deliver a message. Its error may contain the receiver's host name, and so must not be logged.
+// post signs a message and sends it to the webhook in one HTTP POST, which fails unless the status is 2xx. Its error may contain the
+// receiver's host name, and so must not be logged.
 func (s *Sender) post(ctx context.Context, h Hook, m message) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.URL, bytes.NewReader(m.body))
 	if err != nil {

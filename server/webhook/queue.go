@@ -21,7 +21,7 @@ const (
 	retryFor   = 10 * time.Minute
 )
 
-// queue holds the undelivered events of one app.
+// queue holds the undelivered events of one app, with the app's webhook, its delivery counts, and the signals for its worker.
 type queue struct {
 	app     string
 	cancel  context.CancelFunc
@@ -35,7 +35,7 @@ type queue struct {
 	counts     admin.WebhookNode
 }
 
-// trim drops the oldest events beyond the limit.
+// trim drops the oldest events beyond the limit, and counts them as dropped, both for the statistics and for the next message to report.
 func (q *queue) trim(limit int) {
 	if excess := len(q.events) - limit; excess > 0 {
 		q.remove(excess)

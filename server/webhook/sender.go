@@ -18,7 +18,8 @@ const (
 	// MaxHooks limits the webhooks of a cluster. They share the table's records with certificates and invites.
 	MaxHooks = 100
 
-	// Each webhook has an equal share of maxQueuedTotal, so the queue of a failed receiver takes nothing from another app.
+	// These limit the queued events of all webhooks together, and of each one. Each webhook has an equal share of maxQueuedTotal, so the
+	// queue of a failed receiver takes nothing from another app.
 	maxQueuedTotal  = 100_000
 	maxQueuedPerApp = 10_000
 
@@ -34,7 +35,7 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Sender delivers the events of one node. It is safe for concurrent use.
+// Sender delivers the events of one node to their apps' webhooks, with a queue and a worker for each app. It is safe for concurrent use.
 type Sender struct {
 	cfg       Config
 	client    *http.Client
@@ -57,7 +58,8 @@ func New(cfg Config) *Sender {
 	return &Sender{cfg: cfg, client: client, refreshes: make(chan chan struct{}), stopping: make(chan struct{}), queues: map[string]*queue{}}
 }
 
-// Run delivers events until ctx is canceled. The queued events then get a last attempt, for at most two seconds.
+// Run delivers events until ctx is canceled. The queued events then get a last attempt, for at most two seconds. Every second and on
+// Refresh, Run reads the current webhooks, and starts or stops their workers.
 func (s *Sender) Run(ctx context.Context) error {
 	defer s.client.CloseIdleConnections()
 	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
@@ -83,7 +85,7 @@ func (s *Sender) Run(ctx context.Context) error {
 	}
 }
 
-// Refresh waits until Run has applied the current result of Config.Hooks.
+// Refresh makes Run read and apply the current webhooks at once. It waits for that, unless the sender stops or ctx ends first.
 func (s *Sender) Refresh(ctx context.Context) {
 	done := make(chan struct{})
 	select {
@@ -124,7 +126,8 @@ func (s *Sender) refresh(ctx context.Context, workers *sync.WaitGroup) {
 	}
 }
 
-// Enqueue queues an event for its app's webhook, if there is one. It never waits for a receiver or for the table.
+// Enqueue queues an event for its app's webhook, if there is one and it takes that kind of event. A full queue drops its oldest event.
+// Enqueue never waits for a receiver or for the table.
 func (s *Sender) Enqueue(e admin.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +140,7 @@ func (s *Sender) Enqueue(e admin.Event) {
 	chans.Wake(q.added)
 }
 
-// Test sends one message without events, and bypasses the queue.
+// Test posts one message of the type "test", without events, to h, and returns the error of that single attempt. It bypasses the queue.
 func (s *Sender) Test(ctx context.Context, app string, h Hook) error {
 	return s.post(ctx, h, newMessage("test", admin.WebhookData{App: app, NodeID: s.cfg.NodeID, Events: []admin.Event{}}))
 }
@@ -154,7 +157,7 @@ func (s *Sender) Counts(app string) (counts admin.WebhookNode) {
 	return counts
 }
 
-// Collect emits the metrics of all webhooks.
+// Collect emits the metrics of each app's webhook: its delivered, dropped and queued events, and its failed attempts.
 func (s *Sender) Collect(emit admin.Emit) {
 	s.mu.Lock()
 	apps := slices.Collect(maps.Keys(s.queues))
