@@ -63,7 +63,8 @@ func registrationError(ctx context.Context, err error) *Error {
 	return newError(ReasonPeer, err)
 }
 
-// readRegistration detects the legacy or native protocol from the first byte, and reads the registration.
+// readRegistration detects the legacy or native protocol from the first byte, reads the registration, and returns it with a tunnel of that
+// protocol. It fails for any other first byte.
 func readRegistration(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
 	b, err := r.Fill(1)
 	if err != nil {

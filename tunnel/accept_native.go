@@ -19,7 +19,8 @@ const (
 	minWindow = 8 * wire.MaxFragment
 )
 
-// readFrame reads the next frame into f. The frame aliases r's buffer until the caller calls done.
+// readFrame reads the next frame into f, and returns a function that discards the frame's bytes from r. The frame aliases r's buffer until
+// the caller calls that function.
 func readFrame(r *pipe.Reader, f *wire.Frame) (done func(), err error) {
 	for need := 1; ; {
 		b, err := r.Fill(need)
@@ -77,8 +78,9 @@ func nodeHello() wire.Hello {
 	return hello
 }
 
-// acceptNative reads a backend's hello, Register frame and Hold frames. It rejects an invalid registration with a Close
-// frame. A valid registration gets its reply later, from Confirm.
+// acceptNative reads a backend's hello, answers a probe if there is one, and negotiates the features. It then reads the Register and Hold
+// frames, and returns the registration with a new tunnel. It rejects an invalid registration with a Close frame. A valid registration gets
+// its reply later, from Confirm.
 func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
 	theirs, err := readHello(r)
 	if err != nil {

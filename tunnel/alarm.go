@@ -8,7 +8,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // latestAlarm, the end of the year 9999, caps the times of alarms, because JSON cannot show a later one. An early reminder is harmless.
 const latestAlarm = 253402300799999
 
-// SupportsAlarms reports whether a tunnel's backend understands wire.RequestWake.
+// SupportsAlarms reports whether a tunnel has wire.FeatureAlarms, so that its backend understands the requests that wake a room.
 func SupportsAlarms(t Tunnel) bool { return t.Features()&wire.FeatureAlarms != 0 }
 
 // PinReminder asks the node for a reminder that is due at once. The reply is Handler.ReminderPinned or Handler.AlarmRefused. The frame
@@ -27,7 +27,8 @@ func (u Uplink) AlarmRest(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRest, at))
 }
 
-// AlarmRetry tells the node the time of the room's next retry. Call it before AlarmRest. It needs wire.MoreRetries.
+// AlarmRetry tells the node when the room must next be loaded to retry its posts or its alarm. Call it before AlarmRest. It needs
+// wire.MoreRetries.
 func (u Uplink) AlarmRetry(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRetry, at))
 }

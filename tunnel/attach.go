@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Attach registers a backend over nc and takes ownership of nc. If the node rejects the backend, the error wraps a
-// *[CodeError].
+// Attach registers a backend over nc, waits for the node's reply, and returns the backend's end of the tunnel. It takes over nc, and
+// closes it on failure. If the node rejects the backend, the error wraps a *[CodeError].
 //
 // If load is not nil, a background goroutine calls it to get the load report for each heartbeat.
 func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Load, cfg Config) (*Attachment, error) {
@@ -75,7 +75,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	return a, err
 }
 
-// backendHello returns the hello with the features that a backend offers.
+// backendHello returns the hello with the features that a backend offers: a fixed set, and those that its registration calls for.
 func backendHello(reg *Registration) wire.Hello {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish

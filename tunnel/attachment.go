@@ -60,7 +60,8 @@ func (a *Attachment) AllowsGrownWindows() bool {
 	return a.features&(wire.FeatureProxy|wire.FeatureWindows) != 0
 }
 
-// Run passes incoming frames to h until the tunnel ends. It always returns an *[Error].
+// Run passes incoming frames to h and runs the heartbeat timer until the tunnel ends. It then ends the backend's lease, and always
+// returns an *[Error].
 func (a *Attachment) Run(ctx context.Context, h Handler) error {
 	return a.c.run(ctx, func() error {
 		defer a.renewer.end()

@@ -47,8 +47,8 @@ func (c *carrierTransport) Close() error { return nil }
 // messages itself.
 func (c *carrierTransport) wouldBeStale(int) bool { return false }
 
-// Full reports whether the Carrier is congested, which makes pipe.Writer delay its batch. This keeps Carriers that share a
-// link from overflowing the link by all sending at once.
+// Full reports whether the Carrier has at least half of highWater pending, which makes pipe.Writer delay its batch. This keeps Carriers
+// that share a link from overflowing the link by all sending at once.
 func (c *carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
 // flushWhenWritable implements transport. It returns true if the Carrier is full, because its owner then calls Flush when the congestion
@@ -74,7 +74,8 @@ func newCarrierMux(c Carrier, cfg Config) carrierMux {
 	return carrierMux{mux: newMux(&own, b, window)}
 }
 
-// decodeBatch passes each frame of a batch to handle. It stops if the tunnel ends.
+// decodeBatch passes each frame of a batch to handle. It stops with an error if the tunnel ends, if handle fails, or if a frame is invalid
+// or truncated.
 func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) error {
 	used, err := c.decodeFrames(batch, func(f *wire.Frame) error {
 		if c.closed.Load() {
@@ -101,7 +102,8 @@ func (c *carrierMux) FlushUrgent() (later bool) {
 	return later
 }
 
-// Fail ends the tunnel without notifying the peer, and wakes blocked senders. Only the first call has an effect.
+// Fail ends the tunnel and all its rooms with err as the cause, without notifying the peer, and wakes blocked senders. Only the first call
+// has an effect.
 func (c *carrierMux) Fail(err error) {
 	var e *Error
 	if !errors.As(err, &e) {
@@ -113,7 +115,7 @@ func (c *carrierMux) Fail(err error) {
 	}
 }
 
-// Queued returns the number of unsent bytes.
+// Queued returns the number of bytes in the rooms' queues and the write buffer, plus those that the Carrier has queued or in transit.
 func (c *carrierMux) Queued() int {
 	b := c.w.Acquire()
 	n := c.queued + len(b)
@@ -139,7 +141,7 @@ func (n *Near) AllowRoundTrips() { n.sendsRoundTrips = true }
 // AllowCreators lets Downlink.New pass all of a wire.Creator to the peer. Call it before any other method.
 func (n *Near) AllowCreators() { n.sendsCreators = true }
 
-// FlushNow writes a batch that Flush has left to another goroutine. Call it before closing the Carrier.
+// FlushNow writes the buffered frames to the Carrier, even if Flush has left them to another goroutine. Call it before closing the Carrier.
 func (n *Near) FlushNow() { _ = n.w.Flush() }
 
 // Leave removes a room, notifies the peer and returns true. Call it when the room's last local session has ended. If the
@@ -155,7 +157,8 @@ func (n *Near) Leave(room wire.RoomID, epoch wire.Epoch) bool {
 	return idle
 }
 
-// Receive passes a batch of frames to sink. The caller must then call Flush, or close the Carrier if Receive failed.
+// Receive decodes a batch of frames from the backend's node, and calls sink's method for each. The caller must then call Flush, or close
+// the Carrier if Receive failed.
 func (n *Near) Receive(batch []byte, sink NearSink) error {
 	return n.decodeBatch(batch, func(f *wire.Frame) error { return n.handleFrame(f, sink) })
 }
@@ -222,7 +225,8 @@ func (a *Far) AnnounceShutdown() {
 	a.Flush()
 }
 
-// Receive passes a batch of frames to h. The caller must then call Flush, or close the Carrier if Receive failed.
+// Receive decodes a batch of frames from the client's node, and calls h's method for each. The caller must then call Flush, or close the
+// Carrier if Receive failed.
 func (a *Far) Receive(batch []byte, h FarHandler) error {
 	return a.decodeBatch(batch, func(f *wire.Frame) error { return a.handleFrame(f, h) })
 }

@@ -14,7 +14,8 @@ type channelTable struct {
 	halfClosed int                 // number of channels that only this end has closed; at most maxHalfClosed
 }
 
-// channel is one session of the tunnel.
+// channel is the state of one session of the tunnel: its room, which ends have closed it, the number of its last unreliable message and,
+// for an HTTP request, its unacknowledged bytes.
 type channel struct {
 	room          *muxRoom // never nil; it may have ended
 	unreliableSeq uint64   // sequence number of the last unreliable message sent, or 0
@@ -52,7 +53,7 @@ func (t *channelTable) roomOf(id uint32) (r *muxRoom, live bool) {
 	return ch.room, !ch.closedLocal
 }
 
-// nextUnreliable returns the sequence number for a channel's next unreliable message.
+// nextUnreliable increments and returns the sequence number of a channel's unreliable messages. It returns 1 for an unknown channel.
 func (t *channelTable) nextUnreliable(id uint32) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,7 +93,8 @@ func (t *channelTable) recordAck(f *wire.Frame) {
 	}
 }
 
-// closeLocal marks a channel as closed by this end. It returns false if the channel is unknown or already marked.
+// closeLocal marks a channel as closed by this end, and removes it if the peer has closed it too or maxHalfClosed channels already wait for
+// that. It returns false if the channel is unknown or already marked.
 func (t *channelTable) closeLocal(id uint32) (first bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -110,8 +112,8 @@ func (t *channelTable) closeLocal(id uint32) (first bool) {
 	return true
 }
 
-// closeRemote marks a channel as closed by the peer. first is false if the channel is unknown or already marked. isReply
-// reports whether this end had already closed the channel.
+// closeRemote marks a channel as closed by the peer. first is false if the channel is unknown or already marked. If this end had already
+// closed the channel, closeRemote removes it, and isReply is true.
 func (t *channelTable) closeRemote(id uint32) (first, isReply bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
 )
 
-// Config has the limits and timeouts for either end of a tunnel.
+// Config has the limits, timeouts and callbacks for either end of a tunnel, and its log, clock and counters.
 type Config struct {
 	// Log records panics in handlers.
 	Log *slog.Logger
@@ -46,7 +46,7 @@ type Config struct {
 	CanRegister func() bool
 	// Region is the node's region.
 	Region string
-	// Nodes, if set, has the addresses that backends may learn.
+	// Nodes, if set, has the addresses of the cluster's nodes, which the tunnel sends to backends that ask for them.
 	Nodes *nodelist.Directory
 	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.
 	OnWrongPort func(local net.Addr)

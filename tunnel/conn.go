@@ -23,13 +23,14 @@ const (
 	highWater = 128 << 10
 )
 
-// PipeOptions returns connection options with enough buffer space for a tunnel. If writeTimeout is 0, package pipe uses
-// its default.
+// PipeOptions returns connection options whose limit of unsent bytes fits a tunnel: twice TunnelMark, plus one message of the largest
+// size. They also have writeTimeout, for which package pipe uses its default if it is 0.
 func (c *Config) PipeOptions(writeTimeout time.Duration) pipe.Options {
 	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, WriteTimeout: writeTimeout}
 }
 
-// core has the state that is common to tunnels over a connection and tunnels over a Carrier.
+// core has the state that is common to tunnels over a connection and tunnels over a Carrier: the protocol, the configuration, the batch of
+// outgoing frames, and whether and why the tunnel has ended.
 type core struct {
 	kind   Kind          // constant
 	cfg    Config        // constant after the registration
@@ -51,7 +52,8 @@ func (c *core) Queued() int { return c.w.Queued() }
 // Done returns a channel that is closed when the tunnel ends.
 func (c *core) Done() <-chan struct{} { return c.done }
 
-// markClosed ends the tunnel and records err as the cause. It returns false if the tunnel had already ended.
+// markClosed marks the tunnel as ended, with err as the cause, and closes its done channel, but not its connection. It returns false if
+// the tunnel had already ended.
 func (c *core) markClosed(err *Error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,7 +66,8 @@ func (c *core) markClosed(err *Error) bool {
 	return true
 }
 
-// conn is the network connection of a legacy or native tunnel.
+// conn is the network connection of a legacy or native tunnel, with its reader, the time of its last read, and the filter that drops
+// stale unreliable messages.
 type conn struct {
 	core
 	nc   net.Conn     // what core.w and r use; constant
@@ -105,7 +108,8 @@ func (c *conn) flushWhenWritable() bool {
 	return true
 }
 
-// closeWithError flushes the queued bytes, closes the connection and interrupts the reader. Only the first call has an effect.
+// closeWithError ends the tunnel with err as the cause, and calls onClose, which may send a last frame. It then closes the connection once
+// the queued bytes are written or Config.Linger has passed, and interrupts the reader at once. Only the first call has an effect.
 func (c *conn) closeWithError(err *Error) {
 	first := c.markClosed(err)
 	if !first {
@@ -150,7 +154,8 @@ func (c *conn) readError(err error) *Error {
 }
 
 // run calls the tunnel's read loop and its timer loop concurrently, and closes the tunnel when the read loop or ctx ends, or either loop
-// panics. After both have returned, it returns the error that ended the tunnel.
+// panics. After both have returned, it counts the reason in the metrics, and returns the error that ended the tunnel. If the peer is gone,
+// silent or too slow, run closes the connection without waiting for the unsent bytes.
 func (c *conn) run(ctx context.Context, read func() error, timers func()) error {
 	stop := context.AfterFunc(ctx, func() { c.closeWithError(newError(ReasonContext, context.Cause(ctx))) })
 	var wg sync.WaitGroup
@@ -177,7 +182,7 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 	return cause
 }
 
-// catchPanic calls f and converts a panic to an error, so that the panic ends only this tunnel.
+// catchPanic calls f and returns its error. It logs a panic and converts it to an error, so that the panic ends only this tunnel.
 func (c *conn) catchPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -221,9 +226,9 @@ func (c *conn) setKeepAlive(idle, interval time.Duration, count int) {
 	}
 }
 
-// Probe triggers a TCP keepalive and waits for an acknowledgement or any incoming data. If TCP_INFO is unavailable, it waits
-// only for data. Probe also succeeds if the peer has stopped reading, because the peer's kernel still acknowledges window
-// probes.
+// Probe tests whether the peer is alive: it triggers a TCP keepalive, and waits for an acknowledgement or any incoming data. It fails if
+// the tunnel or ctx ends first. If TCP_INFO is unavailable, it waits only for data. Probe also succeeds if the peer has stopped reading,
+// because the peer's kernel still acknowledges window probes.
 func (c *conn) Probe(ctx context.Context) error {
 	began := time.Now()
 	input := c.lastRead.Load()
@@ -235,7 +240,7 @@ func (c *conn) Probe(ctx context.Context) error {
 	})
 }
 
-// poll waits until answered returns true. It fails if the tunnel or ctx ends first.
+// poll calls answered at each interval until it returns true. It fails if the tunnel or ctx ends first.
 func (c *conn) poll(ctx context.Context, interval time.Duration, answered func() bool) error {
 	for tick := time.Tick(interval); !answered(); {
 		select {

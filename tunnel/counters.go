@@ -20,7 +20,7 @@ func (c *Counters) total() *metrics.Tunnels { return &cmp.Or(c, &uncounted).all 
 
 func (c *Counters) ofKind(k Kind) *metrics.TunnelsOfKind { return &cmp.Or(c, &uncounted).byKind[k] }
 
-// Collect emits the metrics.
+// Collect emits the metrics of all tunnels together, and then those that are kept apart for legacy and native tunnels.
 func (c *Counters) Collect(emit metrics.Emit) {
 	if c == nil {
 		return

@@ -39,7 +39,8 @@ func handleFetch(f *wire.Frame, receive func(FetchPart)) error {
 // FetchMessage joins the parts of a request or a response. Its zero value is empty.
 type FetchMessage struct{ buffer []byte } // its capacity is the message's size
 
-// Add copies a part, and returns the message once it is complete. It drops what exceeds the announced size.
+// Add appends a copy of a part's data, and returns the message so far and whether it is complete. A first part starts a new message, and
+// announces its size. Add drops what exceeds that size.
 func (m *FetchMessage) Add(part FetchPart) (message []byte, complete bool) {
 	if part.Kind == wire.FetchBegin {
 		m.buffer = make([]byte, 0, part.Size)

@@ -62,8 +62,8 @@ func (w *requestWait) beginPause() (paused <-chan bool, began bool) {
 	return answer, began
 }
 
-// handleAnswer handles the node's Finish frame. It either records that the open requests have finished, or tells the waiting call whether
-// requests are paused. It ignores an answer to a pause that nobody has asked for.
+// handleAnswer handles the node's Finish frame. It either sets the flag that the open requests have finished, or tells the waiting call
+// whether requests are paused. It ignores an answer to a pause that nobody has asked for.
 func (w *requestWait) handleAnswer(index uint64) {
 	if index == wire.FinishDone {
 		w.finished.Store(true)

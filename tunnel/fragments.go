@@ -15,7 +15,8 @@ import (
 // withhold half a window of credit until the message is consumed. It may withhold another eighth to batch Credit frames. The
 // sender therefore waits until the room has credit for the whole message, or at least three quarters of a window.
 
-// finishLargeMessage stops counting the room's fragmented message against MaxAssembly, after the message was sent or dropped.
+// finishLargeMessage stops counting the room's fragmented message against MaxAssembly, after the message was sent or dropped. It closes the
+// message's window, and schedules the next room that waits to send such a message.
 func (r *muxRoom) finishLargeMessage() {
 	r.m.unfinishedBytes -= r.sendingSize
 	r.sendingSize = 0
@@ -47,8 +48,9 @@ type partialMessage struct {
 	buf     []byte // the fragments so far; nil unless a message is being reassembled
 }
 
-// addFragment adds f to the room's partial message and reports whether the message is complete. If so, f.Payload has the
-// whole message. Fragments of abandoned messages are dropped.
+// addFragment starts or continues the room's partial message with f, and reports whether the message is complete. If so, f.Payload has the
+// whole message. A first fragment discards an unfinished message, and fragments of abandoned messages are dropped. Credit for the bytes
+// beyond half a window returns to the sender at once. Fragments that do not match the announced size are a protocol error.
 func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	p := &r.part
 	if f.Flags&wire.Cont == 0 {
@@ -89,8 +91,8 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	return true, nil
 }
 
-// startReassembly stores the first fragment of a message. It returns a protocol error if the announced size would exceed
-// MaxMessage or MaxAssembly.
+// startReassembly stores the first fragment of a message, and counts its buffer against the memory budget. It returns a protocol error if
+// the announced size exceeds MaxMessage, or would exceed MaxAssembly even after the partial messages of ended rooms are dropped.
 func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
 	mayBeBatch := m.isBackend && size <= wire.MaxPostPayload // wire.MoreRetries exempts it from the limit

@@ -14,7 +14,7 @@ import (
 // MinGrace is the shortest grace period that a backend can get.
 const MinGrace = 200 * time.Millisecond
 
-// LeaseWithin returns the longest lease that ends before a grace period does, with a margin for clock drift.
+// LeaseWithin returns nine tenths of a grace period: the longest lease that ends before the period does, with a margin for clock drift.
 func LeaseWithin(grace time.Duration) time.Duration { return grace / 10 * 9 }
 
 // graceMs converts a grace period to the milliseconds of wire.Extras.GraceMs.
@@ -56,9 +56,9 @@ type GraceChange struct {
 	NeedsRegistration bool
 }
 
-// FitGrace makes the backend ask for the grace period that its round trip needs, but never for less than least. If least is 0, the
-// node's period stays. Call FitGrace before Renew. Run calls changed, which must not block. A registration that replaces this
-// tunnel must ask for the last GraceChange.To, and read it after IgnoreGrants.
+// FitGrace makes the backend ask for the grace period that its round trip needs, but never for less than least. If least is 0, the node's
+// period stays. Call FitGrace before Renew. Run reports each new period, or that the node's own is too short, to changed, which must not
+// block. A registration that replaces this tunnel must ask for the last GraceChange.To, and read it after IgnoreGrants.
 func (a *Attachment) FitGrace(least time.Duration, changed func(GraceChange)) {
 	a.renewer.fitGrace(least)
 	a.onGrace = changed

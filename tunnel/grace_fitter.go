@@ -2,7 +2,8 @@ package tunnel
 
 import "time"
 
-// A backend fits its grace period to the round trip to its node. sdk/js/backend/tunnel/grace.js has the same rules and times.
+// These constants set how a backend measures the round trip to its node, and fits its grace period to it.
+// sdk/js/backend/tunnel/grace.js has the same rules and times.
 const (
 	// The backend chooses its grace period from measurements of the round trip. Each is the shortest round trip of at least measureRenewals
 	// lease renewals over at least measureTime, so one pause of the process or the network does not lengthen the period.
@@ -31,8 +32,9 @@ type graceFitter struct {
 	slowestShort time.Duration // their longest round trip, or 0
 }
 
-// observe records the round trip of a lease renewal. It returns true if the backend should ask for another grace period, or should log
-// that the node's own period is too short.
+// observe adds a lease renewal to the current measurement, which takes the shortest round trip of several renewals. When that is complete,
+// it returns a change and true if the backend should ask for another grace period, or should log that the node's own period is too short.
+// It ignores a renewal that was sent before the last change.
 func (g *graceFitter) observe(r renewal) (GraceChange, bool) {
 	if r.sent < g.changedAt { // its grant is for the former period
 		return GraceChange{}, false

@@ -9,11 +9,11 @@ import "github.com/trunkline-edge/trunkline/wire"
 type Handler interface {
 	commonHandler
 	traceReceiver
-	// SaveRoom asks the old backend to save a room. Reply with Uplink.Handled and Uplink.Release, or with Uplink.SaveFailed.
+	// SaveRoom asks the backend to save a room that is about to move. Reply with Uplink.Handled and Uplink.Release, or with Uplink.SaveFailed.
 	SaveRoom(room wire.RoomID, epoch wire.Epoch)
-	// RoomHandled tells the new backend a client's last message that the old one has handled.
+	// RoomHandled tells a moved room's new backend the number of a client's last message that the old backend has handled.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
-	// CreateCanceled is called when the node has given up a NewRoom, even if the backend has accepted it.
+	// CreateCanceled is called when the node has given up creating a room that it asked for with NewRoom, even if the backend has accepted it.
 	CreateCanceled(room wire.RoomID, epoch wire.Epoch)
 	// ReminderPinned answers Uplink.PinReminder when the cluster has committed the reminder.
 	ReminderPinned(room wire.RoomID, epoch wire.Epoch)
@@ -54,7 +54,7 @@ type commonHandler interface {
 	Acked(channel uint32, seq uint64)
 	// Repeat is called when the client lacks the messages from seq on. Reply with Uplink.Sequence and the messages.
 	Repeat(channel uint32, seq uint64)
-	// RoundTrip is called with the time between a session's client and its node. The channel may have closed.
+	// RoundTrip is called with the round trip between a session's client and its node, in microseconds. The channel may have closed.
 	RoundTrip(channel, micros uint32)
 	// AckNow is called when a session's client waits for the acknowledgement of a message, which may not have arrived yet.
 	AckNow(channel uint32, seq uint64)

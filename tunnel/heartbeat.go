@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// connMux is a mux with its own connection. It adds the read loop and heartbeats.
+// connMux is a mux with its own connection. It adds the read loop, the heartbeats with their round trip, the detection of a silent peer
+// and, at the node's end, the granting of the backend's lease.
 type connMux struct {
 	*mux
 	c              *conn        // the mux's transport, whose core it shares
@@ -39,7 +40,8 @@ func (m *connMux) Close(reason string) { m.c.closeWithError(newError(reason, nil
 
 func (m *connMux) KeepIfSilent(keep func() bool) { m.keepIfSilent = keep }
 
-// runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested.
+// runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested. When the tunnel
+// has ended, it ends all rooms and returns.
 func (m *connMux) runTimers() {
 	beat := time.NewTicker(m.tick)
 	defer beat.Stop()
@@ -59,7 +61,8 @@ func (m *connMux) runTimers() {
 		case <-drain.C:
 			m.Flush()
 		case <-beat.C:
-			// Count ticks instead of elapsed time, so that a pause of this process does not look like a silent peer.
+			// Add this tick to the peer's silence, or reset the silence if data has arrived or the reader of a backend with a lease is busy.
+			// Ticks count instead of elapsed time, so that a pause of this process does not look like a silent peer.
 			now := m.c.lastRead.Load()
 			heard := now != lastRead
 			silent += m.tick
@@ -81,8 +84,8 @@ func (m *connMux) runTimers() {
 	}
 }
 
-// queueHeartbeat adds a heartbeat to the batch. The sequence number is a timestamp, so that recordRTT can compute the
-// round-trip time from the acknowledgement.
+// queueHeartbeat adds a heartbeat to the batch, with the load report at a backend's end, and remembers its time. The sequence number is
+// that timestamp, so that recordRTT can compute the round-trip time from the acknowledgement.
 func (m *connMux) queueHeartbeat() {
 	f := wire.Frame{Type: wire.Heartbeat, Seq: uint64(m.c.age())}
 	if m.load != nil {
@@ -102,7 +105,7 @@ func (m *connMux) recordRTT(seq uint64) {
 	}
 }
 
-// Probe sends a heartbeat and waits until the peer acknowledges that heartbeat or a later one.
+// Probe sends a heartbeat and waits until the peer acknowledges that heartbeat or a later one. It fails if the tunnel or ctx ends first.
 func (m *connMux) Probe(ctx context.Context) error {
 	sentAt := int64(m.c.age())
 	m.queueHeartbeat()
@@ -119,7 +122,8 @@ func (m *connMux) handleHeartbeat(f *wire.Frame) {
 	}
 }
 
-// heartbeatDue reports whether a tick sends a heartbeat. heard reports whether the peer has sent anything since the last tick.
+// heartbeatDue reports whether a tick sends a heartbeat. Every tick does, unless this end grants the backend a lease. Then the node must
+// hold its own lease, and either have heard nothing since the last tick (heard is false) or have sent no heartbeat for Config.Heartbeat.
 func (m *connMux) heartbeatDue(heard bool) bool {
 	if !m.granter.isActive() {
 		return true
@@ -133,8 +137,8 @@ func (m *connMux) heartbeatDue(heard bool) bool {
 // quietAfter is the silence after which a backend has missed a renewal of its lease. It exceeds the longest time between two renewals.
 const quietAfter = leaseTick + leaseTick/2
 
-// IsQuiet reports whether a backend with a lease has missed a renewal. It is false while the reader is busy, because the peer's frames
-// may be waiting.
+// IsQuiet reports whether a backend with a lease has been silent for longer than quietAfter, and so has missed a renewal. It is false while
+// the reader is busy, because the peer's frames may be waiting.
 func (m *connMux) IsQuiet() bool {
 	return m.granter.isActive() && !m.c.handling.Load() && m.c.age()-time.Duration(m.c.lastRead.Load()) > quietAfter
 }

@@ -23,7 +23,8 @@ const (
 // RenewInterval returns the time between two renewals of a backend, given the longest lease that its node grants.
 func RenewInterval(longest time.Duration) time.Duration { return min(longest/4, leaseTick) }
 
-// leaseGranter decides at the node's end how long a lease is. The zero value grants none.
+// leaseGranter decides at the node's end how long a backend's lease is, from its own limit and the backend's grace period. The zero value
+// grants none.
 type leaseGranter struct {
 	nodeLimit  time.Duration // Config.BackendLease, or 0 if this end grants no leases; constant once the tunnel runs
 	graceLimit time.Duration // the longest lease that fits the grace period for which the backend asks; owned by the reader
@@ -72,8 +73,9 @@ func (l *leaseRenewer) fitGrace(least time.Duration) {
 	l.fitter = &graceFitter{least: least, asked: l.grace}
 }
 
-// extend extends the backend's lease by the time that the node has granted, on a connection that began at start. If the renewal's round
-// trip makes the backend change its grace period, extend returns that change, which the caller must announce to the node.
+// extend extends the backend's lease by the time that the node has granted, counted from when the heartbeat was sent on a connection that
+// began at start. It does nothing while grants are ignored. If the renewal's round trip makes the backend change its grace period, extend
+// cuts the lease to fit a shorter period, and returns the change, which the caller must announce to the node.
 func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, changed bool) {
 	takesGrants := l.deadline != nil && l.longest > 0 && !l.ignoresGrants.Load()
 	if !takesGrants || r.sent < 0 || r.sent > r.answered {
@@ -106,8 +108,9 @@ func (l *leaseRenewer) end() {
 	}
 }
 
-// Renew makes Run keep the backend's lease valid, and end it when the tunnel ends. Call it before Run. If the node grants no
-// leases, the lease lasts as long as the tunnel.
+// Renew makes Run keep the backend's lease valid, and end it when the tunnel ends. It sends the first heartbeat at once, and sets the
+// heartbeat interval and the timeout for a silent node to suit the lease. Call it before Run. If the node grants no leases, Renew only
+// makes the lease last as long as the tunnel.
 func (a *Attachment) Renew(deadline *lease.Deadline) {
 	a.renewer.deadline = deadline
 	if a.renewer.longest == 0 {

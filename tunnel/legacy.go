@@ -54,7 +54,8 @@ func (t *legacy) Flush() { _ = t.w.FlushShared() }
 
 func (t *legacy) Close(reason string) { t.closeWithError(newError(reason, nil)) }
 
-// appendFrame appends one frame to the batch. The caller holds the write lock.
+// appendFrame calls add to append one frame to the batch, and counts the frame and its bytes. It appends nothing once the tunnel has ended.
+// The caller holds the write lock.
 func (t *legacy) appendFrame(b []byte, add func([]byte) []byte) []byte {
 	if t.closed.Load() {
 		return b
@@ -70,7 +71,8 @@ func (t *legacy) Run(ctx context.Context, sink Sink) error {
 	return t.run(ctx, func() error { return t.readLoop(sink) }, t.runTimers)
 }
 
-// readLoop passes every frame to sink. The idle timeout starts with the first PING.
+// readLoop reads a legacy backend's frames and passes them to sink, until a read fails or a frame is invalid. After each read, it flushes
+// the sink and the tunnel. The idle timeout starts with the first PING, and later reads renew it.
 func (t *legacy) readLoop(sink Sink) error {
 	need := 1
 	pinged := false
@@ -131,7 +133,8 @@ func legacyError(first bool, err error) *Error {
 	return newError(ReasonFrame, err)
 }
 
-// deliver passes one frame to sink and reports whether the frame was a PING. A PING needs no reply.
+// deliver decodes one legacy frame, and has sink send a message to a user or close a user's sessions. Any other frame is a PING, which
+// needs no reply, and for which deliver only returns true.
 func (t *legacy) deliver(body []byte, sink Sink) (ping bool, err error) {
 	f, err := hathora.DecodeFromStore(body)
 	if err != nil {
@@ -148,8 +151,8 @@ func (t *legacy) deliver(body []byte, sink Sink) (ping bool, err error) {
 	return false, nil
 }
 
-// runTimers polls the connection while senders are blocked, and wakes the senders once enough queued bytes have been
-// written.
+// runTimers polls the connection while senders are blocked, and wakes the senders once enough queued bytes have been written. When the
+// tunnel ends, it wakes all of them and returns.
 func (t *legacy) runTimers() {
 	drain := time.NewTimer(time.Hour)
 	defer drain.Stop()
@@ -174,7 +177,7 @@ func (t *legacy) runTimers() {
 	}
 }
 
-// wakeDrained wakes a room's senders if both the room and the tunnel have drained to half of their queue limits. It reports
+// wakeDrained wakes the senders of each waiting room if both the room and the tunnel have drained to half of their queue limits. It reports
 // whether any sender is still blocked.
 func (t *legacy) wakeDrained() bool {
 	b := t.w.Acquire()
@@ -211,7 +214,8 @@ func (t *legacy) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	return r
 }
 
-// legacyRoom implements [Downlink] on a legacy tunnel.
+// legacyRoom implements [Downlink] on a legacy tunnel. It sends one room's frames, and tracks the room's share of the tunnel's queued
+// bytes, so that it can make the room's senders wait.
 type legacyRoom struct {
 	t     *legacy
 	id    wire.RoomID
@@ -236,8 +240,8 @@ const (
 	legacyOverhead = 24
 )
 
-// sendFrame appends a frame to the batch, or drops the frame if it is too large. n is the combined size of the user ID and the
-// payload.
+// sendFrame appends a frame to the batch and adds it to the room's sent bytes, with a checkpoint if one is due, from which the room's
+// queued bytes are estimated. It drops a frame that is too large. n is the combined size of the user ID and the payload.
 func (r *legacyRoom) sendFrame(n int, frame func([]byte) []byte) {
 	if n+legacyOverhead > hathora.MaxFrame {
 		r.t.cfg.Counters.total().DroppedTooBig.Add(1)
@@ -296,7 +300,8 @@ func (r *legacyRoom) Close(s *Session, _ uint64, _ wire.Code) {
 	r.sendFrame(len(s.User), func(b []byte) []byte { return hathora.AppendUnsubscribe(b, r.id, s.User) })
 }
 
-// CheckSpace makes the sender wait if the tunnel's queued bytes exceed TunnelMark, or if the room's queued bytes exceed RoomMark.
+// CheckSpace returns nil if the room may send n more bytes. If the tunnel's queued bytes would exceed TunnelMark, or the room's reach
+// RoomMark, it returns a channel instead, which is closed when the sender should try again.
 func (r *legacyRoom) CheckSpace(n int) <-chan struct{} {
 	t := r.t
 	if t.Pending()+n <= t.cfg.RoomMark || t.closed.Load() {

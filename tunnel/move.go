@@ -15,7 +15,8 @@ type Handled struct {
 // SupportsMoves reports whether a tunnel's backend has offered wire.FeatureMoves.
 func SupportsMoves(t Tunnel) bool { return t.Features()&wire.FeatureMoves != 0 }
 
-// SavesRooms reports whether a room keeps its content when it moves away from a tunnel's backend.
+// SavesRooms reports whether a tunnel's backend supports moves and has offered wire.FeatureSave, so that a room keeps its content when it
+// moves away from that backend.
 func SavesRooms(t Tunnel) bool { return SupportsMoves(t) && t.Features()&wire.FeatureSave != 0 }
 
 func (r *muxRoom) SaveRoom() { r.sendRoomStore() }

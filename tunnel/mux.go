@@ -70,19 +70,20 @@ func newMux(c *core, b transport, peerWindow int) *mux {
 	return m
 }
 
-// Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
-// invalidates the previous sender and drops its queued frames.
+// Uplink returns the sender of a room's frames towards the clients. Calls with the same room and epoch return the same sender. A newer
+// epoch invalidates the previous sender and drops its queued frames, and an older one gets a sender that drops all messages.
 func (m *mux) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{m.findOrCreateRoom(room, epoch)}
 }
 
-// Downlink returns the sender of a room's frames towards the backend. It treats epochs as Uplink does.
+// Downlink returns the sender of a room's frames towards the backend, and creates it if necessary. A newer epoch invalidates the previous
+// sender and drops its queued frames, and an older one gets a sender that drops all messages.
 func (m *mux) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	return m.findOrCreateRoom(room, epoch)
 }
 
-// findOrCreateRoom returns the muxRoom for a room and epoch. A newer epoch ends and replaces the existing muxRoom. For a
-// stale epoch, the returned muxRoom has already ended and drops all messages.
+// findOrCreateRoom returns the muxRoom for a room and epoch, and creates one with a full window of credit if there is none. A newer epoch
+// ends and replaces the existing muxRoom. For a stale epoch, the returned muxRoom has already ended and drops all messages.
 func (m *mux) findOrCreateRoom(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 	b := m.w.Acquire()
 	defer m.w.Release(b)
@@ -110,7 +111,7 @@ func (m *mux) findRoom(room wire.RoomID) *muxRoom {
 	return r
 }
 
-// endRooms ends all rooms and wakes their blocked senders.
+// endRooms ends all rooms and the queue of fetches, drops their queued frames, and wakes their blocked senders.
 func (m *mux) endRooms() {
 	b := m.w.Acquire()
 	defer m.w.Release(b)
@@ -126,8 +127,8 @@ func (m *mux) endRooms() {
 	}
 }
 
-// CloseChannel closes a session in reply to Handler.Closed. Use it instead of Uplink.CloseSession if the session's room has
-// ended.
+// CloseChannel closes a session in reply to Handler.Closed, with a normal Close frame that bypasses the rooms' queues. It does nothing
+// for a closed or unknown channel. Use it instead of Uplink.CloseSession if the session's room has ended.
 func (m *mux) CloseChannel(channel uint32) {
 	b := m.w.Acquire()
 	first := m.chans.closeLocal(channel)

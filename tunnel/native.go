@@ -67,13 +67,14 @@ func (t *native) Confirm(app wire.AppID, backend wire.BackendID, gen wire.Gen) {
 	t.w.Release(b)
 }
 
-// appendHello appends the hello that must precede all frames. The caller holds the write lock.
+// appendHello appends the node's hello, which must precede all frames, and marks it as sent. The caller holds the write lock.
 func (t *native) appendHello(b []byte) []byte {
 	t.helloSent = true
 	return wire.AppendHello(b, t.hello)
 }
 
-// sendClose sends a CLOSE frame for the whole tunnel.
+// sendClose sends and flushes a CLOSE frame for the whole tunnel, with reason and the close code that belongs to it. The node's hello goes
+// first if it has not been sent yet.
 func (t *native) sendClose(reason string) { t.sendCloseCode(closeCodeFor(reason), reason) }
 
 func (t *native) sendCloseCode(code wire.Code, reason string) {

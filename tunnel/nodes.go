@@ -11,8 +11,8 @@ import (
 // This file has what a backend learns through its tunnel in order to choose a node: the addresses of the other nodes, the round trip to
 // its own node, and when to leave that node.
 
-// WatchNodes asks the node for the addresses of the cluster. reached is the address that the backend has connected to. Run calls
-// learn with each list. If the node lacks wire.FeatureNodes, the list is empty. Call WatchNodes before Run.
+// WatchNodes asks the node for the addresses of the cluster's nodes. reached is the address that the backend has connected to. Run calls
+// learn with each list. If the node lacks wire.FeatureNodes, WatchNodes itself calls learn with an empty list. Call it before Run.
 func (a *Attachment) WatchNodes(reached netip.AddrPort, learn func([]netip.AddrPort)) {
 	if a.features&wire.FeatureNodes == 0 {
 		learn(nil)

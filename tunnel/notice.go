@@ -28,7 +28,7 @@ func (n AskActivity) asTrace() Trace {
 	return Trace{Kind: wire.TraceAskActivity, Room: n.Room, Epoch: n.Epoch}
 }
 
-// Measured is a backend's answer to AskActivity.
+// Measured is a backend's answer to AskActivity, with what it has measured of a room's game loop and handler errors.
 type Measured struct {
 	Room     wire.RoomID
 	Epoch    wire.Epoch
@@ -43,7 +43,7 @@ func (n Measured) asTrace() Trace {
 	return t
 }
 
-// AskCheck asks a backend for one check of a rollout. The answer is Checked.
+// AskCheck asks a backend to run one of the checks of a rollout, which hands rooms to new backends. The answer is Checked.
 type AskCheck struct {
 	Room   wire.RoomID
 	Number uint64 // identifies the check on its tunnel
@@ -54,7 +54,7 @@ func (n AskCheck) asTrace() Trace {
 	return Trace{Kind: wire.TraceAskCheck, Room: n.Room, Index: n.Number, Code: uint16(n.Check)}
 }
 
-// Checked is a backend's answer to the AskCheck with the same Number.
+// Checked has the outcome and the details of a rollout's check. It is a backend's answer to the AskCheck with the same Number.
 type Checked struct {
 	Room    wire.RoomID
 	Number  uint64
@@ -66,7 +66,8 @@ func (n Checked) asTrace() Trace {
 	return Trace{Kind: wire.TraceChecked, Room: n.Room, Index: n.Number, Code: uint16(n.Outcome), User: string(n.Body)}
 }
 
-// ProcessReport is an agent's report on a room's process. It needs wire.FeatureProcesses, as do all notices below.
+// ProcessReport is an agent's report on a room's process: which process, the kind of news, and its details. It needs
+// wire.FeatureProcesses, as do all notices below.
 type ProcessReport struct {
 	News    wire.ProcessNews
 	Room    wire.RoomID
@@ -101,8 +102,8 @@ func (n NotePart) asTrace() Trace {
 	return Trace{Kind: wire.TraceNote, Room: n.Room, Epoch: n.Epoch, Index: n.Offset, User: string(n.Data)}
 }
 
-// Unstarted asks the node to move a room that has failed to start. It follows the room's note.
-// The node either takes the room from the backend, or answers with Stays.
+// Unstarted asks the node to move a room that has failed to start, and says which backends have tried and how long the room has waited. It
+// follows the room's note. The node either takes the room from the backend, or answers with Stays.
 type Unstarted struct {
 	Room   wire.RoomID
 	Epoch  wire.Epoch
@@ -116,7 +117,7 @@ func (n Unstarted) asTrace() Trace {
 	}
 }
 
-// Stays is the node's answer to Unstarted if no other backend takes the room.
+// Stays tells a backend to keep a room that has failed to start, because no other backend takes it. It is the node's answer to Unstarted.
 type Stays struct {
 	Room  wire.RoomID
 	Epoch wire.Epoch
@@ -126,7 +127,7 @@ func (n Stays) asTrace() Trace {
 	return Trace{Kind: wire.TraceStays, Room: n.Room, Epoch: n.Epoch}
 }
 
-// Started tells the node that a room's process has started.
+// Started tells the node that a room's process has started, how long that took, and on which backends the room had failed to start.
 type Started struct {
 	Room   wire.RoomID
 	Epoch  wire.Epoch
@@ -140,7 +141,7 @@ func (n Started) asTrace() Trace {
 	}
 }
 
-// StartedElsewhere tells each backend in Started.Failed that another backend could start the room.
+// StartedElsewhere tells each backend on which a room has failed to start that another one could start it, and how long that took.
 type StartedElsewhere struct {
 	Room wire.RoomID
 	Took time.Duration
@@ -182,7 +183,7 @@ func noticeIn(t Trace) Notice {
 	return nil
 }
 
-// decodeActivity returns nil if body is too short for an activity.
+// decodeActivity decodes what a backend has measured in a room. It returns nil if body is too short for that.
 func decodeActivity(body []byte) *wire.Activity {
 	activity := new(wire.Activity)
 	if err := activity.Decode(body); err != nil {
@@ -191,7 +192,7 @@ func decodeActivity(body []byte) *wire.Activity {
 	return activity
 }
 
-// decodeDuration limits a peer's milliseconds to a day, so that the duration cannot overflow.
+// decodeDuration converts a peer's milliseconds to a duration of at most a day, so that the duration cannot overflow.
 func decodeDuration(milliseconds uint64) time.Duration {
 	const day = uint64(24 * time.Hour / time.Millisecond)
 	return time.Duration(min(milliseconds, day)) * time.Millisecond

@@ -23,7 +23,7 @@ const ReasonProbeOnly = "probe_only"
 var ErrNoProbes = errors.New("the node does not support probes")
 
 // ProbeNode asks the node on nc whether it can register a backend at once, and returns nil if so. The caller then passes nc to Attach.
-// After an error, the caller closes nc.
+// A node that is too old yields ErrNoProbes, and one that refuses a *[CodeError]. After an error, the caller closes nc.
 func ProbeNode(ctx context.Context, nc net.Conn) error {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	f, err := exchangeProbe(nc)
@@ -42,8 +42,8 @@ func ProbeNode(ctx context.Context, nc net.Conn) error {
 	return &CodeError{Code: f.Code, Reason: string(f.Payload)}
 }
 
-// exchangeProbe sends a probe and returns the node's answer. It reads no byte beyond the answer, because the node sends nothing more
-// until the registration.
+// exchangeProbe sends a hello and a Heartbeat, reads the node's hello, and returns the frame that follows it. It reads no byte beyond that
+// answer, because the node sends nothing more until the registration.
 func exchangeProbe(nc net.Conn) (f wire.Frame, err error) {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureLeave
@@ -68,8 +68,9 @@ func exchangeProbe(nc net.Conn) (f wire.Frame, err error) {
 	return f, err
 }
 
-// answerProbe tells a backend whether this node can register it, if the backend asks so with a Heartbeat after its hello. After a yes, it
-// reads and returns the backend's second hello, which begins the registration. Without a probe, it returns the first hello.
+// answerProbe tells a backend whether this node can register it, if the backend asks so with a Heartbeat after its hello. A no is a Close
+// frame, and answerProbe then fails. After a yes, it reads and returns the backend's second hello, which begins the registration, or fails
+// with ReasonProbeOnly if nothing follows. Without a probe, it returns the first hello.
 func answerProbe(c *conn, r *pipe.Reader, theirs wire.Hello) (wire.Hello, error) {
 	hello, err := nodeHello().Negotiate(theirs)
 	if err != nil || hello.Features&wire.FeatureLeave == 0 {

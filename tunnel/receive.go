@@ -40,8 +40,8 @@ func (m *connMux) readLoop(handle func(*wire.Frame) error, flush func()) error {
 	}
 }
 
-// fill waits for at least n unread bytes from the connection, records the time of the read, and returns the bytes. While the node's
-// lease is expired, fill blocks, so that no frame is handled.
+// fill waits for at least n unread bytes from the connection, stores the time of the read, marks the reader as busy, and returns the bytes.
+// While the node's lease is expired, fill blocks, so that no frame is handled. It fails if the tunnel has ended.
 func (c *conn) fill(n int) ([]byte, error) {
 	c.handling.Store(false)
 	b, err := c.r.Fill(n)
@@ -58,7 +58,8 @@ func (c *conn) fill(n int) ([]byte, error) {
 
 func (c *conn) age() time.Duration { return c.cfg.Now().Sub(c.start) }
 
-// decodeFrames passes the complete frames in b to handle and returns their total size.
+// decodeFrames passes the complete frames in b to handle, counts them, and returns their total size. It stops with an error at an invalid
+// frame, or if handle fails.
 func (m *mux) decodeFrames(b []byte, handle func(*wire.Frame) error) (used int, err error) {
 	for count := 0; ; count++ {
 		body, n, err := wire.SplitFrame(b[used:], wire.MaxFrame) // faster than DecodeFirst, which is not inlined
@@ -126,7 +127,8 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	return nil
 }
 
-// handleBackendFrame passes a backend's session frame to sink. It rejects unknown frame types.
+// handleBackendFrame passes a backend's messages, broadcasts and other session frames to sink, and applies its Credit frames. It returns an
+// error, which ends the tunnel, for a Close on channel 0 and for an unknown frame type.
 func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 	switch f.Type {
 	case wire.Data:
@@ -173,8 +175,8 @@ func (m *mux) handleBackendData(f *wire.Frame, sink SessionSink) error {
 	return nil
 }
 
-// handleBroadcast delivers a message to a user or to all sessions. If the room or epoch is unknown, the credit is returned
-// immediately and only unfragmented messages are delivered.
+// handleBroadcast reassembles a message for a user or for all sessions of a room, passes it to sink, and returns its credit. If the room or
+// epoch is unknown, the credit is returned immediately and only unfragmented messages are delivered.
 func (m *mux) handleBroadcast(f *wire.Frame, sink SessionSink) error {
 	r := m.findRoom(f.Room)
 	if r == nil || r.epoch != f.Epoch {
@@ -240,7 +242,8 @@ func handleLost(f *wire.Frame, sink SessionSink) {
 	sink.Acked(f.Channel, f.Index)
 }
 
-// handleNodeFrame passes a node's session or room frame to h. It rejects unknown frame types.
+// handleNodeFrame passes a node's session or room frame to h, opens each new session's channel, and applies Credit frames. It returns an
+// error, which ends the tunnel, for an invalid Open, a Close on channel 0 and an unknown frame type.
 func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 	switch f.Type {
 	case wire.Data:
@@ -336,7 +339,8 @@ func (m *mux) checkChannel(channel uint32) bool {
 	return live
 }
 
-// assemble reports whether f completes a message. If so, f.Payload has the whole message until the next frame arrives.
+// assemble adds a fragment to the room's partial message, and reports whether f completes a message, as an unfragmented frame always does.
+// If so, f.Payload has the whole message until the next frame arrives.
 func (m *mux) assemble(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	if f.Flags&(wire.More|wire.Cont) == 0 {
 		return true, nil
@@ -344,7 +348,7 @@ func (m *mux) assemble(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	return m.addFragment(r, f)
 }
 
-// creditMessage returns the credit for a complete message to the peer. Unreliable messages cost no credit.
+// creditMessage returns to the peer the flow control credit that was withheld for a complete message. Unreliable messages cost no credit.
 func (r *muxRoom) creditMessage(f *wire.Frame) {
 	if f.Flags&wire.Unreliable == 0 {
 		r.returnCredit(withheldCredit(len(f.Payload)) + messageOverhead)
@@ -367,14 +371,15 @@ func (r *muxRoom) returnCredit(n int) {
 	}
 }
 
-// withheldCredit returns how much of a message's credit the receiver keeps until the message is consumed. The receiver gives
-// back the rest as fragments arrive, so that a message larger than the window can complete.
+// withheldCredit returns how much of a message's credit the receiver keeps until the message is consumed: its size, but at most half a
+// window. The receiver gives back the rest as fragments arrive, so that a message larger than the window can complete.
 func withheldCredit(size int) int { return min(size, window/2) }
 
 // messageOverhead is the credit that a message costs in addition to its payload. It covers the receiver's memory overhead.
 const messageOverhead = 64
 
-// handleCredit applies a Credit frame to its room. Any other frame type is a protocol error.
+// handleCredit adds a Credit frame's bytes to its room's credit, up to the peer's window, and schedules the room if it can now send. The
+// bytes also acknowledge a large message's fragments. An unknown room is ignored, and any other frame type is a protocol error.
 func (m *mux) handleCredit(f *wire.Frame) error {
 	if f.Type != wire.Credit {
 		return newError(ReasonType, fmt.Errorf("peer sent an unexpected %v frame", f.Type))

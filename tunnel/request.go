@@ -4,11 +4,12 @@ import "github.com/trunkline-edge/trunkline/wire"
 
 // This file has what a tunnel does differently for the sessions of wire.FeatureRequests.
 
-// SupportsRequests reports whether a tunnel's backend takes sessions that have a wire.RequestHead.
+// SupportsRequests reports whether a tunnel's backend takes HTTP requests, which arrive as sessions with a wire.RequestHead.
 func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests != 0 }
 
-// closeRequest sends the Close frame of a request that this end has opened. A Close that merely replies to the peer's Close only frees the
-// channel number, so closeRequest keeps it back until the next Open or control frame. That saves a write for each request.
+// closeRequest marks the channel of a request that this end has opened as closed, and sends its Close frame after the room's queued frames.
+// A Close that merely replies to the peer's only frees the channel number, so if the queue is empty, closeRequest keeps it back until the
+// next Open or control frame. That saves a write for each request.
 func (r *muxRoom) closeRequest(f *wire.Frame) {
 	m := r.m
 	b := m.w.Acquire()

@@ -38,7 +38,8 @@ type muxRoom struct {
 // second is the message size for a first fragment, and 0 otherwise.
 const recordHeader = 8
 
-// sendFrame sends a frame that needs no credit, in order with the room's messages.
+// sendFrame sends a frame that needs no credit, in order with the room's messages, and first any Close frames that closeRequest has
+// delayed. It does nothing if the room or the tunnel has ended.
 func (r *muxRoom) sendFrame(f *wire.Frame) {
 	b := r.m.w.Acquire()
 	if r.isOpen() {
@@ -47,7 +48,8 @@ func (r *muxRoom) sendFrame(f *wire.Frame) {
 	r.m.w.Release(b)
 }
 
-// sendClose sends a channel's CLOSE frame after its queued messages. Only the first call for a channel has an effect.
+// sendClose marks a channel as closed by this end, and sends its CLOSE frame after the room's queued messages, unless the room has ended.
+// Only the first call for a channel has an effect.
 func (r *muxRoom) sendClose(f *wire.Frame) {
 	b := r.m.w.Acquire()
 	first := r.m.chans.closeLocal(f.Channel)
@@ -57,8 +59,8 @@ func (r *muxRoom) sendClose(f *wire.Frame) {
 	r.m.w.Release(b)
 }
 
-// reserve ensures space for n more bytes in the queue. It compacts the queue if that leaves half of the buffer free, and
-// otherwise moves the queue to a new buffer.
+// reserve ensures space for n more bytes in the room's queue. If they do not fit, it compacts the queue if that leaves half of the buffer
+// free, and otherwise moves the queue to a new buffer and adjusts its charge to the memory budget.
 func (r *muxRoom) reserve(n int) {
 	if r.queue == nil {
 		r.queue = memory.TakeBuffer(n)
@@ -80,7 +82,7 @@ func (r *muxRoom) reserve(n int) {
 	r.head = 0
 }
 
-// chargedSize returns how many bytes a queue counts against the memory budget. Small queues count as zero.
+// chargedSize returns how many bytes a queue counts against the memory budget: its capacity, or zero if that is at most readBuffer.
 func chargedSize(queue []byte) int {
 	if cap(queue) <= readBuffer {
 		return 0
@@ -96,8 +98,8 @@ func (r *muxRoom) dropQueue() {
 	r.head = 0
 }
 
-// shutdown marks the room as ended, drops its queue and wakes its blocked senders. The room may stay in the ready list with
-// nothing to send. The caller holds the write lock.
+// shutdown marks the room as ended, drops its queue, gives up its partly sent message and wakes its blocked senders. The room may stay in
+// the ready list with nothing to send. The caller holds the write lock.
 func (r *muxRoom) shutdown() {
 	r.ended.Store(true)
 	r.dropQueue()

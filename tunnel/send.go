@@ -24,8 +24,8 @@ func (r *muxRoom) CheckSpace(n int) <-chan struct{} {
 	return wait
 }
 
-// checkSpaceOnce returns nil if a message of n bytes fits into the queues of the room and the tunnel. Otherwise it registers the sender as
-// blocked, and returns the channel to wait on.
+// checkSpaceOnce returns nil if a message of n bytes can be sent at once or fits into the room's and the tunnel's queues, or if the room
+// has ended. Otherwise it registers the sender as blocked, and returns the channel to wait on.
 func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
@@ -47,8 +47,9 @@ func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 	return r.wait
 }
 
-// canSendNow reports whether a message of n bytes can skip the queue, given the number of bytes already batched. Such a
-// message is exempt from TunnelMark, so the full queues of other rooms cannot block it.
+// canSendNow reports whether a message of n bytes can skip the queue: the room's queue is empty, the transport has space for the bytes
+// already batched, and the message need not wait for credit or for other large messages. Such a message is exempt from TunnelMark, so the
+// full queues of other rooms cannot block it.
 func (r *muxRoom) canSendNow(batched, n int) bool {
 	return r.head == len(r.queue) && r.m.hasSpace(batched) && r.canStart(n)
 }
@@ -81,7 +82,9 @@ func (r *muxRoom) Data(s *Session, seq uint64, payload []byte, unreliable bool) 
 	r.sendMessage(&f)
 }
 
-// sendMessage sends the message in f.Payload, in fragments if necessary.
+// sendMessage adds the message in f.Payload to the batch or to the room's queue, in fragments if necessary, and numbers a reliable one that
+// is not Data. An unreliable message is never queued. It drops a message that is too large or whose room or channel has closed, and at a
+// node also one whose queue is far over its limit.
 func (r *muxRoom) sendMessage(f *wire.Frame) {
 	payload := f.Payload
 	b := r.m.w.Acquire()
@@ -133,8 +136,8 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	b = r.appendOrQueue(b, f, len(payload))
 }
 
-// appendOrQueue appends f to the batch if f can be sent now, and to the room's queue otherwise. cost is the credit that f
-// consumes. The caller holds the write lock.
+// appendOrQueue appends f to the batch and spends its credit if f can be sent now. Otherwise it adds f to the room's queue, and schedules
+// the room if it may send. cost is the credit that f consumes. The caller holds the write lock.
 func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	size := maxFrameHeader + len(f.User) + len(f.Payload)
 	total := 0
@@ -160,8 +163,9 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	return b
 }
 
-// requestSend reports whether a frame may be sent now. total is the message size for a first fragment, and 0 otherwise. If
-// the fragmented messages of other rooms must finish first, requestSend adds r to largeWaiters. The caller holds the write lock.
+// requestSend reports whether the room's credit, or a window that has grown, allows a frame to be sent now. total is the message size for a
+// first fragment, and 0 otherwise. A first fragment needs credit for its whole message, or three quarters of a window. If the fragmented
+// messages of other rooms must finish first, requestSend adds r to largeWaiters and returns false. The caller holds the write lock.
 func (r *muxRoom) requestSend(cost, total int) bool {
 	m := r.m
 	if total == 0 {
@@ -182,7 +186,9 @@ func (r *muxRoom) requestSend(cost, total int) bool {
 	return false
 }
 
-// recordSent updates the credit and the fragment accounting for a frame that enters the batch.
+// recordSent subtracts the cost of a frame that enters the batch from the room's credit. A first fragment starts counting its message as
+// unfinished, and opens its window if it is large. The last fragment ends both. Either one schedules the next room that waits to send a
+// fragmented message.
 func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 	if total > 0 && r.m.growsLarge {
 		r.large = newLargeMessage(total, r.m.peerWindow-r.credit)
@@ -200,9 +206,9 @@ func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 	}
 }
 
-// appendUnreliable appends an unreliable message to the batch, or drops the message if the unsent bytes have reached
-// 2*highWater or would make it stale. Reliable messages start to queue at highWater, so unreliable messages can overtake them.
-// The caller holds the write lock.
+// appendUnreliable appends an unreliable message to the batch, and numbers it if it is for one session. It drops the message if the unsent
+// bytes have reached 2*highWater or would make it stale. Reliable messages start to queue at highWater, so unreliable messages can
+// overtake them. The caller holds the write lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	drops := !r.m.hasSpace(len(b)-highWater) || r.m.transport.wouldBeStale(len(f.Payload))
 	if drops {
@@ -218,10 +224,11 @@ func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	return wire.AppendFrame(memory.Grow(b, maxFrameHeader+len(f.User)+len(f.Payload)), f)
 }
 
-// sendControl appends a frame to the batch, ahead of the room queues.
+// sendControl appends a frame to the batch, ahead of the room queues, and marks the batch as urgent, so that FlushUrgent writes it.
 func (m *mux) sendControl(f *wire.Frame) { m.appendControl(f, true) }
 
-// appendControl appends a frame to the batch. FlushUrgent may delay the frame unless urgent is set.
+// appendControl appends a frame to the batch, ahead of the room queues and after any delayed Close frames, unless the tunnel has ended.
+// FlushUrgent may delay the frame unless urgent is set.
 func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	b := m.w.Acquire()
 	if !m.closed.Load() {
@@ -252,7 +259,8 @@ func (c *conn) Pending() int {
 	return c.base.Pending()
 }
 
-// Flush writes the batch, and as many queued frames as the connection has space for.
+// Flush writes the batch, and as many queued frames as the connection has space for, and wakes the blocked senders that can go on. If
+// frames must wait for a congested connection, it arranges another Flush for when there is space.
 func (m *mux) Flush() {
 	m.urgent.Store(false)
 	for m.needsSchedule.Load() {
@@ -281,7 +289,8 @@ func (m *mux) Flush() {
 	_ = m.w.FlushShared()
 }
 
-// schedule moves queued frames to the batch, round-robin by room, and wakes blocked senders. The caller holds the write lock.
+// schedule moves queued frames to the batch, round-robin by room, while the transport has space. It then wakes the blocked senders that can
+// send at once, or whose room and tunnel have drained to half of their queue limits. The caller holds the write lock.
 func (m *mux) schedule(b []byte) []byte {
 	for m.ready != nil && m.hasSpace(len(b)) {
 		r := m.ready.next
@@ -338,7 +347,8 @@ func (r *muxRoom) peekRecord() (cost, total int) {
 	return int(binary.BigEndian.Uint32(head)), int(binary.BigEndian.Uint32(head[4:]))
 }
 
-// dequeue moves up to wire.MaxFragment bytes of queued frames to the batch. The first frame may exceed that limit.
+// dequeue moves up to wire.MaxFragment bytes of the room's queued frames to the batch, as far as its credit allows, and spends that credit.
+// The first frame may exceed the byte limit. It frees a queue that becomes empty.
 func (r *muxRoom) dequeue(b []byte) []byte {
 	for moved := 0; ; {
 		maySend := r.requestSendQueued()

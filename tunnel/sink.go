@@ -16,7 +16,7 @@ type Sink interface {
 	AlarmSink
 	StopSink
 	traceReceiver
-	// RoomHandled is called with a client's last message that the room has handled before its move.
+	// RoomHandled is called with the number of a client's last message that the room has handled before its move.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 	// RoomReleased is called when the backend releases a room.
 	RoomReleased(room wire.RoomID, epoch wire.Epoch)
@@ -60,7 +60,7 @@ type NearSink interface {
 	Leaving()
 }
 
-// SessionSink handles what a backend sends to its sessions.
+// SessionSink handles what a backend sends for its sessions: messages, broadcasts, acknowledgements, and the start and end of a session.
 type SessionSink interface {
 	// SessionAccepted is called when a session has joined. The session receives all later broadcasts.
 	SessionAccepted(channel uint32)

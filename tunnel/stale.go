@@ -20,7 +20,7 @@ func (c *conn) limitUnsentIfFar() {
 }
 
 // wouldBeStale implements transport. It reports whether an unreliable message should be dropped because the connection would send it too
-// late, and warns when such drops begin.
+// late, and logs a warning when such drops begin, at most once a minute.
 func (c *conn) wouldBeStale(size int) bool {
 	c.stale.Lock()
 	defer c.stale.Unlock()

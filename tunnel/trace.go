@@ -18,7 +18,8 @@ type Trace struct {
 	User   string
 }
 
-// SendTrace queues a Trace frame. It ends the tunnel unless both ends have wire.FeatureTrace.
+// SendTrace queues a Trace frame, ahead of the rooms' queues. Unless both ends have wire.FeatureTrace, the frame makes the peer end the
+// tunnel.
 func (m *connMux) SendTrace(t Trace) { m.sendControl(traceFrame(t)) }
 
 // SupportsProcesses reports whether the node takes the notices about a room's process and its start.

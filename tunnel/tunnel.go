@@ -30,10 +30,10 @@ func (k Kind) String() string {
 	}
 }
 
-// KeptRoom identifies a room that a native backend kept from an earlier tunnel.
+// KeptRoom has the ID and the epoch of a room that a native backend kept from an earlier tunnel.
 type KeptRoom = wire.Held
 
-// Registration has the identity and settings that a backend sends when it connects.
+// Registration has the identity and settings that a backend sends when it connects, and the rooms that it has kept from an earlier tunnel.
 type Registration struct {
 	Kind Kind
 	// AppID is zero if the backend omitted it.
@@ -68,7 +68,7 @@ type Registration struct {
 	SavesRooms bool
 	// IsProxy makes Attach offer wire.FeatureProxy.
 	IsProxy bool
-	// ExistingApp means that the backend offers wire.FeatureExistingApp.
+	// ExistingApp means that the backend offers wire.FeatureExistingApp, and so asks the node not to create its app.
 	ExistingApp bool
 	// Store is the ID of a native backend's store, or 0.
 	Store wire.StoreID
@@ -149,14 +149,16 @@ type nativeCalls interface {
 	FindRooms(rooms []StoredRoom)
 	// FoundRooms returns the channel of the backend's answers to FindRooms. It buffers one answer, and further ones are dropped.
 	FoundRooms() <-chan []StoredRoom
-	// ProbeStore waits until the backend has had an answer from its store. It returns nil at once if FindRooms would do nothing.
+	// ProbeStore asks the backend to look up a missing room in its store, and waits for the answer or the end of the context. It returns nil
+	// at once if the backend is too old, or has no store.
 	ProbeStore(context.Context) error
 }
 
 // Downlink queues one room's frames for the backend, in call order. Its methods copy their payloads and never block.
 // [Tunnel.Flush] writes the frames. See [Uplink] for the opposite direction.
 type Downlink interface {
-	// New asks the backend to create the room (NEW_STATE on a legacy tunnel). An older peer learns only by.User.
+	// New asks the backend to create the room, with its creator and initial data (NEW_STATE on a legacy tunnel). An older peer learns only
+	// the user of the creator.
 	New(by wire.Creator, data []byte)
 	// Open notifies the backend of a new session (SUBSCRIBE_USER on a legacy tunnel).
 	Open(s *Session)
@@ -185,13 +187,14 @@ type Downlink interface {
 	Handled(h Handled)
 	// Released confirms to a native backend that the room was released, and removes the room from the tunnel.
 	Released()
-	// NotOwner notifies a native backend that the room has moved, and drops the room's queued frames.
+	// NotOwner notifies a native backend that the room has moved, removes the room from the tunnel, and drops its queued messages.
 	NotOwner()
 	// End removes the room from the tunnel. A native tunnel also drops the room's queued messages.
 	End()
 }
 
-// Session describes one client's place in a room.
+// Session describes one client's place in a room, as the frame that opens it tells the backend: its channel, room, user and client, the
+// number of its first message, and the details of its join.
 type Session struct {
 	// Channel identifies an open session on this tunnel. It is never 0.
 	Channel uint32
@@ -211,7 +214,7 @@ type Session struct {
 	Kind SessionKind
 	// Region is the region of the client's node. Downlink.Open adds it to Join if the backend supports wire.FeatureRegion.
 	Region string
-	// Ending, if set, replaces the code of Downlink.Close on a native tunnel or a flow.
+	// Ending, if set, has the code and the reason that Downlink.Close sends on a native tunnel or a flow, in place of its own code.
 	Ending *Ending
 }
 
@@ -221,7 +224,7 @@ type Ending struct {
 	Reason string
 }
 
-// Load is a native backend's load report.
+// Load is a native backend's load report: its utilization and its number of sessions.
 type Load struct {
 	// Permille is the backend's utilization in thousandths. A value of 1000 or more means that the backend is full.
 	Permille uint32

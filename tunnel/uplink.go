@@ -11,7 +11,8 @@ func (u Uplink) Accept() {
 	u.room.sendFrame(&wire.Frame{Type: wire.RoomAccept, Room: u.room.id, Epoch: u.room.epoch})
 }
 
-// Refuse rejects a room that the backend cannot create or load. The node closes the room's sessions with the given code.
+// Refuse rejects a room that the backend cannot create or load, and removes the room from the tunnel unless it has queued frames. The node
+// closes the room's sessions with the given code.
 func (u Uplink) Refuse(code wire.Code, reason string) {
 	u.room.sendFrame(&wire.Frame{
 		Type: wire.RoomRefuse, Room: u.room.id, Epoch: u.room.epoch, Code: code, Payload: []byte(reason),
@@ -68,12 +69,13 @@ func (u Uplink) Ack(channel uint32, seq uint64) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Ack, Channel: channel, Seq: seq})
 }
 
-// Lost is like Ack, and also tells the sender that message seq has had no effect.
+// Lost acknowledges a session's messages up to seq, and tells their sender that message seq had no effect. It bypasses the room's queue.
 func (u Uplink) Lost(channel uint32, seq uint64) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Lost, Channel: channel, Index: seq, Seq: seq + 1})
 }
 
-// AckSoon is like Ack, but FlushUrgent may postpone the acknowledgement until the next Flush.
+// AckSoon acknowledges a session's messages up to seq, and bypasses the room's queue. Unlike with Ack, FlushUrgent may postpone the
+// acknowledgement until the next Flush.
 func (u Uplink) AckSoon(channel uint32, seq uint64) {
 	u.room.m.appendControl(&wire.Frame{Type: wire.Ack, Channel: channel, Seq: seq}, false)
 }
