@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// Activity is what a backend has measured in one of its rooms. It is the User of a TraceActivity frame: each field in order as a
-// u64. Later versions may append fields.
+// Activity is what a backend has measured in one of its rooms: the ticks of its game loop, and its handlers' errors. It is the User of a
+// TraceActivity frame: each field in order as a u64. Later versions may append fields.
 type Activity struct {
 	// These describe the last few seconds of the room's game loop, or of its fastest one.
 	IntervalMicros uint64 // the time between two ticks that the room has asked for; 0 without a game loop
@@ -14,7 +14,8 @@ type Activity struct {
 	SpanMicros     uint64 // 0 until the first tick is due
 	BusyMicros     uint64 // the time that those ticks took
 
-	// These describe the handler errors after which the room kept running, since the room was loaded.
+	// These count the handler errors after which the room kept running, since the room was loaded, and give the handler and the age of the
+	// last one.
 	Errors          uint64
 	LastHandler     Handler
 	SinceLastMicros uint64
@@ -22,7 +23,7 @@ type Activity struct {
 
 const activitySize = 7 * 8
 
-// Append appends the encoded activity to dst.
+// Append appends a room's measurements to dst, with each field in order as a u64.
 func (a *Activity) Append(dst []byte) []byte {
 	for _, field := range []uint64{a.IntervalMicros, a.Ticks, a.SpanMicros, a.BusyMicros, a.Errors, uint64(a.LastHandler), a.SinceLastMicros} {
 		dst = binary.BigEndian.AppendUint64(dst, field)
@@ -30,7 +31,8 @@ func (a *Activity) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode parses an activity. It returns ErrField if b is too short, as it is for a room that the backend does not have.
+// Decode parses a room's measurements, and ignores bytes after the known fields. It returns ErrField if b is too short, as it is for a room
+// that the backend does not have.
 func (a *Activity) Decode(b []byte) error {
 	if len(b) < activitySize {
 		return ErrField

@@ -21,7 +21,7 @@ const AgentControlVersion = "agent-control-1"
 // controlMarker ends each control message of an AgentTransport session. The byte never occurs in UTF-8 text.
 const controlMarker = 0xfe
 
-// maxControlPayload is the limit of a WebSocket control frame.
+// maxControlPayload is the most bytes in a control message's payload, which is the limit of a WebSocket control frame.
 const maxControlPayload = 125
 
 // AgentControl is the kind of a control message between a client's node and the agent. The message consists of a payload, the
@@ -46,7 +46,7 @@ const (
 	AgentReconnects
 )
 
-// AppendAgentControl appends a control message to dst.
+// AppendAgentControl appends a control message to dst: the payload, the kind and the byte 0xFE.
 func AppendAgentControl(dst []byte, kind AgentControl, payload []byte) []byte {
 	return append(append(dst, payload...), byte(kind), controlMarker)
 }

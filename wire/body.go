@@ -25,8 +25,8 @@ const (
 	MaxTransport   = 32
 )
 
-// RegisterBody is the Payload of a Register frame, which identifies a backend. The Hold frames that follow it list the rooms
-// that the backend still has in memory.
+// RegisterBody is the Payload of a Register frame. It has a backend's identity, its app's secret, its limits, and its region, login
+// configuration and version. The Hold frames that follow it list the rooms that the backend still has in memory.
 type RegisterBody struct {
 	Incarnation [16]byte // random ID of the process
 	Capacity    uint32   // soft limit on the backend's sessions and on its rooms; 0 if unspecified
@@ -40,7 +40,7 @@ type RegisterBody struct {
 	Version     []byte   // optional program version, at most MaxVersionText bytes
 }
 
-// Append appends the encoded body to dst. It panics if Check fails.
+// Append appends a backend's registration to dst, encoded as the Payload of a Register frame. It panics if Check fails.
 func (b *RegisterBody) Append(dst []byte) []byte {
 	must(b.Check())
 	dst = append(dst, b.Incarnation[:]...)
@@ -67,7 +67,7 @@ func (b *RegisterBody) Check() error {
 	return nil
 }
 
-// Decode reads the Payload of a Register frame. The slices alias p.
+// Decode parses and validates the Payload of a Register frame. The slices alias p. For an old SDK's layout, the error wraps ErrOldSDK.
 func (b *RegisterBody) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = RegisterBody{
@@ -80,7 +80,8 @@ func (b *RegisterBody) Decode(p []byte) error {
 	return b.Check()
 }
 
-// RegisteredBody is the Payload of a Registered frame, which accepts a registration.
+// RegisteredBody is the Payload of a Registered frame, which accepts a registration. It tells the backend its ID and generation, the
+// heartbeat interval, the node's window and longest lease, and optionally the node's region and the app's ID.
 type RegisteredBody struct {
 	Backend     BackendID
 	Gen         Gen
@@ -91,7 +92,8 @@ type RegisteredBody struct {
 	App         AppID  // the backend's app; requires FeaturePosts, and is omitted if zero
 }
 
-// Append appends the encoded body to dst.
+// Append appends the Payload of a Registered frame to dst: the fixed fields, the region unless both it and the app are empty, and the app's
+// ID unless that is zero.
 func (b *RegisteredBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(b.Backend))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(b.Gen))
@@ -109,7 +111,7 @@ func (b *RegisteredBody) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode reads the Payload of a Registered frame.
+// Decode parses the Payload of a Registered frame, whose region and app ID are optional. It fails for missing or trailing bytes.
 func (b *RegisteredBody) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = RegisteredBody{Backend: BackendID(r.U64()), Gen: Gen(r.U32()), HeartbeatMs: r.U32(), Credit: r.U32(), LeaseMs: r.U32()}
@@ -122,7 +124,7 @@ func (b *RegisteredBody) Decode(p []byte) error {
 	return finish(&r)
 }
 
-// Held identifies a room that a registering backend still has in memory.
+// Held has the ID and the epoch of a room that a registering backend still has in memory.
 type Held struct {
 	Room  RoomID
 	Epoch Epoch
@@ -162,7 +164,8 @@ func DecodeHolds(dst []Held, p []byte, max int) ([]Held, error) {
 // ErrBackendVersion means that a required backend version exceeds MaxVersionText.
 var ErrBackendVersion = errors.New("required backend version must be at most 64 bytes")
 
-// ConnectBody is the Payload of a Connect frame. It identifies a client and the room that the client wants to join.
+// ConnectBody is the Payload of a Connect frame. It identifies a client and the room that the client wants to join. It also has the
+// client's token, the sequence numbers from which the session continues, and optionally a required backend version and a region.
 type ConnectBody struct {
 	App     AppID    // defaults to the audience of the token
 	Client  ClientID // random, and stable across reconnects
@@ -178,7 +181,8 @@ type ConnectBody struct {
 	Region []byte
 }
 
-// Append appends the encoded body to dst. It panics if Check fails.
+// Append appends the Payload of a client's Connect frame to dst. It omits the optional fields at the end if they are empty, and panics if
+// Check fails.
 func (b *ConnectBody) Append(dst []byte) []byte {
 	must(b.Check())
 	dst = append(dst, b.App[:]...)
@@ -215,7 +219,8 @@ func (b *ConnectBody) Check() error {
 	return checkRoomName(b.Room)
 }
 
-// Decode reads the Payload of a Connect frame. The slices alias p.
+// Decode parses and validates the Payload of a Connect frame, whose backend version and region are optional. The slices alias p. For an old
+// SDK's layout, the error wraps ErrOldSDK.
 func (b *ConnectBody) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = ConnectBody{
@@ -241,28 +246,30 @@ func (b *ConnectBody) Decode(p []byte) error {
 	return b.Check()
 }
 
-// ConnectedBody is the Payload of a Connected frame, which confirms a client's session.
+// ConnectedBody is the Payload of a Connected frame, which confirms a client's session. It has the room's ID, and the sequence number at
+// which each direction starts.
 type ConnectedBody struct {
 	Room RoomID // derived from ConnectBody.Room by RoomOf
 	Next uint64 // sequence number from which the client must send or resend
 	Down uint64 // sequence number of the first Data frame to the client
 }
 
-// Append appends the encoded body to dst.
+// Append appends the Payload of a Connected frame to dst: the room's ID and the two sequence numbers, each as a u64.
 func (b *ConnectedBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(b.Room))
 	dst = binary.BigEndian.AppendUint64(dst, b.Next)
 	return binary.BigEndian.AppendUint64(dst, b.Down)
 }
 
-// Decode reads the Payload of a Connected frame.
+// Decode reads the room's ID and the two sequence numbers from the Payload of a Connected frame. It fails for missing or trailing bytes.
 func (b *ConnectedBody) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = ConnectedBody{Room: RoomID(r.U64()), Next: r.U64(), Down: r.U64()}
 	return finish(&r)
 }
 
-// JoinBody is the Payload of an Open frame. It describes the client to the backend. Any field may be empty.
+// JoinBody is the Payload of an Open frame. It describes the client to the backend, such as its name, address and transport, and has the
+// room's name and, for an HTTP request or an upgrade, the request's head. Any field may be empty.
 type JoinBody struct {
 	Room      []byte // the room's name, at most MaxRoomName bytes; empty if the client used the ID
 	Name      []byte // the user's display name, at most MaxName bytes
@@ -278,7 +285,8 @@ type JoinBody struct {
 	RoomRules []byte
 }
 
-// Append appends the encoded body to dst. It panics if Check fails.
+// Append appends the description of a client to dst, encoded as the Payload of an Open frame. It omits the optional fields at the end if
+// they are empty, and panics if Check fails.
 func (b *JoinBody) Append(dst []byte) []byte {
 	must(b.Check())
 	dst = appendField(dst, b.Room)
@@ -311,7 +319,7 @@ func (b *JoinBody) Check() error {
 	return nil
 }
 
-// Decode reads the Payload of an Open frame. The slices alias p.
+// Decode parses and validates the Payload of an Open frame, whose region, request and room rules are optional. The slices alias p.
 func (b *JoinBody) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = JoinBody{
@@ -363,7 +371,8 @@ const MaxRoomRules = 8 << 10
 // ErrRegion means that a client has named an invalid region as its room's home.
 var ErrRegion = errors.New("region must be at most 64 bytes of printable text")
 
-// CheckRegion returns ErrRegion unless a client may name the region. The empty name stands for none.
+// CheckRegion returns ErrRegion unless the region that a client names is printable UTF-8 of at most MaxRegion bytes. The empty name is
+// valid, and stands for none.
 func CheckRegion(region string) error {
 	isUnprintable := func(r rune) bool { return !unicode.IsPrint(r) }
 	if len(region) > MaxRegion || !utf8.ValidString(region) || strings.ContainsFunc(region, isUnprintable) {

@@ -41,18 +41,19 @@ const (
 	CheckedHindered                       // like CheckedStored, but the copy has failed after a fetch that no copy may make
 )
 
-// CheckedRoom is the result of CheckRoom. It is encoded as the handler that has failed, in a u16, and then the room's name.
+// CheckedRoom is the result of a backend's check of one room (CheckRoom): the first handler that has failed, if any, and the room's name.
+// It is encoded as that handler, in a u16, and then the name.
 type CheckedRoom struct {
 	Failed Handler // the first handler that has failed, or 0
 	Name   string  // the room's name; empty if unknown
 }
 
-// Append appends the encoded result to dst.
+// Append appends the result of a room's check to dst: the handler that has failed as a u16, and then the room's name.
 func (c CheckedRoom) Append(dst []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(dst, uint16(c.Failed)), c.Name...)
 }
 
-// DecodeCheckedRoom parses the result of CheckRoom. It returns the zero value if b is too short.
+// DecodeCheckedRoom parses the result of CheckRoom: the failed handler and the room's name. It returns the zero value if b is too short.
 func DecodeCheckedRoom(b []byte) CheckedRoom {
 	if len(b) < 2 {
 		return CheckedRoom{}
@@ -60,7 +61,7 @@ func DecodeCheckedRoom(b []byte) CheckedRoom {
 	return CheckedRoom{Failed: Handler(binary.BigEndian.Uint16(b)), Name: string(b[2:])}
 }
 
-// AppendSample appends the answer to CheckSample to dst.
+// AppendSample appends the answer to CheckSample to dst: the ID of each sampled room, as a u64.
 func AppendSample(dst []byte, rooms []RoomID) []byte {
 	for _, id := range rooms {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(id))
@@ -68,7 +69,7 @@ func AppendSample(dst []byte, rooms []RoomID) []byte {
 	return dst
 }
 
-// DecodeSample parses the answer to CheckSample. It ignores an incomplete ID at the end.
+// DecodeSample returns the room IDs in the answer to CheckSample, 8 bytes each. It ignores an incomplete ID at the end.
 func DecodeSample(b []byte) (rooms []RoomID) {
 	for ; len(b) >= 8; b = b[8:] {
 		rooms = append(rooms, RoomID(binary.BigEndian.Uint64(b)))

@@ -50,7 +50,7 @@ const (
 // to a backend, it means that the client may resume the session.
 const CodeAbnormal Code = 1006
 
-// CodeInfo describes a close code.
+// CodeInfo describes a close code: its number, its name, the reason that the peer gets, the reconnect policy, and advice for developers.
 type CodeInfo struct {
 	Code      Code
 	Name      string // snake case, used as a metric label
@@ -87,7 +87,7 @@ var codeTable = [...]CodeInfo{
 	{CodeTakenOver, "taken_over", "Replaced by a newer connection", ReconnectNever, "A newer connection of this backend has taken its place."},
 }
 
-// Codes returns all codes that Trunkline sends, in ascending order. The caller must not modify the slice.
+// Codes returns the CodeInfo of each close code that Trunkline sends, in ascending order. The caller must not modify the slice.
 func Codes() []CodeInfo { return codeTable[:] }
 
 func (c Code) info() *CodeInfo {
@@ -99,7 +99,8 @@ func (c Code) info() *CodeInfo {
 	return nil
 }
 
-// Reason returns the default close reason. The result is never empty, because some clients display only the reason.
+// Reason returns the code's default close reason, or "Closed with code N" for a custom code. The result is never empty, because some
+// clients display only the reason.
 func (c Code) Reason() string {
 	if i := c.info(); i != nil {
 		return i.Reason
@@ -107,7 +108,7 @@ func (c Code) Reason() string {
 	return fmt.Sprintf("Closed with code %d", uint16(c))
 }
 
-// Advice returns guidance for the developer, or "" for a custom code.
+// Advice returns what a developer should know or do about the close code, or "" for a custom code.
 func (c Code) Advice() string {
 	if i := c.info(); i != nil {
 		return i.Advice
@@ -115,8 +116,9 @@ func (c Code) Advice() string {
 	return ""
 }
 
-// Reconnect returns the reconnect policy of the code. For custom codes, clients reconnect only if the code is in the range
-// 3000-3499 or 4000-4499. They also reconnect after 1005 and 1006, which mean that a connection ended without a code.
+// Reconnect returns the reconnect policy of the code. For custom codes, clients reconnect only if the code is in the range 3000-3499 or
+// 4000-4499, and then with backoff. After 1005 and 1006, which mean that a connection ended without a code, they reconnect at once, to
+// another node if possible.
 func (c Code) Reconnect() Reconnect {
 	if i := c.info(); i != nil {
 		return i.Reconnect
@@ -134,8 +136,8 @@ func (c Code) Reconnect() Reconnect {
 // with a new token.
 func (c Code) NewToken() bool { return c == CodeBadToken || c == CodeTokenExpired }
 
-// CodeOfStatus maps the HTTP status of a rejected connection or login to a code. It returns 1006 (abnormal closure) if the
-// status has no matching code.
+// CodeOfStatus maps the HTTP status of a rejected connection or login to a close code: 401 to CodeBadToken, 429 and 503 to CodeTryLater,
+// and any other status to 1006 (abnormal closure).
 func CodeOfStatus(status int) Code {
 	switch status {
 	case 401:
@@ -151,10 +153,10 @@ func (c Code) Sendable() bool {
 	return c >= 1000 && c <= 1014 && c != 1004 && c != 1005 && c != 1006 || c >= 3000 && c < 5000
 }
 
-// Known reports whether the code is in Codes.
+// Known reports whether the code is one of Trunkline's own close codes, which Codes lists.
 func (c Code) Known() bool { return c.info() != nil }
 
-// String returns the code's name, for metrics and logs.
+// String returns the close code's name, for metrics and logs, or "code_N" for a custom code.
 func (c Code) String() string {
 	if i := c.info(); i != nil {
 		return i.Name

@@ -4,7 +4,8 @@ import "math"
 
 // This file has the values that control frames carry in their size and index fields.
 
-// AlarmKind is the size field of an Alarm frame. The package comment describes the exchange.
+// AlarmKind says what an Alarm frame asks or reports about a room's alarm or reminder, and travels in the frame's size field. The package
+// comment describes the exchange.
 type AlarmKind uint32
 
 // The kinds of Alarm frames. A receiver ignores any other.

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Creator describes who has asked to create a room. Without the flag WithCreator, a NewRoom frame has only the creator's User.
+// Creator describes who has asked to create a room: the user, the IP address, and whether the caller has the app's secret. Without the flag
+// WithCreator, a NewRoom frame has only the creator's User.
 type Creator struct {
 	User   string
 	Addr   [16]byte // as from netip.Addr.As16; zero if it is unknown
@@ -15,7 +16,8 @@ type Creator struct {
 // creatorIsServer is the bit for Creator.Server in the Code of a NewRoom frame. A receiver ignores the other bits.
 const creatorIsServer Code = 1
 
-// SetCreator gives a NewRoom frame the flag WithCreator, and all fields of c.
+// SetCreator gives a NewRoom frame the flag WithCreator, and stores the creator in it: the user in User, the address in Client, and whether
+// the creator has the app's secret in Code.
 func (f *Frame) SetCreator(c Creator) {
 	f.Flags |= WithCreator
 	f.User = []byte(c.User)
@@ -26,7 +28,7 @@ func (f *Frame) SetCreator(c Creator) {
 	}
 }
 
-// Creator returns the creator in a decoded NewRoom frame.
+// Creator returns the creator in a decoded NewRoom frame: the user, the address, and whether the creator has the app's secret.
 func (f *Frame) Creator() Creator {
 	return Creator{User: string(f.User), Addr: f.Client, Server: f.Code&creatorIsServer != 0}
 }
@@ -41,7 +43,7 @@ const (
 	CodeAgentStops   Code = 984
 )
 
-// IsAgentRefusal reports whether c is one of the codes from CodeUserRooms to CodeAgentStops.
+// IsAgentRefusal reports whether c is one of the codes with which an agent refuses a new room, from CodeUserRooms to CodeAgentStops.
 func (c Code) IsAgentRefusal() bool { return c >= CodeUserRooms && c <= CodeAgentStops }
 
 // FormatRefusal returns the reason for an agent's refusal: the seconds after which a retry can succeed or 0 if that is unknown, a

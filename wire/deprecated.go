@@ -29,15 +29,15 @@ var ErrStateID = ErrRoomID
 func ParseStateID(s string) (RoomID, error) { return ParseRoomID(s) }
 
 const (
-	// CodeStateNotFound is 4000.
+	// CodeStateNotFound is the close code 4000, for a room that was not found.
 	//
 	// Deprecated: Use [CodeRoomNotFound].
 	CodeStateNotFound = CodeRoomNotFound
-	// CodeNoInstance is 4001.
+	// CodeNoInstance is the close code 4001, for an app without a connected backend.
 	//
 	// Deprecated: Use [CodeNoBackend].
 	CodeNoInstance = CodeNoBackend
-	// CodeBadStateID is 4003.
+	// CodeBadStateID is the close code 4003, for an invalid room ID.
 	//
 	// Deprecated: Use [CodeBadRoomID].
 	CodeBadStateID = CodeBadRoomID
@@ -47,7 +47,7 @@ const (
 	MaxStoreID = MaxBackendName
 )
 
-// Answer returns the response to a peer's Hello.
+// Answer returns the response to a peer's Hello, with the highest common version and the common features, or ErrVersion.
 //
 // Deprecated: Use [Hello.Negotiate].
 func (h Hello) Answer(theirs Hello) (Hello, error) { return h.Negotiate(theirs) }
@@ -62,7 +62,8 @@ const (
 	oldConnectFixed, oldConnectFields   = 64, 2
 )
 
-// explainOldLayout returns an error that also wraps ErrOldSDK if the body p has exactly the given layout, and err otherwise.
+// explainOldLayout returns an error that wraps both ErrOldSDK and err if the body p has exactly the given numbers of fixed bytes and
+// of length-prefixed fields, as an old SDK's does. Otherwise it returns err.
 func explainOldLayout(err error, p []byte, fixed, fields uint64) error {
 	r := unpack.Reader{Rest: p}
 	r.Take(fixed)

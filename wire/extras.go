@@ -16,7 +16,8 @@ const (
 // StoreID identifies the store in which a backend saves its rooms. It is 0 for a backend without a store.
 type StoreID uint32
 
-// Extras are the values that a backend adds to its registration, encoded as further entries after the rooms in its Hold frames.
+// Extras are the values that a backend adds to its registration: its store's ID, the registration's number and the grace period for which
+// it asks. They are encoded as further entries after the rooms in its Hold frames.
 type Extras struct {
 	Store   StoreID
 	Attempt Gen // the number of the registration
@@ -25,7 +26,8 @@ type Extras struct {
 	GraceMs uint32
 }
 
-// WithExtras returns held, followed by one entry for each field of e that is not 0.
+// WithExtras returns a backend's list of rooms, followed by one entry for each field of e that is not 0. Such an entry has a reserved room
+// ID, and the field's value as its epoch.
 func WithExtras(held []Held, e Extras) []Held {
 	for _, entry := range []Held{{graceRoom, Epoch(e.GraceMs)}, {storeRoom, Epoch(e.Store)}, {attemptRoom, Epoch(e.Attempt)}} {
 		if entry.Epoch != 0 {

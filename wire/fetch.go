@@ -13,7 +13,7 @@ const (
 	MaxFetchMessage = MaxHead + MaxFetchBody
 )
 
-// The values of Index in a Fetch frame.
+// The values of Index in a Fetch frame, which say whether the frame begins a message, continues it, or aborts the fetch.
 const (
 	FetchBegin = iota // the payload begins a message of Size bytes
 	FetchMore         // the payload continues the message
@@ -41,7 +41,7 @@ func (q *FetchRequest) Check() error {
 	return head.Check()
 }
 
-// Append appends the encoded request to dst. It panics if Check fails.
+// Append appends a fetch's request to dst: the target room's name, the method, target and headers, and the body. It panics if Check fails.
 func (q *FetchRequest) Append(dst []byte) []byte {
 	must(q.Check())
 	dst = appendName(dst, q.Room)

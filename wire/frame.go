@@ -23,7 +23,7 @@ const (
 	maxHolds    = MaxFragment / 16 // maximum number of rooms in one Hold frame
 )
 
-// Decode and SplitFrame return these errors. The caller must then close the connection.
+// Decode and SplitFrame return these errors for a malformed or oversized frame. The caller must then close the connection.
 var (
 	ErrShort    = errors.New("frame is truncated")
 	ErrTrailing = errors.New("frame has trailing bytes")
@@ -126,7 +126,8 @@ func (f *Frame) DecodeFirst(b []byte) (n int, err error) {
 	return n, f.Decode(body)
 }
 
-// Decode parses a frame body returned by SplitFrame. It does not allocate, so User and Payload alias body.
+// Decode parses a frame body returned by SplitFrame into f, and fails for an invalid type, flag, size or field. It does not allocate, so
+// User and Payload alias body.
 func (f *Frame) Decode(body []byte) error {
 	if len(body) < bodyStart {
 		return ErrShort
@@ -339,7 +340,8 @@ func (t Type) maxPayload() int {
 	return MaxFragment
 }
 
-// fieldsOf returns the set of fields that a frame with the given type and flags encodes.
+// fieldsOf returns the set of fields that a frame with the given type and flags encodes. It returns ErrType for an unknown type, and
+// ErrFlags for flags that the type does not allow or that exclude each other.
 func fieldsOf(t Type, flags Flags) (fieldSet, error) {
 	if t == 0 || t >= typeEnd {
 		return 0, ErrType

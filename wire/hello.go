@@ -38,12 +38,13 @@ var (
 	ErrVersion = errors.New("no common protocol version; upgrade the SDK or the node")
 )
 
-// OurHello returns the versions and features that this package supports.
+// OurHello returns a hello with the protocol versions that this package supports, and the five basic features. Each end adds the other
+// features that it supports.
 func OurHello() Hello {
 	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion | FeatureLease | FeatureMoves | FeatureResume}
 }
 
-// AppendHello appends the encoded hello to dst.
+// AppendHello appends the encoded hello to dst: Magic, the lowest and the highest version, and the feature bits.
 func AppendHello(dst []byte, h Hello) []byte {
 	dst = append(dst, Magic...)
 	dst = append(dst, h.Min, h.Max)

@@ -31,12 +31,12 @@ const (
 // Headers are HTTP header lines. Each is a name, ": ", a value and CRLF.
 type Headers []byte
 
-// AppendHeader appends one line to h.
+// AppendHeader appends one HTTP header line to h: the name, ": ", the value and CRLF.
 func AppendHeader[N, V string | []byte](h Headers, name N, value V) Headers {
 	return append(append(append(append(h, name...), ": "...), value...), "\r\n"...)
 }
 
-// All returns each name with its value. The lines must be valid.
+// All iterates over the name and the value of each header line. The lines must be valid.
 func (h Headers) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for line := range bytes.Lines(h) {
@@ -58,7 +58,8 @@ func (h Headers) Get(name string) []byte {
 	return nil
 }
 
-// Valid reports whether each line has a token as its name, and no control character except tabs in its value.
+// Valid reports whether each header line has the form "name: value" and ends with CRLF, with a token as its name, and no control character
+// except tabs in its value.
 func (h Headers) Valid() bool {
 	for line := range bytes.Lines(h) {
 		line, ended := bytes.CutSuffix(line, []byte("\r\n"))
@@ -106,7 +107,7 @@ type RequestHead struct {
 	Headers Headers
 }
 
-// Append appends the encoded head to dst. It panics if Check fails.
+// Append appends a request's head to dst: the flags, and the method, target and headers with length prefixes. It panics if Check fails.
 func (h *RequestHead) Append(dst []byte) []byte {
 	must(h.Check())
 	return appendField(appendField(appendField(append(dst, byte(h.Flags)), h.Method), h.Target), h.Headers)
@@ -124,7 +125,7 @@ func (h *RequestHead) Check() error {
 	return nil
 }
 
-// Decode reads JoinBody.Request. The slices alias p.
+// Decode parses and validates the head of an HTTP request, as encoded in JoinBody.Request. The slices alias p.
 func (h *RequestHead) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*h = RequestHead{Flags: RequestFlags(r.U8()), Method: r.Field16(), Target: r.Field16(), Headers: r.Field16()}
@@ -154,14 +155,15 @@ const (
 	ResponseInterim                            // the next message has another ResponseHead
 )
 
-// ResponseHead begins a backend's first message in a session that has a RequestHead. The rest of that message begins the body.
+// ResponseHead has the flags, status and headers of an HTTP response. It begins a backend's first message in a session that has a
+// RequestHead. The rest of that message begins the body.
 type ResponseHead struct {
 	Flags   ResponseFlags
 	Status  uint16 // 101, or 200 to 999; with ResponseInterim, 102 to 199
 	Headers Headers
 }
 
-// Append appends the encoded head to dst. It panics if Check fails.
+// Append appends a response's head to dst: the flags, the status, and the headers with a length prefix. It panics if Check fails.
 func (h *ResponseHead) Append(dst []byte) []byte {
 	must(h.Check())
 	return appendField(binary.BigEndian.AppendUint16(append(dst, byte(h.Flags)), h.Status), h.Headers)
@@ -185,7 +187,8 @@ func (h *ResponseHead) hasValidStatus() bool {
 	return h.Status == 101 || h.Status >= 200 && h.Status <= 999
 }
 
-// Cut reads the head at the start of a message, and returns the rest. The slices alias the message.
+// Cut parses and validates the response's head at the start of a message, and returns the rest, which begins the body. The slices alias
+// the message.
 func (h *ResponseHead) Cut(message []byte) (body []byte, err error) {
 	r := unpack.Reader{Rest: message}
 	*h = ResponseHead{Flags: ResponseFlags(r.U8()), Status: r.U16(), Headers: r.Field16()}
@@ -195,15 +198,17 @@ func (h *ResponseHead) Cut(message []byte) (body []byte, err error) {
 	return r.Rest, h.Check()
 }
 
-// IsEndless reports whether the Content-Type of a GET's response announces an endless stream, which a planned stop does not wait for.
-// It does not apply to other methods, whose streams have an end, and whose clients do not reconnect.
+// IsEndless reports whether the Content-Type of a GET's response is text/event-stream or multipart/x-mixed-replace. These announce an
+// endless stream, which a planned stop does not wait for. It does not apply to other methods, whose streams have an end, and whose clients
+// do not reconnect.
 func IsEndless(contentType string) bool {
 	mediaType, _, _ := strings.Cut(contentType, ";")
 	mediaType = strings.TrimSpace(mediaType)
 	return strings.EqualFold(mediaType, "text/event-stream") || strings.EqualFold(mediaType, "multipart/x-mixed-replace")
 }
 
-// IsLongPoll reports whether a GET of this target is Socket.IO's form of an endless stream, in which each poll follows the last.
+// IsLongPoll reports whether a target's query has the parameters EIO and transport=polling. A GET of that target is Socket.IO's form of an
+// endless stream, in which each poll follows the last.
 func IsLongPoll(target string) bool {
 	_, query, _ := strings.Cut(target, "?")
 	var hasVersion, polls bool

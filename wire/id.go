@@ -16,10 +16,10 @@ type AppID [32]byte
 // ErrAppID is returned by ParseAppID for invalid input.
 var ErrAppID = errors.New("app ID must be 64 hex digits")
 
-// Hash returns a 64-bit hash of the ID. The ID is itself a SHA-256 sum, so its first 8 bytes suffice.
+// Hash returns the ID's first 8 bytes as a 64-bit hash. They suffice, because the ID is itself a SHA-256 sum.
 func (id AppID) Hash() uint64 { return binary.BigEndian.Uint64(id[:]) }
 
-// ParseAppID parses an app ID. It accepts uppercase digits, so compare IDs and not their texts.
+// ParseAppID parses an app ID of 64 hex digits, or returns ErrAppID. It accepts uppercase digits, so compare IDs and not their texts.
 func ParseAppID(s string) (AppID, error) {
 	var id AppID
 	if len(s) != 2*len(id) {
@@ -82,10 +82,10 @@ func ParseRoomID(s string) (RoomID, error) {
 	return RoomID(v), nil
 }
 
-// String returns the canonical form: lowercase base 36 without leading zeros.
+// String returns the room ID's canonical form: lowercase base 36 without leading zeros.
 func (s RoomID) String() string { return strconv.FormatUint(uint64(s), 36) }
 
-// Append appends the canonical text form to dst.
+// Append appends the room ID to dst as text, in lowercase base 36 without leading zeros.
 func (s RoomID) Append(dst []byte) []byte { return strconv.AppendUint(dst, uint64(s), 36) }
 
 // LeaseID identifies a node lease by the index of the log entry that opened it. IDs are never reused.
@@ -107,8 +107,8 @@ const (
 	maxEpochCluster = 1<<24 - 1
 )
 
-// MakeEpoch combines a cluster generation and a log index. It panics if either value is too large. At 1,000 entries per
-// second, the index would overflow after about 35 years.
+// MakeEpoch returns the epoch with a cluster generation in its upper 24 bits and a log index in its lower 40. It panics if either value is
+// too large. At 1,000 entries per second, the index would overflow after about 35 years.
 func MakeEpoch(generation uint32, index uint64) Epoch {
 	if generation > maxEpochCluster || index > maxEpochIndex {
 		panic(fmt.Sprintf("wire: epoch overflow: generation %d must fit in 24 bits and index %d in 40 bits", generation, index))
@@ -116,10 +116,10 @@ func MakeEpoch(generation uint32, index uint64) Epoch {
 	return Epoch(uint64(generation)<<epochIndexBits | index)
 }
 
-// Generation returns the cluster generation of the assignment.
+// Generation returns the epoch's upper 24 bits: the cluster generation in which the room was assigned.
 func (e Epoch) Generation() uint32 { return uint32(e >> epochIndexBits) }
 
-// Index returns the log index of the assignment.
+// Index returns the epoch's lower 40 bits: the log index at which the room was assigned.
 func (e Epoch) Index() uint64 { return uint64(e) & maxEpochIndex }
 
 // ConnID identifies a session across the cluster. Node is the lease of the node that accepted the client, and Seq is a

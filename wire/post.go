@@ -25,7 +25,8 @@ const CodeUnknownKind Code = 995
 // after it, because a rollout may bring that kind.
 const ReasonUnknownKind = "unknown kind of room"
 
-// PostRequest is the payload of a backend's Post frame.
+// PostRequest is the payload of a backend's Post frame. It has a batch of posts, the room that is to get them, and optionally a description
+// of the sender.
 type PostRequest struct {
 	Target string // the name or ID of a room of the same app
 	Batch  []byte // an encoded PostBatch, which the node does not read
@@ -45,8 +46,8 @@ const headerKind, headerRetries = "Trunkline-Kind", "Trunkline-Retries"
 // maxKind is the maximum length of the name of a room's kind.
 const maxKind = 32
 
-// Head returns the head of the request that carries the batch. It has the flag RequestWake, so that a backend without support for posts
-// runs no handler.
+// Head returns the head of the POST request that carries the batch to its target, with headers for the sender's kind and retries if Sender
+// is set. It has the flags RequestServer and RequestWake. The latter keeps a backend without support for posts from running a handler.
 func (q *PostRequest) Head() RequestHead {
 	head := RequestHead{Flags: RequestWake | RequestServer, Method: []byte("POST")}
 	if q.Sender == nil {
@@ -70,7 +71,7 @@ func PostSenderOf(head *RequestHead) *PostSender {
 	return &PostSender{Kind: string(kind), Retries: head.Headers.Get(headerRetries) != nil}
 }
 
-// Append appends the encoded request to dst.
+// Append appends the payload of a backend's Post frame to dst: the sender's retries and kind if set, the target's name and the batch.
 func (q *PostRequest) Append(dst []byte) []byte {
 	if q.Sender != nil {
 		var retries byte
@@ -82,7 +83,8 @@ func (q *PostRequest) Append(dst []byte) []byte {
 	return append(appendName(dst, q.Target), q.Batch...)
 }
 
-// Decode reads the payload of a backend's Post frame. Batch aliases p.
+// Decode parses the payload of a backend's Post frame: the optional sender, the target's name and the batch. It fails for an invalid sender
+// or name, and for an empty batch. Batch aliases p.
 func (q *PostRequest) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*q = PostRequest{Target: string(r.Field8())}
@@ -103,21 +105,22 @@ func (q *PostRequest) Decode(p []byte) error {
 	return checkRoomName(q.Target)
 }
 
-// PostResult is the payload of a node's Post frame.
+// PostResult is the payload of a node's Post frame, which answers one try to send a batch of posts. It has the status and the body of the
+// target's response, or the code and the reason why there was none.
 type PostResult struct {
 	Status uint16 // of the target's response, or 0 if there was none
 	Code   Code   // why there was no response
 	Body   []byte // an encoded PostAnswer with status 200, and otherwise a reason
 }
 
-// Append appends the encoded result to dst.
+// Append appends the payload of a node's Post frame to dst: the status and the code, each as a u16, and then the body.
 func (q *PostResult) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, q.Status)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(q.Code))
 	return append(dst, q.Body...)
 }
 
-// Decode reads the payload of a node's Post frame. Body aliases p.
+// Decode reads the status, the code and the body from the payload of a node's Post frame, or returns ErrShort. Body aliases p.
 func (q *PostResult) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*q = PostResult{Status: r.U16(), Code: Code(r.U16())}
@@ -139,7 +142,7 @@ func (n PostNumber) After(other PostNumber) bool {
 	return n.Epoch > other.Epoch || n.Epoch == other.Epoch && n.Counter > other.Counter
 }
 
-// BatchedPost is one post of a PostBatch.
+// BatchedPost is one post of a PostBatch, with its number, the time at which it was made, and its data.
 type BatchedPost struct {
 	Number PostNumber
 	Time   int64 // when the room has made the post, in Unix milliseconds
@@ -149,7 +152,7 @@ type BatchedPost struct {
 // Size returns the size of the encoded post.
 func (p *BatchedPost) Size() int { return 8 + 8 + 8 + 4 + len(p.Data) }
 
-// PostBatch is the body of the request that carries one room's posts to another.
+// PostBatch is the body of the request that carries one room's posts to another. It has the sender's ID and name, and the posts.
 type PostBatch struct {
 	Sender RoomID
 	Name   string        // the sender's name, or its ID as text
@@ -159,7 +162,7 @@ type PostBatch struct {
 // HeadSize returns the size of the encoded batch without its posts.
 func (b *PostBatch) HeadSize() int { return 8 + 1 + len(b.Name) }
 
-// Append appends the encoded batch to dst.
+// Append appends a batch of posts to dst: the sender's ID and name, and then each post's epoch, counter, time, length and data.
 func (b *PostBatch) Append(dst []byte) []byte {
 	be := binary.BigEndian
 	dst = appendName(be.AppendUint64(dst, uint64(b.Sender)), b.Name)
@@ -204,14 +207,15 @@ const (
 	PostTooOld              // the target may have handled the post, but has since forgotten its sender
 )
 
-// PostAnswer is the body of a target's response with status 200.
+// PostAnswer is a target room's answer to a batch of posts, in the body of a response with status 200. It says how many posts are
+// finished, and gives the outcome of the last of those and an explanation.
 type PostAnswer struct {
 	Finished uint32      // how many posts at the start of the batch the sender need not repeat
 	Outcome  PostOutcome // of the last finished post; the earlier ones were handled, or are duplicates
 	Detail   string      // explains the outcome, or why the other posts must wait
 }
 
-// Append appends the encoded answer to dst, and truncates the detail to MaxReason.
+// Append appends the answer to a batch of posts to dst: the number of finished posts, the outcome, and the detail, truncated to MaxReason.
 func (a *PostAnswer) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, a.Finished)
 	return append(append(dst, byte(a.Outcome)), ClipReason(a.Detail)...)

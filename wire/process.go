@@ -70,8 +70,8 @@ func (s Signal) String() string {
 	return signalNames[s-1]
 }
 
-// Process describes one process of a room. It is the User of a TraceProcess frame: each field in order as a u64. Later versions may
-// append fields.
+// Process describes one process of a room: its PID, times, memory and restarts, whether it was ready, and how it has ended. It is the User
+// of a TraceProcess frame: each field in order as a u64. Later versions may append fields.
 type Process struct {
 	PID         uint64 // 0 if it is not known
 	AgeMicros   uint64 // since its start
@@ -86,7 +86,7 @@ type Process struct {
 
 const processSize = 9 * 8
 
-// Append appends the encoded process to dst.
+// Append appends the description of a room's process to dst, with each field in order as a u64.
 func (p *Process) Append(dst []byte) []byte {
 	var wasReady uint64
 	if p.WasReady {
@@ -100,7 +100,7 @@ func (p *Process) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode parses a process. It returns ErrField if b is too short.
+// Decode parses the description of a room's process, and ignores bytes after the known fields. It returns ErrField if b is too short.
 func (p *Process) Decode(b []byte) error {
 	if len(b) < processSize {
 		return ErrField

@@ -1,6 +1,7 @@
 package wire
 
-// TraceKind is the size field of a Trace frame. The package comment describes the exchange.
+// TraceKind says what a Trace frame reports or asks, such as that a handler starts, and travels in the frame's size field. The package
+// comment describes the exchange.
 type TraceKind uint32
 
 // The kinds of Trace frames. A receiver ignores any other.
@@ -60,13 +61,13 @@ const (
 	HandlerPostFailed
 )
 
-// handlerRow is what the nodes and the Go SDK know of a handler.
+// handlerRow has a handler's name, and whether a loaded room runs that handler by itself, without a client's input.
 type handlerRow struct {
 	name         string
 	isUnprompted bool
 }
 
-// handlerTable is the one table of the handlers. Its row 0 stands for any unknown number.
+// handlerTable has each handler's name and whether a room runs it by itself, indexed by Handler. Row 0 stands for any unknown number.
 var handlerTable = [...]handlerRow{
 	0:                 {name: "unknown"},
 	HandlerCreate:     {name: "create"},
@@ -87,7 +88,7 @@ var handlerTable = [...]handlerRow{
 	HandlerPostFailed: {name: "postFailed"},
 }
 
-// HandlerNamed is the inverse of [Handler.String]. It returns 0 for an unknown name.
+// HandlerNamed returns the handler with a name that [Handler.String] gives, such as "join". It returns 0 for an unknown name.
 func HandlerNamed(name string) Handler {
 	for number, row := range handlerTable {
 		if row.name == name {
@@ -97,7 +98,7 @@ func HandlerNamed(name string) Handler {
 	return 0
 }
 
-// String returns the handler's name in the JavaScript SDK.
+// String returns the handler's name in the JavaScript SDK, or "unknown" for an unknown number.
 func (h Handler) String() string { return h.row().name }
 
 // IsUnprompted reports whether a loaded room runs the handler by itself, as it does a tick. A failure of such a handler can repeat after

@@ -66,7 +66,7 @@ const (
 	WithCreator                   // a NewRoom has the address of its creator; it needs FeatureProcesses
 )
 
-// String returns the type's name in lower case, for metrics and logs.
+// String returns the frame type's name in lower case, for metrics and logs, or "type_N" for an unknown type.
 func (t Type) String() string {
 	if t == 0 || t >= typeEnd {
 		return fmt.Sprintf("type_%d", uint8(t))

@@ -32,7 +32,8 @@ var waitReasons = [...]struct{ name, text string }{
 	WaitCongested:     {"congested", "the backend sends more than its node can pass on"},
 }
 
-// String returns the reason's name in the JavaScript client, such as "no-backend". It is empty for NotWaiting.
+// String returns the name that the JavaScript client has for the reason why a room waits, such as "no-backend". It is empty for NotWaiting,
+// and "unknown" for an unknown reason.
 func (r WaitReason) String() string {
 	if r >= WaitReason(len(waitReasons)) {
 		return "unknown"
@@ -40,7 +41,7 @@ func (r WaitReason) String() string {
 	return waitReasons[r].name
 }
 
-// Text describes the reason in English.
+// Text describes in English why the room waits, or says that the reason is unknown to this version.
 func (r WaitReason) Text() string {
 	if r >= WaitReason(len(waitReasons)) {
 		return "the reason is unknown to this version"

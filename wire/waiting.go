@@ -11,7 +11,8 @@ import (
 
 const waitingPath = "/waiting"
 
-// Waiting is what a room still has to retry. It is the JSON body of the answer to WaitingHead and GiveUpHead, which has status 200.
+// Waiting lists what a room still has to retry: its unsent posts for each target, and its failed alarm. It is the JSON body of the answer
+// to WaitingHead and GiveUpHead, which has status 200.
 type Waiting struct {
 	// Posts has the first MaxWaitingTargets targets whose last try has failed, or has had no answer for a second.
 	Posts []WaitingPosts `json:"posts"`
@@ -19,10 +20,11 @@ type Waiting struct {
 	Alarm *WaitingAlarm `json:"alarm,omitempty"`
 }
 
-// MaxWaitingTargets keeps an encoded Waiting below MaxFragment.
+// MaxWaitingTargets limits how many targets of unsent posts a Waiting lists, which keeps its encoding below MaxFragment.
 const MaxWaitingTargets = 20
 
-// WaitingPosts describes a room's unsent posts to one target.
+// WaitingPosts describes a room's unsent posts to one target: how many there are, the range of their counters, when the oldest was made,
+// and why the last try has failed.
 type WaitingPosts struct {
 	Target string `json:"target"` // as the room has named it in the oldest post
 	Count  int    `json:"count"`
@@ -32,13 +34,14 @@ type WaitingPosts struct {
 	Cause  string `json:"cause"` // of the last failed try; it may be the game's own text
 }
 
-// WaitingAlarm describes an alarm whose handler has failed.
+// WaitingAlarm says how often the handler of a room's alarm has failed, and since when.
 type WaitingAlarm struct {
 	Failures int   `json:"failures"`
 	Since    int64 `json:"since"` // the first failure, in Unix milliseconds
 }
 
-// WaitingHead returns the head of the request that asks a room for its Waiting. The answer may take two seconds after the load.
+// WaitingHead returns the head of the wake request, a GET of /waiting, that asks a room which posts and alarm it has to retry. The answer
+// may take two seconds after the load.
 func WaitingHead() RequestHead {
 	return RequestHead{Flags: RequestWake | RequestServer, Method: []byte("GET"), Target: []byte(waitingPath)}
 }
@@ -49,15 +52,16 @@ type GiveUp struct {
 	UpTo   uint64 // WaitingPosts.First or Last, so that a repeated request gives up no further post
 }
 
-// GiveUpHead returns the head of the request that gives up posts. The room first waits for a try in progress, so a post may still arrive.
-// The room answers after the commit, with a Waiting that describes what remains.
+// GiveUpHead returns the head of the wake request that makes a room drop its unsent posts to one target, up to a counter. The room first
+// waits for a try in progress, so a post may still arrive. The room answers after the commit, with a Waiting that describes what remains.
 func GiveUpHead(g GiveUp) RequestHead {
 	head := WaitingHead()
 	head.Target = []byte(waitingPath + "/" + strconv.FormatUint(g.UpTo, 10) + "/" + hex.EncodeToString([]byte(g.Target)))
 	return head
 }
 
-// ParseWaitingHead reports whether the head of a wake request comes from WaitingHead or GiveUpHead. g is zero for WaitingHead.
+// ParseWaitingHead reports whether the head of a wake request comes from WaitingHead or GiveUpHead. For the latter, g has the target and
+// the counter up to which posts are to be dropped. g is zero for WaitingHead.
 func ParseWaitingHead(head *RequestHead) (g GiveUp, ok bool) {
 	rest, ok := strings.CutPrefix(string(head.Target), waitingPath)
 	if !ok || rest == "" {

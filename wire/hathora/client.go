@@ -26,7 +26,8 @@ const (
 // ErrFirstMessage means that a client's first message is malformed or matches no known protocol revision.
 var ErrFirstMessage = errors.New("client handshake: malformed first message")
 
-// FirstMessage is the handshake that a WebSocket client of protocol revision A, B or C sends on the path /{appID}.
+// FirstMessage is the handshake that a WebSocket client of protocol revision A, B or C sends on the path /{appID}. It has the client's
+// token and, from revision B on, the room to join or a request to create one.
 type FirstMessage struct {
 	Revision byte   // 'A', 'B' or 'C'
 	Token    []byte // aliases the parser's input
@@ -34,8 +35,8 @@ type FirstMessage struct {
 	State    wire.RoomID
 }
 
-// ParseFirstMessage parses a FirstMessage and detects its revision. Set text if b arrived in a WebSocket text message. The
-// package comment lists the formats.
+// ParseFirstMessage parses a legacy WebSocket client's handshake, and detects its revision. Set text if b arrived in a WebSocket text
+// message, which is the token of revision A. A binary message is of revision B or C. The package comment lists the formats.
 func ParseFirstMessage(text bool, b []byte) (FirstMessage, error) {
 	if text {
 		if len(b) > MaxToken {
@@ -66,7 +67,8 @@ func ParseFirstMessage(text bool, b []byte) (FirstMessage, error) {
 	return FirstMessage{}, ErrFirstMessage
 }
 
-// Append appends the encoded message to dst.
+// Append appends a WebSocket client's handshake to dst, in the format of its revision: the bare token for A, and otherwise a type byte, the
+// token and, unless the client creates a room, the room's ID.
 func (f *FirstMessage) Append(dst []byte) []byte {
 	switch {
 	case f.Revision == 'A':
@@ -81,14 +83,14 @@ func (f *FirstMessage) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(AppendString(dst, f.Token), uint64(f.State))
 }
 
-// Connect is the handshake that a WebSocket client of protocol revision D sends on the path /connect/{appID}.
+// Connect is the handshake that a WebSocket client of protocol revision D sends on the path /connect/{appID}: a room ID and a token.
 type Connect struct {
 	State string `json:"stateId"` // the unparsed room ID
 	Token string `json:"token"`
 }
 
-// ParseConnect parses the first message of revision D, as text or binary. It ignores unknown keys. A missing stateId or
-// token is left empty.
+// ParseConnect parses the JSON that is the first message of revision D, as text or binary. It ignores unknown keys, and leaves a missing
+// stateId or token empty. It fails if the JSON is malformed, or if the message or its token is too large.
 func ParseConnect(b []byte) (Connect, error) {
 	if len(b) > MaxConnect {
 		return Connect{}, ErrTooBig
@@ -103,7 +105,7 @@ func ParseConnect(b []byte) (Connect, error) {
 	return c, nil
 }
 
-// Append appends the encoded message to dst. The encoding matches Hathora's TypeScript client byte for byte.
+// Append appends the handshake of revision D to dst, as JSON. The encoding matches Hathora's TypeScript client byte for byte.
 func (c Connect) Append(dst []byte) ([]byte, error) {
 	b, err := json.Marshal(c)
 	if err != nil {
@@ -112,7 +114,7 @@ func (c Connect) Append(dst []byte) ([]byte, error) {
 	return append(dst, b...), nil
 }
 
-// TCPHandshake is the first message of a legacy TCP client. Token and App alias the parser's input.
+// TCPHandshake is the first message of a legacy TCP client: its token, app ID and room ID. Token and App alias the parser's input.
 type TCPHandshake struct {
 	Token []byte
 	App   []byte // the unparsed app ID
@@ -137,7 +139,7 @@ func ParseTCPHandshake(b []byte) (h TCPHandshake, n int, err error) {
 	return TCPHandshake{Token: token, App: app, State: wire.RoomID(binary.BigEndian.Uint64(b[k+m:]))}, n, nil
 }
 
-// Append appends the encoded handshake to dst.
+// Append appends a legacy TCP client's handshake to dst: the token and the app ID with length prefixes, and the room's ID as a u64.
 func (h *TCPHandshake) Append(dst []byte) []byte {
 	dst = AppendString(dst, h.Token)
 	dst = AppendString(dst, h.App)
@@ -160,8 +162,8 @@ func AppendClientData(dst, payload []byte) []byte {
 // AppendClientPong appends a TCP client's pong frame to dst.
 func AppendClientPong(dst []byte) []byte { return append(dst, 0, 0, 0, 1, ClientPong) }
 
-// DecodeClientFrame parses the body of a legacy TCP client's frame. The kind is ClientData or ClientPong, and the payload
-// aliases body.
+// DecodeClientFrame parses the body of a legacy TCP client's frame. The kind is ClientData or ClientPong, and the payload aliases body. It
+// fails for an empty body, any other kind, and a pong with a payload.
 func DecodeClientFrame(body []byte) (kind byte, payload []byte, err error) {
 	switch {
 	case len(body) == 0:

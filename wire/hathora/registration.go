@@ -25,7 +25,8 @@ var (
 	ErrRegistration = errors.New("malformed registration")
 )
 
-// Registration is a legacy backend's first message. Only AppSecret is required, and unknown keys are ignored.
+// Registration is a legacy backend's first message, in JSON. It has the app's ID and secret, the backend's name and region, and the login
+// configuration. Only AppSecret is required, and unknown keys are ignored.
 type Registration struct {
 	AppID       string          `json:"appId,omitempty"` // only server-sdk 0.4.1 sends this field
 	AppSecret   string          `json:"appSecret"`
@@ -85,8 +86,8 @@ func exceedsMaxDepth(text []byte) bool {
 	return false
 }
 
-// Scan returns the size of the registration at the start of b, or 0 if the registration is incomplete. On each call, b must
-// hold all bytes received so far.
+// Scan returns the size of the JSON object at the start of b, which is a legacy backend's registration, or 0 if it is incomplete. It fails
+// if b begins with anything else, or if the object exceeds MaxRegistration. On each call, b must hold all bytes received so far.
 func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 	if s.pos == 0 && len(b) > 0 && b[0] != '{' {
 		if b[0] > ' ' && b[0] < 0x7f {
@@ -116,13 +117,15 @@ func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 	return 0, nil
 }
 
-// ScanRegistration returns the size of the registration at the start of b, or 0 if the registration is incomplete.
+// ScanRegistration returns the size of the JSON registration at the start of b, or 0 if it is incomplete. It fails if b begins with no JSON
+// object, or if the object exceeds MaxRegistration.
 func ScanRegistration(b []byte) (n int, err error) {
 	var s RegistrationScanner
 	return s.Scan(b)
 }
 
-// ParseRegistration parses the JSON that a RegistrationScanner found. The result does not alias text.
+// ParseRegistration parses the JSON of a legacy backend's registration, which a RegistrationScanner found. It fails if the JSON is
+// malformed, the secret is missing, or a field is too long. The result does not alias text.
 func ParseRegistration(text []byte) (Registration, error) {
 	if len(text) > MaxRegistration {
 		return Registration{}, ErrRegistrationTooBig
@@ -153,7 +156,8 @@ func ParseRegistration(text []byte) (Registration, error) {
 	return r, nil
 }
 
-// decodeJSON decodes untrusted JSON. Its errors never quote the input, which contains a secret.
+// decodeJSON decodes untrusted JSON into v, and first rejects invalid UTF-8 and nesting deeper than maxDepth. Its errors never quote the
+// input, which contains a secret.
 func decodeJSON(text []byte, v any) error {
 	if !utf8.Valid(text) { // encoding/json would replace each invalid byte with the 3-byte U+FFFD
 		return errors.New("JSON is not valid UTF-8")
@@ -173,7 +177,7 @@ func decodeJSON(text []byte, v any) error {
 	return errors.New("invalid JSON")
 }
 
-// Append appends the encoded registration to dst. The encoding matches the Hathora SDKs byte for byte.
+// Append appends a legacy backend's registration to dst, as JSON. The encoding matches the Hathora SDKs byte for byte.
 func (r *Registration) Append(dst []byte) ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)

@@ -32,7 +32,8 @@ func AppendUVarint(dst []byte, v uint64) []byte {
 	return append(dst, byte(v)&0x7f)
 }
 
-// ParseUVarint decodes the UVarint at the start of b. n is the encoded size, or 0 if b is incomplete.
+// ParseUVarint decodes the UVarint at the start of b. n is the encoded size, or 0 if b is incomplete. It returns ErrTooBig for more than 42
+// bits or 8 bytes.
 func ParseUVarint(b []byte) (v uint64, n int, err error) {
 	for i, c := range b {
 		if i == maxUVarintBytes || v > MaxUVarint>>7 {

@@ -30,7 +30,8 @@ const (
 	Ping            byte = 2
 )
 
-// StoreFrame is a frame to or from a legacy backend, which Hathora calls a store. User and Data alias the decoder's input.
+// StoreFrame is a frame to or from a legacy backend, which Hathora calls a store: its type, room, user and data. User and Data alias the
+// decoder's input.
 type StoreFrame struct {
 	Type  byte
 	State wire.RoomID
@@ -58,8 +59,8 @@ func AppendMessage(dst []byte, state wire.RoomID, user string, data []byte) []by
 	return appendStore(dst, Message, state, user, data)
 }
 
-// AppendConnected appends CONNECTED. Only server-sdk 0.5.0 supports this frame, and older versions crash when they receive
-// it.
+// AppendConnected appends the frame CONNECTED, which tells a legacy backend its app's ID. Only server-sdk 0.5.0 supports this frame, and
+// older versions crash when they receive it.
 func AppendConnected(dst []byte, appID string) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, Connected)
@@ -129,7 +130,8 @@ func SplitFrame(b []byte, max int) (body []byte, n int, err error) {
 	return b[4:n:n], n, nil
 }
 
-// DecodeFromStore parses the body of a frame from a legacy backend.
+// DecodeFromStore parses the body of a frame from a legacy backend: SEND_MESSAGE, CLOSE_CONNECTION or PING. It fails for other types, and
+// for missing or trailing bytes.
 func DecodeFromStore(body []byte) (StoreFrame, error) {
 	switch {
 	case len(body) == 0:
@@ -146,7 +148,8 @@ func DecodeFromStore(body []byte) (StoreFrame, error) {
 	return StoreFrame{Type: Ping}, nil
 }
 
-// DecodeToStore parses the body of a frame that a node sent to a legacy backend.
+// DecodeToStore parses the body of a frame that a node sent to a legacy backend: NEW_STATE, SUBSCRIBE_USER, UNSUBSCRIBE_USER, MESSAGE or
+// CONNECTED. It fails for any other type, and for missing or trailing bytes.
 func DecodeToStore(body []byte) (StoreFrame, error) {
 	if len(body) == 0 {
 		return StoreFrame{}, ErrShort

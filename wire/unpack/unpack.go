@@ -16,7 +16,7 @@ func (r *Reader) More() bool { return len(r.Rest) > 0 }
 // Fail sets Failed and discards the remaining bytes.
 func (r *Reader) Fail() { r.Rest, r.Failed = nil, true }
 
-// Take returns the next n bytes without copying them, or nil if fewer are left.
+// Take consumes the next n bytes, and returns them without copying. If fewer are left, it sets Failed, discards the rest and returns nil.
 func (r *Reader) Take(n uint64) []byte {
 	if n > uint64(len(r.Rest)) {
 		r.Fail()
@@ -27,7 +27,7 @@ func (r *Reader) Take(n uint64) []byte {
 	return b
 }
 
-// Fixed is like Take, but returns n zeros after a short read. n must not come from the input.
+// Fixed consumes and returns the next n bytes. If fewer are left, it sets Failed and returns n zeros. n must not come from the input.
 func (r *Reader) Fixed(n uint64) []byte {
 	if b := r.Take(n); b != nil {
 		return b
@@ -44,7 +44,7 @@ func (r *Reader) U64() uint64 { return binary.BigEndian.Uint64(r.Fixed(8)) }
 func (r *Reader) Field8() []byte  { return r.Take(uint64(r.U8())) }
 func (r *Reader) Field16() []byte { return r.Take(uint64(r.U16())) }
 
-// Uvarint reads a number in the format of [binary.AppendUvarint].
+// Uvarint reads a number in the format of [binary.AppendUvarint]. If that is truncated or too large, it sets Failed and returns 0.
 func (r *Reader) Uvarint() uint64 {
 	v, size := binary.Uvarint(r.Rest)
 	if size <= 0 {
