@@ -25,7 +25,7 @@ export type Traits = {
     isUnrecoverable?: boolean;
 };
 /**
- * What the SDK knows of a handler.
+ * What the SDK knows of a handler: its number in traces, how the application supplies it, and how its calls are repeated or may fail.
  * @typedef {object} Traits
  * @property {number} [number] the handler's number in Trace frames, as in wire/trace.go
  * @property {boolean} [isCallback] the application passes the handler to the room's method of that name, and not to `serve`
@@ -35,7 +35,7 @@ export type Traits = {
  * @property {boolean} [isUnrecoverable] the handler `error` sees the handler's exceptions, but cannot let the room go on
  */
 /**
- * The error for an unknown handler lists the names in this order.
+ * Gives the traits of each handler by its name. The error for an unknown handler lists the names in this order.
  * @satisfies {Record<string, Traits>}
  */
 declare const TABLE: {
@@ -109,9 +109,9 @@ export type TracedHandler = Exclude<Handler, "error">;
 /** @typedef {Exclude<Handler, "error">} TracedHandler */
 /** Returns a handler's row of the table, which is empty for an unknown name. @param {string} handler @returns {Traits} */
 export declare const traitsOf: (handler: string) => Traits;
-/** The handlers that `serve` accepts. */
+/** The names of the handlers that `serve` accepts, which are all but the callbacks `do` and `every`. */
 export declare const HANDLER_NAMES: string[];
-/** Returns what the log calls a handler. @param {string} handler */
+/** Returns a handler's name in the log: "room.do" or "room.every" for a callback, and otherwise its own. @param {string} handler */
 export declare const nameInLog: (handler: string) => string;
 /** Returns a handler's number in Trace frames, or 0 if it has none. @param {Handler} handler */
 export declare const handlerNumber: (handler: Handler) => number;

@@ -10,8 +10,8 @@ export type Player = import("./testing/player.js").Player;
 export type PlayerEvents = import("./testing/player.js").PlayerEvents;
 export type Bucket = import("./store/store.js").Bucket;
 /**
- * Rejects with an error that names each rule that a bucket breaks. It works in new folders named test-*, and deletes their files.
- * It cannot test that a file survives a crash of the storage.
+ * Tests a bucket against all rules that a store relies on, and rejects with an error that names each broken one. It works in new folders
+ * named test-*, and deletes their files. It cannot test that a file survives a crash of the storage.
  * @param {Bucket} first @param {Bucket} second another instance on the same storage, as another backend would have
  */
 export declare function testBucket(first: Bucket, second: Bucket): Promise<void>;

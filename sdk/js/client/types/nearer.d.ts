@@ -13,7 +13,8 @@ export type Gauge = {
     wasDown?: boolean;
 };
 /**
- * Decides when one session moves, and where to.
+ * Returns one session's search for a nearer node. The search probes the other nodes in rounds, and calls `move` once the nearest has been
+ * ready for enough rounds in a row, which double after a move that failed or did not last. It ends if the node is near, or time is up.
  * @param {(string | string[]) & { nearest?: unknown }} nodes a list from `auto` has `nearest`, and grows later
  * @param {(node: string) => Promise<void>} move tries to replace the current connection
  * @returns {(connection: Connection, own: string) => Promise<void>} looks for a nearer node than `own` while the connection lasts
@@ -22,7 +23,8 @@ export declare function seeker(nodes: (string | string[]) & {
     nearest?: unknown;
 }, move: (node: string) => Promise<void>): (connection: Connection, own: string) => Promise<void>;
 /**
- * Resolves with whether `next` is nearer than `current`, and can replace it without loss.
+ * Measures a new connection, and resolves with whether `next` is nearer than `current`, and can replace it without loss. It resolves
+ * with false at a gap, a go-away or a close, after SAMPLES answers that are not nearer, and after TRIAL.
  * @param {Connection} next @param {Connection} current @param {Frame[]} frames gets the frames of `next` meanwhile
  */
 export declare function passesTrial(next: Connection, current: Connection, frames: Frame[]): Promise<boolean>;

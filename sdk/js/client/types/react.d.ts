@@ -28,8 +28,8 @@ export type RoomState = {
     waiting?: WaitReason;
 };
 /**
- * Keeps a component in a room while it is mounted. It joins anew when the value of an option changes; functions may change
- * freely. `send` never changes, and sends to the current room, also before that is connected.
+ * Keeps a component in a room while it is mounted, and returns the connection's state and `send`. It joins anew when the value of an
+ * option changes; functions may change freely. `send` never changes, and sends to the current room, also before that is connected.
  * @param {UseRoomOptions} options
  * @returns {RoomState & { send: Room["send"] }}
  */

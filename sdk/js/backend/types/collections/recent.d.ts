@@ -1,4 +1,4 @@
-/** A set whose keys expire. */
+/** A set of strings, each of which expires a fixed time after it was last added. */
 export declare class RecentKeys {
     #private;
     /** @param {number} lifetime in milliseconds */

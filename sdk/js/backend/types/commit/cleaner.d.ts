@@ -13,6 +13,6 @@ export declare class Cleaner implements Bucket {
     constructor(bucket: Bucket);
     /** @param {string} folder @param {string} name */
     delete(folder: string, name: string): Promise<void>;
-    /** Resolves when at most `left` files are left, and rejects if a deletion fails. */
+    /** Starts or resumes the queued deletions. It resolves when at most `left` files still wait, and rejects if a deletion fails. */
     drain(left?: number): Promise<void>;
 }

@@ -10,23 +10,41 @@ export declare class Committer {
     #private;
     /** @param {RoomState} room @param {StoredRoom} stored @param {Router} router */
     constructor(room: RoomState, stored: StoredRoom, router: Router);
-    /** Calls `finish` when the room's changes so far are committed, or when they never will be. @param {(saved: boolean) => void} finish */
+    /**
+     * Calls `finish` with true when the room's changes so far are committed, or with false when they never will be.
+     * @param {(saved: boolean) => void} finish
+     */
     after(finish: (saved: boolean) => void): void;
     /** Lets the next commit start as soon as none is in flight. */
     hurry(): void;
-    /** Tells the commit schedule of a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
+    /**
+     * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes, and schedules that commit.
+     * @param {string} client @param {number} size
+     */
     received(client: string, size: number): void;
-    /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+    /**
+     * Schedules the next commit without regard to `saveEvery` if a client that waits for its acknowledgement has unsaved messages.
+     * @param {string} client
+     */
     expectAck(client: string): void;
-    /** Records how late a tick has started. The commits of a room with late ticks are spaced further apart. @param {number} late */
+    /**
+     * Adds how late a tick has started to the schedule's average. The commits of a room with late ticks are spaced further apart.
+     * @param {number} late
+     */
     ticked(late: number): void;
-    /** Records the end of a session, whose unsaved messages make the next commit urgent. @param {string} client */
+    /** Schedules the next commit at the end of a session, as an urgent one if the client has unsaved messages. @param {string} client */
     left(client: string): void;
-    /** Schedules the next commit. A commit that is due is queued behind the room's waiting tasks, so that it covers their changes too. */
+    /**
+     * Schedules the next commit: one that is due is queued behind the room's waiting tasks, so that it covers their changes too, and a later
+     * one gets a timer. It does nothing while a commit is queued or in flight, and clears the schedule if nothing is uncommitted.
+     */
     advance(): void;
-    /** Whether the room's commits have hung or failed for too long. */
+    /** Whether the room is running, and its commits have hung or failed for longer than the option `pauseAfter`. */
     get overdue(): boolean;
-    /** Whether the room must call `catchUp` before its next task. */
+    /**
+     * Whether the room must call `catchUp` before its next task, because its commits are overdue, or because a queued commit has waited for
+     * longer than MAX_COMMIT_DELAY_MS while the room is not paused.
+     */
     get behind(): boolean;
     /** Starts a commit that has waited behind too many tasks, or pauses an overdue room until a commit succeeds. */
     catchUp(): Promise<void>;
@@ -38,17 +56,32 @@ export declare class Committer {
     exceedsLead(session: SessionState, size: number): boolean;
     /** Pauses the room until it has committed enough of a client's messages, and has a lease. @param {SessionState} session @param {number} size */
     shortenLead(session: SessionState, size: number): Promise<void>;
-    /** Begins to commit the room as it is now. No commit may be in flight. */
+    /**
+     * Takes a checkpoint of the room as it is now, and begins to commit it in the background. It rejects only if the checkpoint fails. No
+     * commit may be in flight.
+     */
     start(): Promise<void>;
-    /** Makes one attempt to commit the room's changes or its deletion. */
+    /**
+     * Waits for the commit in flight, and then makes one attempt to commit the room's remaining changes or its deletion. It rejects if that
+     * fails, or if the room is abandoned.
+     */
     save(): Promise<void>;
-    /** Resolves when the room's changes are committed, or when the room must end. */
+    /** Commits the room, and retries every second after a failure. It resolves once that succeeds, or the room is abandoned or gone. */
     saveWithRetries(): Promise<void>;
-    /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
+    /**
+     * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it tries once to
+     * commit the last checkpoint, and then waits with backoff if the room has failed on several backends without a commit.
+     */
     saveForRelease(): Promise<void>;
-    /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
+    /**
+     * Tries once to commit the changes of an evicted room, or its last checkpoint if it is abandoned, and only logs a failure. The commit
+     * fails if the next backend has opened the room. In a stopping backend, it also waits for the deletion of the room's obsolete files.
+     */
     saveLast(): Promise<void>;
-    /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
+    /**
+     * Replaces the room and its alarm in the store with a tombstone, which keeps the unsent posts, the recent senders and the recent keys,
+     * and then confirms the waiters. It also fences a backend that has yet to make the room's first commit.
+     */
     delete(): Promise<void>;
     /**
      * Lets a deleted room send its posts, and tries once to remove them from its tombstone. If they stay there, the reminder loads the room

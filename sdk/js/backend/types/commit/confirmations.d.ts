@@ -1,12 +1,12 @@
 /** @import { RoomState } from "../room/room.js" */
 import type { RoomState } from "../room/room.js";
-/** The pending calls of `room.committed`. Each call resolves after a commit, or when the room ends. */
+/** The pending calls of `room.committed`. Each hurries a commit, and resolves with whether the store has the room's changes. */
 export declare class Confirmations {
     #private;
     /** @param {RoomState} room */
     constructor(room: RoomState);
     /** @returns {Promise<boolean>} */
     add(): Promise<boolean>;
-    /** Resolves the pending calls with false. Call it after the room's last commit. */
+    /** Resolves the pending calls of `room.committed`, and all later ones, with false. Call it after the room's last commit. */
     end(): void;
 }

@@ -12,9 +12,17 @@ export declare class StoreIdentity {
     #private;
     /** @param {number} id @param {Log} log */
     constructor(id: number, log: Log);
-    /** Records a room that the backend has opened in the confirmed store. @param {string} id @param {bigint} epoch */
+    /**
+     * Adds a room that the backend has opened in the confirmed store to the rooms by which it recognizes that store. Only the newest
+     * MAX_SAMPLE_ROOMS are kept.
+     * @param {string} id @param {bigint} epoch
+     */
     remember(id: string, epoch: bigint): void;
-    /** Throws if the bucket is another store. @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened */
+    /**
+     * Reads the file store/id, and throws if the bucket is another store or a closed one. If the file is missing from a store that shows
+     * earlier use, it writes the file again.
+     * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened
+     */
     confirm(bucket: CheckedBucket, room?: string): Promise<void>;
 }
 /**

@@ -34,23 +34,34 @@ export declare class StoreMonitor implements Bucket {
     constructor(bucket: Bucket, log: Log);
     /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
     get health(): number;
-    /** Checks the store until the signal aborts. @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms */
+    /**
+     * Checks the store about every second until the signal aborts, and updates the health with each conclusive result. A check also writes a
+     * file on request or while the store is unhealthy. Other checks are skipped while the backend has no rooms.
+     * @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms
+     */
     run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;
     /** Reports whether an error comes from the bucket, as opposed to a room's content. @param {unknown} error */
     hasThrown(error: unknown): boolean;
-    /** Throws if the bucket is no longer the store with which the backend started. Call it before opening a room. @param {string} room */
+    /**
+     * Throws if the bucket is no longer the store with which the backend started, or cannot be read, and then also requests an early check
+     * that writes a file. Call it before opening a room.
+     * @param {string} room
+     */
     confirmID(room: string): Promise<void>;
-    /** Records a room that the backend has opened after `confirmID`. @param {string} room @param {bigint} epoch */
+    /**
+     * Adds a room that the backend has opened after `confirmID` to the rooms by which it recognizes its store.
+     * @param {string} room @param {bigint} epoch
+     */
     remember(room: string, epoch: bigint): void;
     /**
-     * Confirms the store's ID before a room's first state is written. Below a mount that was lost during the load, that state would look
-     * like an intact room.
+     * Confirms the store's ID before a room's first state is written, and throws a failure as an error of the bucket. Below a mount that was
+     * lost during the load, that state would look like an intact room.
      * @param {string} room
      */
     confirmNewRoom(room: string): Promise<void>;
     /**
-     * Returns the answer to a node that asks which rooms the store has, or undefined if the store fails. An empty list gets no answer,
-     * and requests a check even without rooms.
+     * Answers a node that asks which rooms the store has. It returns a copy of the list with each room's stored epoch, or 0 for a missing
+     * room, and returns undefined if the store fails. An empty list gets no answer, and requests a check even without rooms.
      * @param {Uint8Array} list the payload of a Hold frame
      */
     findRooms(list: Uint8Array): Promise<Buffer | undefined>;

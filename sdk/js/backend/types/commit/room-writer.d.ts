@@ -1,11 +1,11 @@
 import { Cleaner } from "./cleaner.js";
 import type { StoreMonitor } from "./monitor.js";
 import type { Remains, State } from "../store/store.js";
-/** Makes a room's calls to the store, one write at a time. */
+/** Makes a room's calls to the store, which open, commit and delete it, one write at a time. */
 export declare class RoomWriter {
     #private;
     cleaner: Cleaner;
-    /** Whether no write can succeed any more. */
+    /** Whether another backend has opened or stored the room, so that no write of this one can succeed any more. */
     fenced: boolean;
     /** @param {StoreMonitor} bucket @param {string} id @param {bigint} epoch */
     constructor(bucket: StoreMonitor, id: string, epoch: bigint);
@@ -13,19 +13,24 @@ export declare class RoomWriter {
     get opened(): boolean;
     get opensSinceCommit(): number;
     /**
-     * Fences the room's earlier backends, and returns its state. Any client can make up a room, so the store gets a folder only at the
-     * first commit.
+     * Confirms the store's ID, fences the room's earlier backends, and returns its state. For a room that the store lacks, it writes nothing
+     * and returns an empty state: any client can make up a room, so the store gets a folder only at the first commit.
      * @returns {Promise<State>}
      */
     open(): Promise<State>;
     /**
-     * Calls `open` with retries, for a room whose clients are waiting. A store that has only just begun to fail may be failing for all
-     * backends, and a refusal would disconnect the clients. If another backend works, the node moves the room once this one reports FAILED.
+     * Calls `open` for a room whose clients are waiting. If the store was healthy until now, it retries a failure of the bucket every second,
+     * within MIN_OPEN_ATTEMPTS and MAX_OPEN_ATTEMPTS. The store may be failing for all backends, and a refusal would disconnect the clients.
+     * If another backend works, the node moves the room once this one reports FAILED.
      * @param {AbortSignal} signal aborts when the room leaves
      */
     openWithRetries(signal: AbortSignal): Promise<State>;
     /** @param {State} state */
     commit(state: State): Promise<void>;
-    /** Deletes the room. It resolves only when the room's files are gone, because they contain the room's data. @param {Remains} remains */
+    /**
+     * Replaces the room in the store with a tombstone that keeps the given keys and posts, and opens the room again if an earlier tombstone
+     * has other posts. It resolves only when the room's other files are gone, because they contain the room's data.
+     * @param {Remains} remains
+     */
     delete({ requests, ...posts }: Remains): Promise<void>;
 }

@@ -14,16 +14,25 @@ export declare class CommitSchedule {
         saveEvery?: number;
         pauseAfter?: number;
     });
-    /** Returns the time of the next commit for a room that has uncommitted changes. @param {number} now */
+    /**
+     * Returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides: the retry time after
+     * a failure, now if it is urgent, `saveEvery` after the last start unless a client waits, at once for reliable messages or somewhat later
+     * if ticks are late, and otherwise SAVE_INTERVAL_MS after the first call for these changes.
+     * @param {number} now
+     */
     due(now: number): number;
     /** Adds a tick's delay to the moving average of lateness, which spaces the commits further apart. @param {number} late */
     ticked(late: number): void;
-    /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
+    /**
+     * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes. The commit becomes urgent once those
+     * reach MAX_UNSAVED.
+     * @param {string} client @param {number} size
+     */
     received(client: string, size: number): void;
     /** Lets the next commit ignore `saveEvery` if a client that waits for its acknowledgement has unsaved messages. @param {string} client */
     expectAck(client: string): void;
     /**
-     * Records the end of a session. Its unsaved messages make a commit urgent, because nobody would resend them after a crash.
+     * Makes the next commit urgent if a client whose session has ended has unsaved messages, because nobody would resend them after a crash.
      * @param {string} client
      */
     left(client: string): void;

@@ -24,19 +24,30 @@ export declare class UnsavableSearch {
      */
     watches(client: string, seq: number): boolean;
     /**
-     * Begins the search for the input that makes `save` fail, if this backend has failed to save the room before. Another backend's failure
-     * starts no search, because a bad deploy may have caused it.
+     * Begins the search for the input that makes `save` fail, and logs a warning, if this backend has recently failed to save the room.
+     * Another backend's failure starts no search, because a bad deploy may have caused it.
      */
     start(): void;
-    /** Runs an input's task between two calls of `save`, to see whether it breaks `save`. Only a task of the room may call it. @param {Task} task @param {Input} input */
+    /**
+     * Runs an input's task between two calls of `save`, and keeps the input as the suspected cause if only the first call succeeds. Only a
+     * task of the room may call it.
+     * @param {Task} task @param {Input} input
+     */
     watch(task: Task, input: Input): Promise<void>;
-    /** Records that `save` has succeeded and returns its result, or throws if the result is too large for a store. @param {Buffer} content */
+    /**
+     * Throws if the result of `save` is too large for a store. Otherwise it clears the suspected input and the last failure, and returns that
+     * result.
+     * @param {Buffer} content
+     */
     checkContent(content: Buffer): Buffer;
-    /** Records that `save` has failed, and returns the messages that may be the cause: those before the first failure in a row. */
+    /**
+     * Marks `save` as failed, and returns the messages that may be the cause, as the number of each client's last one. Further failures in a
+     * row keep the numbers of the first.
+     */
     saveFailed(): Candidates;
     /**
-     * Marks the input that has made `save` fail, if it is known, to be skipped, and keeps the candidates (the suspect messages) for the
-     * room's next load. Call it after abandoning a room that cannot be saved.
+     * Logs the input that has made `save` fail, if it is known, and marks it to be skipped. It keeps the candidates (the suspect messages)
+     * for MEMORY_MS, for the room's next load on this backend. Call it after abandoning a room that cannot be saved.
      */
     gaveUp(): void;
 }

@@ -8,7 +8,10 @@ export type Target = {
 };
 /** @import { Duplex } from "node:stream" */
 /** @import { ConnectionOptions } from "node:tls" */
-/** A node's address. `url` is the tunnel's WebSocket on a client port. @typedef {{ address: string, host: string, port: number, url?: URL }} Target */
+/**
+ * A node's address, as text and as host and port. If it is a URL, `url` is the tunnel's WebSocket on the client port.
+ * @typedef {{ address: string, host: string, port: number, url?: URL }} Target
+ */
 /** @param {string} address @returns {Target} */
 export declare function parseAddress(address: string): Target;
 export declare class Dialer {

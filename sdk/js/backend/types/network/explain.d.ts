@@ -1,5 +1,5 @@
 /**
- * Describes a failed connection attempt and its likely fix.
+ * Returns a text with the cause of a failed connection attempt and, for most causes, what to check: the address, certificate, port or TLS.
  * @param {Error & { code?: unknown }} error @param {string} address @param {boolean} plain
  */
 export declare function explain(error: Error & {

@@ -2,7 +2,10 @@
 export declare const NEAR_MS = 10;
 /** The time between two rounds of probes, and the timeout of a probe. */
 export declare const INTERVAL_MS = 2000;
-/** Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile. @param {number} a @param {number} b */
+/**
+ * Reports whether round trip `a` is so much shorter than `b` that a move is worthwhile: by more than NEAR_MS and a fifth of `b`.
+ * @param {number} a @param {number} b
+ */
 export declare const isNearer: (a: number, b: number) => boolean;
 /** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
 export declare const firstDelay: () => number;
@@ -14,7 +17,7 @@ export declare class Backoff {
     #private;
     /** Returns a randomized time for which a node must have been ready before the next return. */
     wait(): number;
-    /** Records the time at which the backend has returned to a nearer node. @param {number} now */
+    /** Stores the time of a return to a nearer node, so that `lost` can tell whether the return has lasted. @param {number} now */
     returned(now: number): void;
     /** Doubles the wait before the next return to a nearer node, up to a limit, because a return has failed. */
     failed(): void;
@@ -25,19 +28,27 @@ export declare class Backoff {
      */
     lost(now: number): void;
 }
-/** What one tunnel's probes have found out about other nodes. `own` is always the round trip to the current node. */
+/**
+ * Holds what one tunnel's probes have found out about other nodes, and decides which nodes to probe next and which one to move to. `own`
+ * is always the round trip to the current node.
+ */
 export declare class Survey {
     #private;
-    /** Returns the addresses that this round probes, and forgets the nodes that are not listed. @param {number} now @param {string[]} addresses @param {number} own */
+    /**
+     * Returns the addresses that this round probes: the new and the ready nearer nodes, and the far or unready ones whose pause is over. It
+     * forgets the nodes that are not listed, and stores `own`.
+     * @param {number} now @param {string[]} addresses @param {number} own
+     */
     due(now: number, addresses: string[], own: number): string[];
     /**
-     * Records the result of a probe that `due` has asked for.
+     * Stores the result of a probe that `due` has asked for. For a ready node, it keeps the round trip among the last SAMPLES, and judges by
+     * the shortest whether the node is far. It also notes the time if the node's readiness or that judgment has changed.
      * @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready
      */
     record(now: number, address: string, roundTrip?: number): void;
     /** Returns the shortest recent round trip to a node. @param {string} address */
     roundTrip(address: string): number;
-    /** Records that the cluster's membership has changed, so that the nodes that were not ready are probed at once. */
+    /** Resets the pauses of the nodes that were not ready, so that they are probed at once. Call it when the cluster's nodes change. */
     changed(): void;
     /** Returns the nearest ready node, if it is nearer than the current one and has been ready for the time `wait`. @param {number} own @param {number} wait */
     choice(own: number, wait: number): string | undefined;

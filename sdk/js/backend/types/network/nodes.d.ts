@@ -22,7 +22,7 @@ export type Dialed = {
  */
 /** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
 export declare function waitAtMost<T>(ms: number, work: Promise<T>): Promise<T | undefined>;
-/** One connection attempt. */
+/** One attempt to connect to one node. It starts at once, fails after its timeout, and can be canceled. */
 declare class Attempt {
     #private;
     /** Resolves with the connection, or with the cause of the failure. @type {Promise<Dialed | Error>} */
@@ -31,29 +31,40 @@ declare class Attempt {
     constructor(dialer: Dialer, origin: Target, timeout: number, at?: string);
     cancel(): void;
 }
-/** Dials the learned nodes in the background, so that unreachable ones do not delay the configured addresses. */
+/**
+ * Connects to a configured address, or else to a node whose address the cluster has announced. It dials those learned nodes in the
+ * background, so that unreachable ones do not delay the configured addresses.
+ */
 export declare class NodeDialer {
     #private;
     /** @param {import("node:tls").ConnectionOptions} options */
     constructor(options: import("node:tls").ConnectionOptions, plain?: boolean);
-    /** Replaces the learned addresses. @param {Target} origin @param {string[]} addresses */
+    /**
+     * Replaces the learned addresses and the configured address that has led to them, and stops avoiding those that are no longer listed. It
+     * throws if one is not an IP address.
+     * @param {Target} origin @param {string[]} addresses
+     */
     learn(origin: Target, addresses: string[]): void;
     /** The configured address that has led to the learned ones. */
     get origin(): Target | undefined;
     /** The learned addresses. Each list that a node announces is a new array. */
     get learned(): string[];
-    /** Dials one node, and no other in its place. @param {Target} origin @param {number} timeout @param {string} [at] a learned address */
+    /**
+     * Starts to dial one node, and no other in its place, and returns the Attempt.
+     * @param {Target} origin @param {number} timeout @param {string} [at] a learned address
+     */
     attempt(origin: Target, timeout: number, at?: string): Attempt;
-    /** Drops a learned address. @param {Dialed} dialed */
+    /** Removes the address that has answered a dial from the learned and the avoided addresses. @param {Dialed} dialed */
     forget({ origin, remote }: Dialed): void;
-    /** Makes later dials prefer other nodes. @param {Dialed} [dialed] */
+    /** If a dial has reached a learned address, makes later dials prefer other nodes, until `accepted`. @param {Dialed} [dialed] */
     avoid(dialed?: Dialed): void;
-    /** Records that a node has accepted the backend. It cancels the search for a learned node, and no node is avoided any more. */
+    /** Cancels the search for a learned node, and clears the avoided nodes. Call it when a node has accepted the backend. */
     accepted(): void;
-    /** Ends the current dial and the search. */
+    /** Cancels the current dial and the search for a learned node, and keeps later searches from dialing any address. */
     stop(): void;
     /**
-     * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node.
+     * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node. If
+     * there is no connection at all, it resolves with the target's error.
      * @param {Target} target
      * @param {number} timeout
      * @returns {Promise<Dialed | Error>}

@@ -7,7 +7,7 @@ export type Endpoint = {
     port: number;
 };
 /** @typedef {{ host: string, port: number }} Endpoint */
-/** A failed dial whose message already names the next step. */
+/** The error of a failed dial, whose message already says what to do. It may have the HTTP status of the node's refusal. */
 export declare class DialError extends Error {
     status: number | undefined;
     /** @param {string} message @param {number} [status] the HTTP status of the node's refusal */
@@ -17,7 +17,10 @@ export declare class DialError extends Error {
 export declare const joinHostPort: ({ host, port }: Endpoint) => string;
 /** @param {URL} url @returns {Endpoint} */
 export declare function endpointOf(url: URL): Endpoint;
-/** Adds TLS to a connection. @param {net.Socket} socket @param {string} host @param {tls.ConnectionOptions} options @param {AbortSignal} signal */
+/**
+ * Runs a client's TLS handshake with `host` over a socket, and resolves with the TLS socket.
+ * @param {net.Socket} socket @param {string} host @param {tls.ConnectionOptions} options @param {AbortSignal} signal
+ */
 export declare function secure(socket: net.Socket, host: string, options: tls.ConnectionOptions, signal: AbortSignal): Promise<tls.TLSSocket>;
 /**
  * Sends a CONNECT or an upgrade request. It resolves with the response, and leaves the bytes after an acceptance in the socket.
@@ -26,11 +29,17 @@ export declare function secure(socket: net.Socket, host: string, options: tls.Co
 export declare function exchange(socket: Duplex, options: http.RequestOptions): Promise<http.IncomingMessage>;
 /** Reports whether an endpoint is on loopback, or listed in the value of NO_PROXY. @param {Endpoint} endpoint @param {string} list */
 export declare function bypassesProxy({ host, port }: Endpoint, list: string): boolean;
-/** Describes an error. A refused connection to several addresses has only a code. @param {Error & { code?: unknown }} error */
+/**
+ * Returns an error's message, or its code if the message is empty, as it is after a refused connection to several addresses.
+ * @param {Error & { code?: unknown }} error
+ */
 export declare const causeOf: (error: Error & {
     code?: unknown;
 }) => string;
-/** Opens the TCP connections of one backend. A signal ends a dial, and later its connection. */
+/**
+ * Opens the TCP connections of one backend, directly or through the HTTP proxy that the environment names. A signal ends a dial, and later
+ * its connection.
+ */
 export declare class Outbound {
     #private;
     /** @param {tls.ConnectionOptions} options options for sockets, such as `lookup`, and the `ca` for a proxy with TLS */

@@ -3,9 +3,14 @@ export declare class BackendRegion {
     #private;
     /** @param {Buffer} configured */
     constructor(configured: Buffer);
-    /** The round trip to the node whose region the backend has adopted, or 0. */
+    /** The shortest measured round trip to the node whose region the backend has adopted, or 0 if there is no such node. */
     get distance(): number;
-    /** Returns the region for a registration, or undefined to take the node's. @param {string} [remote] @param {number} [roundTrip] if it is known */
+    /**
+     * Returns the configured or adopted region to send when registering at a node, or undefined if the backend takes that node's region.
+     * Without a configured region, it does so at its first node, at a node that is not clearly farther than the one whose region it has
+     * adopted, and, if the round trip is unknown, at that same node while the region is empty.
+     * @param {string} [remote] @param {number} [roundTrip] if it is known
+     */
     nameAt(remote?: string, roundTrip?: number): Buffer | undefined;
     /**
      * Adopts the region of a tunnel's node as the backend's, and remembers that node's address and round trip.

@@ -20,7 +20,7 @@ export type SeekerContext = {
     stopped: AbortSignal;
     log: Log;
 };
-/** Looks for a nearer node during one tunnel's life. */
+/** Probes other nodes in rounds during one tunnel's life, and gives the backend a connection to a nearer node that has stayed ready. */
 export declare class Seeker {
     #private;
     /** @param {SeekerContext} context @param {{ tunnel: Tunnel, address: string, dialed?: Dialed }} current */
@@ -30,12 +30,16 @@ export declare class Seeker {
         dialed?: Dialed;
     });
     /**
-     * Resolves with a connection to a nearer node, at a moment when the tunnel can end without cutting a request. It resolves with
-     * undefined as soon as the signal aborts, and if the backend has nothing to gain.
+     * Probes nodes at intervals, and resolves with a connection to a nearer one, at a moment when the tunnel can end without cutting a
+     * request. It resolves with undefined if the signal aborts, the backend stops, or it has no reason to move, as when its node is near.
      * @param {AbortSignal} signal
      */
     find(signal: AbortSignal): Promise<Probed | undefined>;
-    /** Records that the node from `find` has not accepted the backend, and backs off. @param {string} address @param {Error} error */
+    /**
+     * Backs off after the node from `find` has not accepted the backend: it drops all measurements, takes the backoff's next wait before a
+     * move, and logs a warning.
+     * @param {string} address @param {Error} error
+     */
     failed(address: string, error: Error): void;
 }
 /** Suppresses Node's warning about too many listeners on a signal. @param {AbortSignal} signal */

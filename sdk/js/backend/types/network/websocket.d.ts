@@ -1,6 +1,10 @@
 import { Duplex } from "node:stream";
 export declare const TUNNEL_PATH = "/tunnel/v1";
-/** Upgrades a connection, and returns the tunnel's stream. @param {Duplex} socket @param {URL} url */
+/**
+ * Makes the WebSocket handshake on a connection, and returns the tunnel's byte stream. If the server refuses or answers wrongly, it
+ * destroys the socket and throws a DialError with advice.
+ * @param {Duplex} socket @param {URL} url
+ */
 export declare function upgrade(socket: Duplex, url: URL): Promise<FrameStream>;
 /** The client's end of a WebSocket, as a byte stream. It ignores the boundaries of messages, and so buffers none. */
 export declare class FrameStream extends Duplex {

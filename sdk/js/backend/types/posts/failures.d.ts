@@ -33,7 +33,10 @@ export type FailedPost = {
     isGivenUp?: boolean;
 };
 export type Done = (areRemoved: boolean) => void;
-/** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
+/**
+ * Calls a room's handler `postFailed` for each post that the room has given up, or logs the loss if there is no handler, and removes the
+ * post from the outbox. The handler's changes and the post's removal are one checkpoint.
+ */
 export declare class PostFailures {
     #private;
     /** @param {RoomState} room @param {Router} router */
@@ -41,12 +44,15 @@ export declare class PostFailures {
     /** @param {string} [targetID] */
     retryKey(targetID?: string): string;
     /**
-     * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
+     * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is committed,
+     * and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs them and calls `done` at
+     * once, or keeps them and calls `done(false)` if they may be retried.
      * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
      */
     report(failures: FailedPost[], stored: StoredRoom, done: Done): void;
     /**
-     * Reports failures to a released room, before its last commit. The next backend rediscovers any failures that remain unreported.
+     * Passes the posts that failed during the room's release to `postFailed` or the log, before the last commit and as long as `mayStay`
+     * allows. The next backend rediscovers any failures that remain unreported.
      * @param {() => boolean} mayStay
      */
     reportLate(mayStay: () => boolean): Promise<void>;

@@ -7,7 +7,10 @@ export type Inquiry = {
 };
 /** Reports whether a node's request to load the room carries an operator's question about its posts. @param {Exchange} exchange */
 export declare const isInquiry: ({ head }: Exchange) => boolean;
-/** The operators' requests about one room's unsent posts. Each waits here until its result is known. */
+/**
+ * The operators' requests to describe or give up one room's unsent posts. Each waits here until its result is known, and is then answered
+ * with a JSON report of the stuck posts and of a failing alarm.
+ */
 export declare class Inquiries {
     #private;
     /** @param {RoomState} room */

@@ -7,14 +7,21 @@ export declare class Outbox {
     constructor(stored?: StoredOutbox);
     get size(): number;
     get lastCounter(): number;
-    /** Throws unless this many further posts fit. @param {number} count @param {number} bytes the size of all their data */
+    /**
+     * Throws a QuotaExceededError if this many further posts would exceed the outbox's limit on posts or bytes.
+     * @param {number} count @param {number} bytes the size of all their data
+     */
     checkSpace(count: number, bytes: number): void;
-    /** Adds a post for which there is space. @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch */
+    /**
+     * Adds a post to the outbox, with the next counter and the current time. The caller must have checked that there is space.
+     * @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch
+     */
     add(target: string, data: Buffer, epoch: bigint): void;
     /** @param {Post} post */
     remove(post: Post): void;
     /**
-     * Returns the unsent posts and the last counter for a checkpoint. The result stays the same object until the posts change.
+     * Returns the unsent posts, the room's name and the last counter for a checkpoint, or undefined if the room has never posted. The result
+     * stays the same object until the posts change.
      * @param {string} name the room's, or ""
      */
     snapshot(name: string): StoredOutbox | undefined;

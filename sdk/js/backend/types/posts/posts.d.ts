@@ -59,7 +59,7 @@ export type StoredSenders = {
 export declare const MAX_POST: number, MAX_TARGET = 64;
 /** The outcomes of a post at its target. TOO_OLD means that the post may have been handled, but the target has forgotten its sender. */
 export declare const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
-/** The status with which a target says that its handler has thrown for the first post of a batch. */
+/** The HTTP status with which a target says that its handler has thrown for the first post of a batch. */
 export declare const HANDLER_FAILED = 500;
 /** Reports whether a close code can only come from a decision of the target, which a later try would not change. @param {number} code */
 export declare const isFinal: (code: number) => boolean;
@@ -69,7 +69,10 @@ export declare const isAfter: (a: PostNumber, b: PostNumber) => boolean;
 export declare const batchedSize: (post: BatchedPost) => number;
 /** Returns the size of a batch without its posts. @param {string} name */
 export declare const batchHeadSize: (name: string) => number;
-/** Returns the payload of a Post frame. @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES */
+/**
+ * Encodes the payload of a Post frame: the optional sender info, the target's name, the sender's ID and name, and the batch's posts.
+ * @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES
+ */
 export declare function encodePostRequest(target: string, { sender, name, posts }: Batch, info?: SenderInfo): Buffer;
 /** @param {Buffer} bytes @returns {Batch | undefined} */
 export declare const decodeBatch: (bytes: Buffer) => Batch | undefined;
@@ -77,7 +80,10 @@ export declare const decodeBatch: (bytes: Buffer) => Batch | undefined;
 export declare function encodeAnswer({ finished, outcome, detail }: Answer): Buffer;
 /** @param {Buffer} bytes @returns {Answer | undefined} */
 export declare function decodeAnswer(bytes: Buffer): Answer | undefined;
-/** Decodes the payload of a node's Post frame. @param {Uint8Array} payload @returns {Result} */
+/**
+ * Decodes the payload of a node's Post frame, which is the result of a try: an HTTP status, a close code and a body.
+ * @param {Uint8Array} payload @returns {Result}
+ */
 export declare function decodeResult(payload: Uint8Array): Result;
 /** @param {StoredOutbox} outbox */
 export declare function encodeOutbox({ lastCounter, name, posts }: StoredOutbox): Buffer;

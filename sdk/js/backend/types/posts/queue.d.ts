@@ -20,7 +20,10 @@ export declare class PostQueue {
     nextBatch(name: string): Post[];
     /** @param {Post[]} batch */
     noteUnanswered(batch: Post[]): void;
-    /** Reports whether an earlier try may have reached the target's handler. @param {Post} post @param {bigint} epoch the room's present one */
+    /**
+     * Reports whether an earlier try may have reached the target's handler: the post is from another epoch, or a try of it got no response.
+     * @param {Post} post @param {bigint} epoch the room's present one
+     */
     mayBeHandled(post: Post, epoch: bigint): boolean;
     succeeded(): void;
     /** Starts a new queue as if a try had failed, with the next try due at `until`. @param {number} until @param {string} problem */
@@ -29,15 +32,16 @@ export declare class PostQueue {
     failed(problem: string): void;
     /**
      * Returns the posts at the front of the queue that are given up after a failed try: the tried ones that are too old, and those that an
-     * operator has given up. They stay in the queue until the room has been told.
+     * operator has given up. They stay in the queue until the room has been told. If there are any, no further post is given up for its age
+     * during TURN_MS.
      * @param {number} tried the number of posts in that try @param {number} givenUpTo the counter up to which an operator has given them up
      */
     giveUp(tried: number, givenUpTo: number): Post[];
     /** Whether the next try is far enough away for an idle room to rest, which means to be released until its reminder loads it again. */
     get allowsRest(): boolean;
     /**
-     * When a resting room must be loaded to retry this target. The pause is lost while the room rests, so the delay is derived from the
-     * age of the oldest post.
+     * When a resting room must be loaded to retry this target: now if no try has failed, and otherwise after half the age of the oldest
+     * post, at most MAX_RETRY_MS, but not before `retryAt`. The age stands in for the backoff's pause, which is lost while the room rests.
      */
     get wakeTime(): number;
 }

@@ -26,16 +26,24 @@ export type Verdict = {
     detail?: string;
     hasThrown?: boolean;
 };
-/** Passes the posts that reach a room to its handler, each once. sdk/post_receiver.go is its twin. */
+/**
+ * Passes the posts that reach a room to its handler, skips duplicates, and answers the sender with the outcome. sdk/post_receiver.go is
+ * its twin.
+ */
 export declare class PostReceiver {
     #private;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
-    /** Begins to handle a batch. Only a task of the room may call it. @param {Exchange} exchange @param {Uint8Array} client @param {Delivery["answer"]} answer */
+    /**
+     * Decodes the batch of posts in a request and handles its first post. It answers 400 for a damaged batch, and 501 if there is no store
+     * or no handler `post`. Only a task of the room may call it.
+     * @param {Exchange} exchange @param {Uint8Array} client @param {Delivery["answer"]} answer
+     */
     receive(exchange: Exchange, client: Uint8Array, answer: Delivery["answer"]): Promise<void>;
     /**
-     * Answers the waiting batches of a room that does not load. Only the target knows which posts it has handled, so a bare refusal would
-     * leave their sender in doubt.
+     * Answers the waiting batches of a room that does not load from its stored list of senders: it confirms duplicates, and with a final
+     * `refusal` refuses the first new post. It does nothing for a refusal that may pass. Only the target knows which posts it has handled,
+     * so a bare refusal would leave their sender in doubt.
      * @param {CloseError} [refusal] absent for a room that may still load, whose new posts go on waiting
      */
     answerUnloaded(refusal?: CloseError): Promise<void>;

@@ -12,17 +12,18 @@ export type Try = {
     began: number;
     timeout: NodeJS.Timeout;
 };
-/** Each room's sender, for the test kit. @type {WeakMap<Room, PostSender>} */
+/** Maps each public Room to its PostSender, so that the test kit can reach it. @type {WeakMap<Room, PostSender>} */
 export declare const postSenders: WeakMap<Room, PostSender>;
 /**
- * Sends a room's committed posts until their targets have answered. Each queue is ready, or else it waits for exactly one thing: a try,
- * a pause, or the commit of a failure. sdk/post_sender.go is its twin.
+ * Sends a room's committed posts in batches, from one queue for each target, and retries them until the target answers or they are given
+ * up. Each queue is ready, or else it waits for exactly one thing: a try, a pause, or the commit of a failure. sdk/post_sender.go is its
+ * twin.
  */
 export declare class PostSender {
     #private;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
-    /** Whether the store has unsent posts. */
+    /** Whether the room's last commit contains unsent posts. */
     get hasCommitted(): boolean;
     /** Whether the room has been deleted, so that only its posts remain. */
     get outlivesRoom(): boolean;
@@ -40,7 +41,7 @@ export declare class PostSender {
     };
     /** Whether a batch was sent less than SLOW_TRY_MS ago to a target whose last try has not failed, so its result may be about to arrive. */
     get hasYoungTry(): boolean;
-    /** Returns what an operator learns of each target whose posts are stuck. */
+    /** Returns, for each target whose last try has failed or is slow, its name, the number and counters of its posts, since when, and why. */
     describeStuck(): {
         target: string;
         count: number;
@@ -53,29 +54,44 @@ export declare class PostSender {
     giveUp(target: string, upTo: number): void;
     /** Reports whether the committed outbox still has a post to the target with a counter of at most `upTo`. @param {string} target @param {number} upTo */
     stillHas(target: string, upTo: number): boolean;
-    /** Throws unless the room can make all of these posts. @param {{ target: string, data: Data }[]} posts */
+    /**
+     * Throws unless the room can make all of these posts: each must be valid, the room able to post, and its outbox must have space for all.
+     * @param {{ target: string, data: Data }[]} posts
+     */
     check(posts: {
         target: string;
         data: Data;
     }[]): void;
-    /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
+    /**
+     * Adds a copy of a post to the outbox for the room's next checkpoint, and arranges for the room's reminder. It throws if the post is
+     * invalid, the room cannot post, or the outbox is full.
+     * @param {string} target @param {Data} data
+     */
     post(target: string, data: Data): void;
     /** Commits the room at once if it has unsent posts, and reports whether it has any. */
     hurry(): boolean;
-    /** Sends what has been committed since the last call. Call it when the room is accepted, and after each commit. */
+    /**
+     * Adds the posts committed since the last call to their targets' queues, sends the ready queues, and makes sure that the room has a
+     * reminder. Call it when the room is accepted, and after each commit.
+     */
     advance(): void;
     /** Counts the open tries as failed, and resumes sending. Call it when the room has a new tunnel, on which they would get no result. */
     resume(): void;
-    /** Handles the node's report of a try. @param {Required<Frame>} frame */
+    /**
+     * Applies the node's result of a try: it removes confirmed posts, reports refused or failed ones to the room, or schedules a retry. Then
+     * it sends the ready queues. The result of an unknown try is ignored.
+     * @param {Required<Frame>} frame
+     */
     receive({ seq, payload }: Required<Frame>): void;
     /**
-     * Lets a released room try its posts and learn the results before its last commit, unless anybody waits for it. Otherwise a room that
-     * releases itself soon after each load would be woken for the same posts forever. Only a task of the room may call it.
+     * Saves a released room that has unsent posts, sends them, waits up to DRAIN_MS for the results, and reports the failed ones, all before
+     * its last commit. It stops waiting if the room must leave or its alarm is due. Without this, a room that releases itself soon after
+     * each load would be woken for the same posts forever. Only a task of the room may call it.
      */
     finishTries(): Promise<void>;
     /**
-     * Lets a deleted room finish the tries that are under way or ready, unless anybody waits for the room's successor. The reminder
-     * covers the rest. Only a task of the room may call it.
+     * Sends a deleted room's ready posts, waits up to DRAIN_MS for the open tries, and then stops the sender. It stops early if anybody waits
+     * for the room's successor. The reminder covers the remaining posts. Only a task of the room may call it.
      */
     drain(): Promise<void>;
     stop(): void;

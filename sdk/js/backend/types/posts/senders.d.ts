@@ -1,13 +1,17 @@
 import type { BatchedPost, StoredSenders } from "./posts.js";
 /**
- * The last post of each room that has posted to this one. The list ensures that no post is handled twice. sdk/internal/posts/senders.go
- * is the Go counterpart.
+ * The number, arrival time and outcome of the last post from each room that has posted to this one. The list ensures that no post is
+ * handled twice. sdk/internal/posts/senders.go is the Go counterpart.
  */
 export declare class SenderList {
     #private;
     /** @param {StoredSenders} [stored] */
     constructor(stored?: StoredSenders);
-    /** Returns the outcome of a post that must not reach the handler, or undefined for a new one. @param {bigint} room @param {BatchedPost} post */
+    /**
+     * Returns undefined for a new post, and otherwise the outcome to answer without calling the handler: the recorded one for the sender's
+     * last post, HANDLED for an earlier one, and TOO_OLD if the post may be from a forgotten sender.
+     * @param {bigint} room @param {BatchedPost} post
+     */
     earlierOutcome(room: bigint, post: BatchedPost): number | undefined;
     /** @param {bigint} room @param {BatchedPost} post @param {number} outcome */
     record(room: bigint, post: BatchedPost, outcome: number): void;
@@ -16,8 +20,11 @@ export declare class SenderList {
      * @param {bigint} room @param {BatchedPost} post
      */
     expect(room: bigint, post: BatchedPost): void;
-    /** Forgets the oldest senders that are not recent, until the given number is left. */
+    /** Removes the oldest senders until `keep` are left or the rest are recent, and raises `#horizon` to their latest arrival. */
     forgetOld(keep?: number): void;
-    /** Returns the list of senders and its horizon for a checkpoint. The result stays the same object until the list changes. */
+    /**
+     * Returns the list of senders and its horizon for a checkpoint, or undefined if no post has ever arrived. The result stays the same
+     * object until the list changes.
+     */
     snapshot(): StoredSenders | undefined;
 }

@@ -43,18 +43,29 @@ export declare class Exchange {
     reply: Reply | undefined;
     /** @param {Uplink} uplink @param {number} id @param {RequestHead} head @param {ExchangeEvents} events */
     constructor(uplink: Uplink, id: number, head: RequestHead, events: ExchangeEvents);
-    /** Aborts if the exchange ends before its response is complete. */
+    /** An AbortSignal that aborts if the exchange ends before its response is complete. */
     get signal(): AbortSignal;
-    /** Handles a frame of the channel. The channel outlives its room, until the node has closed it too. @param {Required<Frame>} frame */
+    /**
+     * Dispatches a frame of the request's channel: Data adds to the request's body, Ack opens the response's window, and Close removes the
+     * channel and ends the exchange. The channel outlives its room, until the node has closed it too.
+     * @param {Required<Frame>} frame
+     */
     handle(frame: Required<Frame>): void;
     /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
     get body(): Buffer | undefined;
     /** Hands the request's body to the caller, and returns its bytes to the tunnel's flow control. */
     takeBody(): Buffer;
-    /** Keeps the response that `send` will send. @param {Reply} reply */
+    /** Stores the response for `send`, or cancels its body if the exchange has ended, and returns the exchange. @param {Reply} reply */
     prepare(reply: Reply): this;
-    /** Sends the response. Its head, and a whole body, are queued before the call returns. */
+    /**
+     * Sends the prepared response, streams the rest of its body if there is any, and then closes the channel. The head, and a whole body,
+     * are queued before the call returns. It does nothing if the exchange has ended.
+     */
     send(): void;
-    /** Closes the backend's end after the queued messages. Only the first call has an effect. @param {number} code */
+    /**
+     * Ends the exchange: it sends a Close frame after the queued messages, drops the request's body, and calls `ended`. Unless the code is
+     * COMPLETE, it also aborts the signal and cancels the response. Only the first call has an effect.
+     * @param {number} code
+     */
     close(code: number): void;
 }

@@ -1,6 +1,6 @@
 /** @param {unknown} error */
 export declare const isParseError: (error: unknown) => boolean;
-/** An HTTP request, or a WebSocket upgrade, without its body. The node has validated it. */
+/** The decoded flags, method, target and headers of an HTTP request or a WebSocket upgrade. The node has validated them. */
 export declare class RequestHead {
     #private;
     ownHost: boolean;
@@ -16,14 +16,14 @@ export declare class RequestHead {
     extended: boolean;
     method: string;
     target: Buffer;
-    /** The names in lowercase, with their values as Latin-1. @type {[string, string][]} */
+    /** The request's headers, as pairs of a lowercase name and a Latin-1 value. @type {[string, string][]} */
     headers: [string, string][];
     /** @param {Buffer} bytes */
     constructor(bytes: Buffer);
     /** Whether the method is GET or HEAD. */
     get onlyReads(): boolean;
     get isEventSource(): boolean;
-    /** Whether the class Request accepts the method. */
+    /** Whether the class Request accepts the method, which it does for all but CONNECT, TRACE and TRACK. */
     get supported(): boolean;
     /** Returns all values of a header. @param {string} name in lowercase */
     values(name: string): string[];
@@ -38,7 +38,11 @@ export declare class RequestHead {
     /** Returns the message that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
     acceptUpgrade(): Buffer;
 }
-/** Returns header lines, or throws if a node would reject them. @param {Iterable<[string, string]>} headers */
+/**
+ * Encodes a response's headers as Latin-1 lines. It throws if a value has a control character, or the head would exceed 20 KiB, because
+ * a node would reject that.
+ * @param {Iterable<[string, string]>} headers
+ */
 export declare function encodeHeaders(headers: Iterable<[string, string]>): Buffer;
 /** @param {number} status @param {Buffer} headers @param {boolean} whole */
 export declare function encodeResponseHead(status: number, headers: Buffer, whole: boolean): Buffer;

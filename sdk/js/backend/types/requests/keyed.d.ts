@@ -6,17 +6,21 @@ export declare function hash(...parts: (Buffer | string)[]): Buffer;
 /** @param {RequestHead} head */
 export declare const hasKey: (head: RequestHead) => boolean;
 /**
- * Returns the hashes of a request's key, fingerprint and caller, or undefined if the request has no key.
+ * Returns one buffer with three hashes: of the sender and its Idempotency-Key, of the request's content (its fingerprint), and of the
+ * caller. It returns undefined for a GET, a HEAD or a request without a key.
  * @param {RequestHead} head @param {Caller} caller @param {Buffer} body
  */
 export declare function identify(head: RequestHead, { user, info }: Caller, body: Buffer): Buffer | undefined;
-/** The last keyed requests of one room, with the newest responses. */
+/**
+ * The last requests with an Idempotency-Key that one room has handled, so that a repeated one is answered without the handler. The list
+ * is bounded, and old or large responses keep only their status.
+ */
 export declare class KeyedRequests {
     #private;
     /** @param {Buffer} section the result of `encode` */
     constructor(section?: Buffer);
     encode(): Buffer;
-    /** Encodes the keys that outlive the room's deletion. It omits their responses, which are the room's data and are deleted with it. */
+    /** Encodes only the recent keys, which outlive the room's deletion. It omits their responses, which are deleted with the room's data. */
     encodeRecent(): Buffer;
     forgetOld(): void;
     /**

@@ -10,12 +10,19 @@ export declare class Reply {
     temporary: boolean;
     /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */
     constructor(status: number, headers?: Buffer, body?: Buffer);
-    /** Returns a response of the SDK itself. @param {number} status @param {string} text @param {[string, string][]} headers */
+    /**
+     * Returns a plain-text response with the given status and further headers, for answers that the SDK gives itself.
+     * @param {number} status @param {string} text @param {[string, string][]} headers
+     */
     static text(status: number, text: string, ...headers: [string, string][]): Reply;
-    /** Returns the SDK's own status 503. @param {string} text @param {[string, string][]} headers */
+    /**
+     * Returns a plain-text response with status 503, marked as a temporary refusal by the SDK itself.
+     * @param {string} text @param {[string, string][]} headers
+     */
     static tryLater(text: string, ...headers: [string, string][]): Reply;
     /**
-     * Converts a handler's result, or throws if it is not a usable response. It waits for the body for at most one turn of the event loop.
+     * Converts a handler's Response into a Reply, or throws if it is not usable. It reads as much of the body as is ready within one turn of
+     * the event loop, translates Location, and drops hop-by-hop headers and a length or coding that no longer applies.
      * @param {Response} response may come from another implementation of the class @param {string} method
      * @param {(location: string) => string} [locate] translates the header Location
      */
@@ -23,6 +30,6 @@ export declare class Reply {
     get whole(): boolean;
     /** Returns the next chunk after `body`, or undefined at the end. @returns {Promise<Uint8Array | undefined>} */
     read(): Promise<Uint8Array | undefined>;
-    /** Tells the source of the body that nobody reads the rest. */
+    /** Cancels the stream with the rest of the response's body, and drops its reader. */
     cancel(): void;
 }

@@ -25,8 +25,8 @@ export type Caller = {
     info: Info;
 };
 /**
- * The most time that begun requests get at the end of a move or a stop, while the room's sessions wait. It follows the node's wait of
- * `finishWithin`.
+ * The longest wait for begun requests at the end of a move or a stop, if sessions or other requests are waiting for the room. It comes
+ * after the node's own wait of `finishWithin`.
  */
 export declare const LAST_WAIT_MS = 3000;
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
@@ -40,13 +40,17 @@ export declare class RoomRequests {
     get size(): number;
     /** Whether any open request has a real caller, unlike a wake, with which a node only asks to load the room. */
     get hasCaller(): boolean;
-    /** The requests with posts that no handler has seen. */
+    /** The waiting requests that carry a batch of posts, and that no handler has seen yet. */
     get waitingPosts(): Exchange[];
-    /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
+    /**
+     * Opens a request's channel, and keeps the request waiting until its body has arrived, when its handler is queued. It closes the request
+     * as UNHANDLED if the room or backend takes no more, answers 503 if too many wait, and passes a node's wake to `#wake`.
+     * @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head
+     */
     open(frame: Required<Frame>, { roomName, userName, info }: Join, head: RequestHead): void;
     /** Reports whether a task is a request with an Idempotency-Key. @param {Task} task */
     isKeyed(task: Task): boolean;
-    /** Waits for the requests that have begun, except for event streams. @param {number} ms */
+    /** Waits at most `ms` until no response awaits a commit and all begun requests, except event streams, have ended. @param {number} ms */
     settle(ms: number): Promise<void>;
     /**
      * Waits up to `ms` for the requests that have begun, like `settle`. If the room has sessions or waiting requests, it gives up after
@@ -54,11 +58,11 @@ export declare class RoomRequests {
      * @param {number} ms
      */
     settleForRelease(ms: number): Promise<void>;
-    /** Answers the waiting wakes, which are a node's requests to load the room, with status 204. */
+    /** Answers the waiting wakes, which are a node's requests to load the room, with status 204. Operators' inquiries keep waiting. */
     answerWakes(): void;
     /** Closes the requests that no handler has seen with the code UNHANDLED, so that the node repeats them. */
     refuseWaiting(): void;
-    /** Closes all open requests. */
+    /** Closes all open requests: the waiting ones with the code UNHANDLED, and the begun ones with UNDELIVERED. */
     closeAll(): void;
     /** Closes all open and all later requests. */
     end(): void;

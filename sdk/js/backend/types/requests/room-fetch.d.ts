@@ -5,7 +5,9 @@ export type FetchOptions = RequestInit & {
     timeout?: number;
 };
 /**
- * Sends a request of a room, and returns the whole response.
+ * Implements `room.fetch`: it sends an HTTP request through the tunnel to the room `target`, and returns the whole response. It rejects,
+ * with an error that names both rooms, after the timeout, or if the room leaves or the tunnel is lost. A rollout's copy of a room may
+ * only GET or HEAD.
  * @param {RoomState} room @param {string} target @param {string} path @param {FetchOptions} options
  * @returns {Promise<Response>}
  */
@@ -22,7 +24,7 @@ export type OpenFetch = {
     reject(error: unknown): void;
 };
 /** @typedef {{ parts: Buffer[], missing: number, resolve(response: Buffer): void, reject(error: unknown): void }} OpenFetch */
-/** The fetches that wait for their responses on one tunnel. */
+/** Sends the requests of `room.fetch` on one tunnel, assembles their responses, and fails the open ones when the tunnel ends. */
 export declare class TunnelFetches {
     #private;
     /** Whether the backend has begun its stop, during which the node may delay a fetch beyond its time limit. */
@@ -32,7 +34,8 @@ export declare class TunnelFetches {
     /** @param {Tunnel} tunnel */
     constructor(tunnel: Tunnel);
     /**
-     * Sends a request, and returns the encoded response.
+     * Sends an encoded request in Fetch frames, and resolves with the encoded response. It rejects at once if the tunnel has ended, the
+     * backend has stopped fetching, or the node is too old.
      * @param {Buffer} request @param {AbortSignal} signal cancels the request at the node
      * @returns {Promise<Buffer>}
      */
@@ -43,6 +46,10 @@ export declare class TunnelFetches {
      * @param {Promise<unknown>} prepared
      */
     stopAfter(prepared: Promise<unknown>): Promise<void>;
-    /** Handles a frame of the node. It ignores the rest of a fetch that has been cancelled. @param {Required<Frame>} frame */
+    /**
+     * Adds a Fetch frame of the node to its response, and resolves the fetch once that is complete, or rejects it if the frame is an abort.
+     * It ignores the frames of a fetch that has been cancelled.
+     * @param {Required<Frame>} frame
+     */
     receive({ seq: id, index, size, payload }: Required<Frame>): void;
 }

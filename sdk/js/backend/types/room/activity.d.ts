@@ -6,9 +6,9 @@ import type { TracedHandler } from "../handlers.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
 /** @import { TracedHandler } from "../handlers.js" */
-/** The kinds of the Trace frames with the question and the answer. */
+/** The kinds of the Trace frames in which the node asks for a room's activity, and the backend answers. */
 export declare const ASK_ACTIVITY = 12;
-/** Counts the ticks of one call of `room.every`, in the current window and the one before it. */
+/** Counts the ticks of one call of `room.every`, and sums their running time, in the current time window and the one before it. */
 export declare class TickMeter {
     #private;
     interval: number;
@@ -19,7 +19,7 @@ export declare class TickMeter {
     /** Returns the tick interval, the number of recent ticks, the time that they span, and their running time, in microseconds. @param {number} now */
     measure(now: number): number[];
 }
-/** Counts the exceptions after which a room has kept running. */
+/** Counts the exceptions after which a room has kept running, and keeps the handler and the time of the last one. */
 export declare class SurvivedErrors {
     #private;
     /** @param {TracedHandler} handler */
@@ -27,5 +27,9 @@ export declare class SurvivedErrors {
     /** Returns the number of exceptions, the handler of the last one, and its age in microseconds. @param {number} now */
     measure(now: number): number[];
 }
-/** Answers the node's request for a room's activity. @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room] */
+/**
+ * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker and of its
+ * survived exceptions. The body is empty if the backend does not have the room.
+ * @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room]
+ */
 export declare function reportActivity(tunnel: Tunnel, question: Required<Frame>, room?: RoomState): void;

@@ -1,6 +1,9 @@
 import type { RoomState } from "./room.js";
 import type { Router } from "../router.js";
-/** Reports whether a deleted room must not linger, because somebody waits for its release. @param {RoomState} room @param {Router} router */
+/**
+ * Reports whether a leaving room must not linger: its uplink has ended, the backend stops, or a request or an open session waits for it.
+ * @param {RoomState} room @param {Router} router
+ */
 export declare function mustLeave({ uplink, requests, sessions }: RoomState, { stopping }: Router): boolean;
 /** Closes a deleted room's sessions. Those that never joined go to the room's successor. sdk/deletion.go is the Go counterpart. */
 export declare class Deletion {
@@ -8,6 +11,9 @@ export declare class Deletion {
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     closeSessions(): void;
-    /** Keeps a room that was deleted just after its load, to close the sessions that still arrive. It stops once anyone else waits. */
+    /**
+     * Closes the deleted room's sessions. If the room was stored, it goes on closing returning sessions until ARRIVAL_MS after the load, but
+     * stops once `mustLeave` holds.
+     */
     closeLateSessions(): Promise<void>;
 }

@@ -14,22 +14,28 @@ export declare class Expiry {
     get unproven(): boolean;
     /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
     get mayBlockKind(): boolean;
-    /** Records that a request with a token has come, so that the room is not released as soon as it is empty. */
+    /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the room is not released once it is empty. */
     expectRequest(): void;
     /**
-     * Records that a client with a token has come for a session. From then on, only the application or its option `releaseAfter` releases the
-     * room.
+     * Sets `#use` to "sessions" when a client with a token comes for a session. Unless the room is still new, only the application or its
+     * option `releaseAfter` releases it from then on.
      */
     expectSession(): void;
     acceptRequest(): void;
     acceptSession(): void;
-    /** Keeps a new room if the handler that has just refused a caller has changed it, as a count of wrong passwords does. */
+    /**
+     * Counts a new room as having accepted a caller, so that it gets stored, if the handler that has just refused one has changed the room,
+     * as a count of wrong passwords does.
+     */
     acceptIfChanged(): Promise<void>;
-    /** Starts the timer of `releaseAfter`. Call it when the room has loaded, because nobody may ever join. */
+    /** Starts the room's idle time, and the timer of `releaseAfter` if that is set. Call it after the load, because nobody may ever join. */
     start(): void;
     stop(): void;
     /** Restarts the room's idle minute. With the option `releaseAfter` it does nothing, because a game loop would keep the room forever. */
     postpone(): void;
-    /** Schedules a check for idleness, after a request or a session has ended. For a wake, `used` is false, so the idle time goes on. */
+    /**
+     * Restarts the idle time after a request or a session has ended, and schedules a check for idleness, at once if the room has had only
+     * refused anonymous callers. For a wake, `used` is false, so the idle time goes on.
+     */
     check(used?: boolean): void;
 }

@@ -10,7 +10,10 @@ export type Failure<SessionData = any> = {
      */
     session?: Session<SessionData>;
 };
-/** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
+/**
+ * Calls a room's handlers, and decides after an exception or an unhandled rejection whether the room goes on or is released. Its async
+ * methods must run in tasks of the room.
+ */
 export declare class Failures {
     #private;
     survived: SurvivedErrors;
@@ -19,36 +22,45 @@ export declare class Failures {
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /**
-     * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
+     * Calls one of the application's handlers, and returns its result. A promise that the call starts, and that rejects unhandled within
+     * CERTAIN_MS, counts as an exception of the handler. A later rejection is only logged.
      * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
      */
     call<T>(handler: Handler, call: () => T, session?: Session): T;
     /**
-     * Records that a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a store, a
-     * reload loses the state, so the handler `error` still decides if there is one.
+     * Sets `#interrupted` after a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a
+     * store, a reload loses the state, so the flag stays unset if there is a handler `error` to decide.
      */
     noteInterruption(): void;
     /**
-     * Runs a handler of an active room, and reports whether it succeeded.
+     * Marks an active room as changed, runs one of its handlers, and reports whether that succeeded. An exception goes to `recover`, which
+     * releases the room unless the handler `error` lets it go on.
      * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
      */
     run(handler: Failure["handler"], call: Task, session?: Session): Promise<boolean>;
     /**
-     * Runs a handler from whose exceptions the room cannot recover. The handler `error` sees them, but its answer is ignored.
+     * Runs a handler from whose exceptions the room cannot recover, and rethrows them. The handler `error` sees each except a CloseError, but
+     * its answer is ignored.
      * @param {"create" | "load" | "save"} handler @param {Task} call
      */
     callWithoutRecovery(handler: "create" | "load" | "save", call: Task): Promise<void>;
     /**
-     * Reports whether the room goes on after an exception. Otherwise the room is released.
+     * Passes an exception to the handler `error`, if there is one, and returns true if that lets the room go on. Otherwise it logs the
+     * exception, releases the room and returns false.
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
      */
     recover(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
     /**
-     * Passes an exception to the handler `error`, and reports whether that handler wants the room to keep running.
+     * Passes an exception to the handler `error`, and reports whether that handler wants the room to keep running. If so, and the room can
+     * recover from the failed handler, it counts and logs the exception as survived.
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
      */
     report(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
-    /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
+    /**
+     * Logs an exception, abandons the room's state, which may be inconsistent, and releases the room. After an interrupted fetch it sets
+     * `excused`, and otherwise it tells the node which handler has failed.
+     * @param {Failure["handler"]} handler @param {unknown} error
+     */
     giveUp(handler: Failure["handler"], error: unknown): void;
     /** @param {string} handler @param {unknown} error */
     log(handler: string, error: unknown): void;

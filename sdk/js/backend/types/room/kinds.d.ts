@@ -8,20 +8,23 @@ export type Creation = {
 };
 /** The sender of a post retries after a refusal whose reason begins like this, because a rollout may bring the kind. */
 export declare const UNKNOWN_KIND_REASON = "unknown kind of room";
-/** A backend's sets of handlers. It never changes. */
+/** A backend's sets of handlers: one for each declared kind of room, and possibly one for all other rooms. It never changes. */
 export declare class Kinds {
     #private;
     /** @type {Map<string, Handlers>} */
     declared: Map<string, Handlers>;
     /** The handlers for rooms that select no declared kind, or undefined if such rooms are refused. @type {Handlers | undefined} */
     others: Handlers | undefined;
-    /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
+    /**
+     * Splits the handlers into the declared kinds and those for other rooms, and throws for an invalid declaration.
+     * @param {Handlers} handlers the argument of `serve`
+     */
     constructor(handlers: Handlers);
     /** Returns the declared kind that a room's name selects, or "". @param {string} roomName */
     selectedBy(roomName: string): string;
-    /** Whether every room can be saved. */
+    /** Whether every set of handlers has the handler `save`. */
     get savesRooms(): boolean;
-    /** Whether any room takes requests, or the posts that travel in them. */
+    /** Whether any set of handlers has the handler `request`, or the handler `post`, because posts travel in requests. */
     get takesRequests(): boolean;
     /**
      * Reports whether a set has a handler. A class that is older than a handler may have an unrelated method of that name, such as `post`.
@@ -29,10 +32,10 @@ export declare class Kinds {
      * @param {Handlers} set @param {string} name
      */
     has(set: Handlers, name: string): boolean;
-    /** Throws unless every room can be saved. */
+    /** Throws a TypeError with advice unless every set of handlers has the handler `save`, which a backend with a store needs. */
     requireSave(): void;
 }
-/** The kind of one room. It is selected once, after the store's open and before the first handler. */
+/** The kind of one room, with its handlers. It is selected once, after the store's open and before the first handler. */
 export declare class RoomKind {
     #private;
     /** The kind's name, or "" for a room without a kind. */
@@ -46,9 +49,16 @@ export declare class RoomKind {
     /** Whether the backend declares kinds, but this room has none and runs with the top-level handlers. */
     get isBesideKinds(): boolean;
     noteCaller(): void;
-    /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */
+    /**
+     * Whether `select` must wait for a caller who brings the room's name: the backend declares kinds, no caller has come, and neither the
+     * store nor the ID gives the kind. That happens because a move loads a room by its ID.
+     */
     get lacksName(): boolean;
     awaitCaller(): Promise<void>;
-    /** Selects the kind, and returns the call of its first handler. It throws a CloseError if the room must be refused. @param {Creation} [creation] */
+    /**
+     * Selects the room's kind from the store, the creation's data or the room's name, and returns a function that calls its handler `create`
+     * or `load`. It throws a CloseError if the room must be refused.
+     * @param {Creation} [creation]
+     */
     select(creation?: Creation): () => unknown;
 }

@@ -13,7 +13,7 @@ declare class UnclaimedError extends CloseError {
  * @param {string} id @param {string} [text]
  */
 export declare const nameOf: (id: string, text?: string) => string;
-/** Gives a room the name of one of its callers. */
+/** Gives a nameless room the name of one of its callers, and resolves the conflict if that name selects another kind of room. */
 export declare class RoomNaming {
     #private;
     /** The first name that a caller has brought, or "". */
@@ -33,7 +33,11 @@ export declare class RoomNaming {
      * @param {string} name
      */
     resolveConflict(name: string): Promise<UnclaimedError>;
-    /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name @param {number} [code] */
+    /**
+     * Logs a warning that tells the operator to run `trunkline store claim` for a room that was stored without the caller's name, and returns
+     * the UnclaimedError that refuses the caller.
+     * @param {string} name @param {number} [code]
+     */
     refuse(name: string, code?: number): UnclaimedError;
 }
 export {};

@@ -15,6 +15,9 @@ export declare class Rehearsal {
     #private;
     /** @param {Router} original @param {Tunnel} tunnel @param {bigint} id @param {RoomSnapshot} snapshot */
     constructor(original: Router, tunnel: Tunnel, id: bigint, { name, kind, content, alarm }: RoomSnapshot);
-    /** Resolves with the first failure, if any. */
+    /**
+     * Loads the copy, runs some ticks of each game loop, saves it and releases it. It resolves with the first failure before the release, or
+     * with undefined.
+     */
     run(): Promise<Failure | undefined>;
 }

@@ -23,14 +23,17 @@ export type Retry = {
  * @property {number} since the first failure
  * @property {number} due the end of the pause
  */
-/** A backend's failed work. Each key names the work of one handler in one room. */
+/** The backoff of each alarm and post whose handler has failed in this backend. Each key names the work of one handler in one room. */
 export declare class Retries {
     #private;
     /** @param {string} key */
     hasFailed(key: string): boolean;
     /** Returns the end of the pause, or 0 if the work has not failed. @param {string} key */
     dueAt(key: string): number;
-    /** Records a failure, and starts a pause that doubles up to a limit. @param {string} key */
+    /**
+     * Stores a failure under the key, starts a pause that doubles with each failure up to `limit`, and returns the new Retry.
+     * @param {string} key
+     */
     fail(key: string, limit?: number): {
         pause: number;
         since: number;

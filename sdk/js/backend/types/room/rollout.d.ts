@@ -11,7 +11,7 @@ export type Answer = {
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
 /** @import { TracedHandler } from "../handlers.js" */
 /** @typedef {{ code: number, user?: Buffer }} Answer the outcome and the body */
-/** The kinds of the Trace frames with the question and the answer. */
+/** The kinds of the Trace frames in which the node asks for a rollout's check, and the backend answers. */
 export declare const ASK_CHECK = 32;
 /** @param {Router} router @param {Tunnel} tunnel @param {Required<Frame>} question */
 export declare function answerCheck(router: Router, tunnel: Tunnel, { code: check, room: id, index }: Required<Frame>): void;

@@ -2,7 +2,7 @@ import type { Log } from "../backend.js";
 import type { Lease } from "../tunnel/lease.js";
 import type { RoomState } from "./room.js";
 import type { Tunnel } from "../tunnel/tunnel.js";
-/** The number with which clients are told each reason why their room stands still. */
+/** The code that clients get for each reason why the SDK, not a handler, has stalled their room. */
 declare const REASONS: {
     moving: number;
     loading: number;
@@ -79,13 +79,14 @@ export declare class Stalls {
     /** @param {RoomState} room */
     has(room: RoomState): boolean;
     /**
-     * Records that a room stands still until a promise settles.
+     * Counts a room as stalled for a cause until a promise settles, and returns the promise's result.
      * @template T
      * @param {RoomState} room @param {Cause} cause @param {Promise<T>} promise
      */
     during<T>(room: RoomState, cause: Cause, promise: Promise<T>): Promise<T>;
     /**
-     * Waits until the room is no longer paused for lack of a lease. A renewal that arrives too late to unpause it does not end the stall.
+     * Waits until the room is no longer paused for lack of a lease, and counts that time as one stall. A renewal that arrives too late to
+     * unpause the room does not end the stall.
      * @param {RoomState} room @param {Lease} lease
      */
     untilLease(room: RoomState, lease: Lease): Promise<void>;

@@ -1,9 +1,12 @@
 import { TickMeter } from "./activity.js";
 import type { Room } from "../api.js";
 import type { RoomState } from "./room.js";
-/** The rooms whose ticks a test steps. Each has a function that takes over a new ticker. @type {WeakMap<Room, (ticker: Ticker) => void>} */
+/**
+ * The rooms whose ticks a test or a rehearsal steps, instead of a timer. Each has a function that takes over a new ticker.
+ * @type {WeakMap<Room, (ticker: Ticker) => void>}
+ */
 export declare const steppedRooms: WeakMap<Room, (ticker: Ticker) => void>;
-/** One call of `room.every`. It has at most one tick in the room's inbox. */
+/** Runs the function of one `room.every` call at a fixed rate, as room tasks. It queues one tick at a time, and skips missed ones. */
 export declare class Ticker {
     #private;
     meter: TickMeter;
@@ -11,7 +14,10 @@ export declare class Ticker {
     constructor(room: RoomState, interval: number, action: (elapsed: number) => unknown);
     get interval(): number;
     get isRunning(): boolean;
-    /** Runs one tick of exactly the interval, for a test. @returns {Promise<void>} */
+    /**
+     * Queues one tick that gets exactly the interval as its elapsed time, and resolves when it has run. Tests and rehearsals use it.
+     * @returns {Promise<void>}
+     */
     step(): Promise<void>;
     stop(): void;
 }

@@ -7,7 +7,8 @@ export type Call = {
     index?: number;
 };
 /**
- * Logs a Trace frame of the kind POSTPONED, which belongs to no room's trace. It reports whether the frame had that kind.
+ * Logs a warning if a Trace frame has the kind POSTPONED, with which the node says that it holds back a call that was running in a crash.
+ * It reports whether the frame had that kind, which belongs to no room's trace.
  * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
  */
 export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log, label?: string): boolean;
@@ -21,8 +22,9 @@ export declare class RoomTrace {
     /** @param {Required<Frame>} frame */
     receive({ size: kind, index, code, client, user }: Required<Frame>): void;
     /**
-     * Announces a handler that is about to start, unless that would cost too much. It returns a promise only if it announces. A caller
-     * that awaits the result must then check that the room is still its own.
+     * Ends the previous announced call, and tells the node that a handler is about to start, unless that would cost too much. Alarms and a
+     * returning sender's first messages are announced at any cost. It returns a promise only if it announces. A caller that awaits the
+     * result must then check that the room is still its own.
      * @param {TracedHandler} handler
      * @param {Call} [call]
      * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
@@ -32,7 +34,7 @@ export declare class RoomTrace {
     /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
     end(): void;
     /**
-     * Tells the node which handler's failure is about to end the room. Later failures follow from the first one.
+     * Tells the node which handler's failure is about to end the room. It reports only the first failure, since later ones follow from it.
      * @param {TracedHandler} handler
      */
     reportFailure(handler: TracedHandler): void;

@@ -9,7 +9,7 @@ export type FailedMessage = {
     session: SessionState;
     close?: CloseError;
 };
-/** The sessions of one room. It turns their frames into tasks of the room. */
+/** The sessions of one room. It turns their frames into tasks that call the room's handlers, and sends the room's broadcasts. */
 export declare class RoomSessions {
     #private;
     /** The newest session of each client, by `sessionKey`. @type {Map<string, SessionState>} */
@@ -18,18 +18,35 @@ export declare class RoomSessions {
     present: Map<Session, SessionState>;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
-    /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
+    /**
+     * Opens a channel for a client, in its existing session or a new one. It queues `join` if the session has not joined, and otherwise
+     * accepts the channel and queues `reconnect`. A client that has missed its session's close is closed again instead.
+     * @param {Required<Frame>} frame @param {Join} join
+     */
     open(frame: Required<Frame>, { roomName, userName, info, head }: Join): void;
-    /** Tells the handlers that a client is back, or has had a gap. @param {Channel} channel */
+    /**
+     * Queues a task that calls the handler `reconnect` for a session that was disconnected. After a gap, it calls `disconnect` first if the
+     * session still counts as connected.
+     * @param {Channel} channel
+     */
     queueReconnect(channel: Channel): void;
-    /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
+    /**
+     * Assembles a Data frame, and queues the handler `message` once the message is complete. It drops a reliable message that is out of
+     * sequence or follows the close, and an unreliable one if the room has a backlog or too many unreliable bytes waiting.
+     * @param {Channel} channel @param {Required<Frame>} frame
+     */
     receive(channel: Channel, frame: Required<Frame>): void;
     /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */
     ackNow(session: SessionState, seq: number): void;
-    /** Records a session's round trip or its client's silence, unless the client has changed to another connection. @param {Channel} channel @param {number} micros */
+    /**
+     * Stores a session's round trip. If the client has fallen silent, or is heard again, it queues `disconnect` or `reconnect`. It ignores a
+     * channel that is no longer the session's current one.
+     * @param {Channel} channel @param {number} micros
+     */
     roundTrip(channel: Channel, micros: number): void;
     /**
-     * Ends a session after its queued messages, unless it has resumed on another channel by then.
+     * Removes a closed channel, and ends its session after the queued messages, unless the session has resumed on another channel by then. A
+     * joined session that may resume is only reported as disconnected, and ends if it has not resumed within `rejoinWait`.
      * @param {Channel} channel @param {boolean} mayResume whether the client has lost its connection
      */
     channelClosed(channel: Channel, mayResume: boolean): void;
@@ -37,7 +54,11 @@ export declare class RoomSessions {
     closeSession(session: SessionState, error: CloseError): void;
     /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
     broadcast(payload: Uint8Array, except: Session | undefined, unreliable: boolean): boolean;
-    /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
+    /**
+     * Stores in `#ended` a client's last message that the room's previous backend handled, so that a resent one is skipped. The room then
+     * counts as one that has had sessions.
+     * @param {Required<Frame>} frame
+     */
     recordHandled(frame: Required<Frame>): void;
     /** Tells the node each client's last handled message, for the room's next backend. */
     reportHandled(): void;
@@ -45,6 +66,6 @@ export declare class RoomSessions {
     suspend(): void;
     /** Counts the sessions that do not resume within RESUME_MS as disconnected. Call it when the room has a new tunnel. */
     resume(): void;
-    /** Ends the sessions that have not resumed on the current tunnel. */
+    /** Queues the end of each suspended session that has not resumed on the current tunnel. */
     expire(): void;
 }

@@ -28,7 +28,8 @@ export type RoomSnapshot = {
 /** Reports whether a text is a room's ID in canonical form. Any other text is a name. @param {string} text */
 export declare const isId: (text: string) => boolean;
 /**
- * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket needs the method `folders`.
+ * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. It throws if the bucket has no method
+ * `folders`, or does not contain a store.
  * @param {Bucket} bucket @returns {Promise<string[]>}
  */
 export declare function listRooms(bucket: Bucket): Promise<string[]>;

@@ -34,7 +34,7 @@ export type Answer = {
  * @property {Buffer[]} values the names of a listing, the file of a read, or what a successful create has peeked at
  * @property {boolean} [tooLarge] whether a read must be repeated in a statement of its own
  */
-/** The limit for the files that the calls of one statement write or read. */
+/** The most bytes that the files which the calls of one shared statement write or read may have together. */
 export declare const MAX_BATCH_BYTES: number;
 /**
  * A suffix that makes a SELECT fail in a read-only transaction, and so on any standby. A backend that acted on a stale answer could rewind
@@ -45,13 +45,16 @@ export declare const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('tran
 export declare const isWrite: ({ op }: Call) => boolean;
 /** Views bytes as a Buffer, because some drivers return a Uint8Array. @param {Uint8Array} bytes */
 export declare const asBuffer: (bytes: Uint8Array) => Buffer;
-/** Turns calls into a statement, and its rows into answers. A row has a call's number as an int32, and then one of its values. */
+/**
+ * Runs a batch of bucket calls as one statement, and turns its rows into an answer for each call. A row has a call's number as an int32,
+ * and then one of its values.
+ */
 export declare class CallRunner {
     #private;
     /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
     constructor(table: string, query: (text: string, ...values: unknown[]) => Promise<any[]>);
     /**
-     * Runs calls in one statement. Either all of them write, each to a different file, or none of them does.
+     * Runs calls in one statement, and returns an answer for each, in order. Either all write, each to a different file, or none does.
      * @param {Call[]} calls @returns {Promise<Answer[]>}
      */
     execute(calls: Call[]): Promise<Answer[]>;

@@ -4,14 +4,21 @@ export type Keys = {
     secretKey: string;
     sessionToken?: string;
 };
-/** The credentials of one bucket: from its callback, its fixed keys or the environment. */
+/** Provides one S3 bucket's region, and its credentials: from its callback, whose result it caches, its fixed keys or the environment. */
 export declare class CredentialsSource {
     #private;
     /** @param {S3Options} options */
     constructor(options: S3Options);
-    /** Returns the keys for the next request. They are empty if none are configured. @param {AbortSignal} deadline @returns {Promise<Keys>} */
+    /**
+     * Returns the keys for the next request: the callback's, cached until shortly before they expire, or else the fixed ones, or else those
+     * of the AWS variables. They are empty if none are configured. It throws if the callback fails and no valid keys are cached.
+     * @param {AbortSignal} deadline @returns {Promise<Keys>}
+     */
     get(deadline: AbortSignal): Promise<Keys>;
-    /** Forgets keys that the server has rejected, and reports whether `get` may return other ones. @param {Keys} keys */
+    /**
+     * Drops keys that the server has rejected from the cache, and reports whether there is a callback, from which `get` may get other ones.
+     * @param {Keys} keys
+     */
     discard(keys: Keys): boolean;
     /** @param {URL} url */
     region(url: URL): string;

@@ -56,10 +56,13 @@ export type TestOptions = KitOptions & Partial<Options>;
  * @property {boolean} [allowFailures] whether the test goes on after an exception in a handler
  * @property {boolean} [manualTicks] whether the functions of `room.every` run only in `app.tick`
  */
-/** The kit replaces the options of `serve` that lead to a node. @typedef {KitOptions & Partial<Options>} TestOptions */
 /**
- * Runs handlers as the backend of a new app on a real node, until the test ends. If there is a handler `save`, the default store is in
- * memory.
+ * The options of `startApp`: the kit's own, and those of `serve`. The kit replaces the options of `serve` that lead to a node.
+ * @typedef {KitOptions & Partial<Options>} TestOptions
+ */
+/**
+ * Runs handlers as the backend of a new app on a real node, until the test ends, and resolves with the TestApp once the backend is ready.
+ * If there is a handler `save`, the default store is in memory.
  * @template [RoomData=any]
  * @param {TestContext} t the argument of the test's function
  * @param {Handlers<RoomData> | ((access: Access) => Handlers<RoomData>)} handlers a function is called again after each crash
@@ -67,7 +70,7 @@ export type TestOptions = KitOptions & Partial<Options>;
  * @returns {Promise<TestApp<RoomData>>}
  */
 export declare function startApp<RoomData = any>(t: TestContext, handlers: Handlers<RoomData> | ((access: Access) => Handlers<RoomData>), options?: TestOptions): Promise<TestApp<RoomData>>;
-/** What one test runs: its app, the app's store, and one backend after another. */
+/** The state of one test: its app's secret, store and players, and its backends, which it starts, crashes and closes. */
 export declare class Stage {
     #private;
     ports: Ports;
@@ -101,12 +104,16 @@ export declare class TestApp<RoomData = any> {
     failures: import("./journal.js").HandlerFailure[];
     /** @param {Stage} stage @param {import("./player.js").Format} format */
     constructor(stage: Stage, format: import("./player.js").Format);
-    /** Connects a player, and waits for the handler `join`. A refusal rejects with a CloseError. @param {string} room @param {User} user */
+    /**
+     * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
+     * @param {string} room @param {User} user
+     */
     join(room: string, user: User): Promise<Player>;
     /** Creates a room as a user, and returns its ID. @param {User} user @param {BodyInit} [data] for the handler `create` @returns {Promise<string>} */
     create(user: User, data?: BodyInit): Promise<string>;
     /**
-     * Sends an HTTP request to a room, and follows no redirect. Without `user`, the handler sees `caller.server`.
+     * Sends an HTTP request to a room, as `user` if that is given, and returns the response. It follows no redirect. Without `user`, the
+     * handler sees `caller.server`.
      * @param {string} room @param {string} [path] @param {RequestInit & { user?: User }} [init] as for `fetch`
      */
     request(room: string, path?: string, { user, ...init }?: RequestInit & {
@@ -117,7 +124,10 @@ export declare class TestApp<RoomData = any> {
      * @template T @param {string} room @param {(room: Room<RoomData>) => T} action @returns {Promise<Awaited<T>>}
      */
     do<T>(room: string, action: (room: Room<RoomData>) => T): Promise<Awaited<T>>;
-    /** Makes a room's alarm due, and waits for the handler `alarm` and its commit. The clock does not move. @param {string} room */
+    /**
+     * Makes a room's alarm due, and waits for the handler `alarm` and its commit. The clock does not move. It rejects if no alarm is set.
+     * @param {string} room
+     */
     fireAlarm(room: string): Promise<void>;
     /**
      * Runs ticks of a room's fastest `room.every`, and its slower ones when they are due. Each gets exactly its interval as `elapsed`. It

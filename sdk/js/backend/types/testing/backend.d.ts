@@ -29,7 +29,7 @@ export type Test = {
 export declare const ACTION_HEADER = "x-test-action";
 /** @returns {Bucket} */
 export declare function memoryBucket(): Bucket;
-/** One life of a test's backend, from its start to its crash. */
+/** One real backend of a test, from its start to its crash, with wrapped handlers that tell the test what has run. */
 export declare class TestBackend {
     #private;
     /** Under `manualTicks`, the game loops of each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
@@ -48,10 +48,13 @@ export declare class TestBackend {
      * repeated crashes, and refuse their players. It waits for two reads, because the first may carry data from before this call.
      */
     flush(): Promise<void>;
-    /** Waits until the connected players have all that the backend has sent them. */
+    /** Sends a new marker to each connected player, and waits until all have it, and so have all that the backend has sent before. */
     deliver(): Promise<void>;
-    /** Cuts the backend off from its node, its store and its handlers. */
+    /** Simulates a crash: it cuts the backend off from its node, its store and its handlers, and then begins to close it. */
     crash(): void;
-    /** Crashes the backend, and lets `release` stop the timers that the end of a process would have stopped. */
+    /**
+     * Crashes the backend, waits up to STOP_MS for it to stop, and closes its relay. It then calls the handler `release` of each lost room,
+     * so that this stops the timers that the end of a process would have stopped.
+     */
     dispose(): Promise<void>;
 }

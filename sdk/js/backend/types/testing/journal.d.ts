@@ -4,9 +4,9 @@ export type HandlerFailure = {
     room: string;
     error: unknown;
 };
-/** Returns a text in quotes, on one line and without control characters. @param {string} text */
+/** Returns a text in quotes, on one line, with control characters escaped, and cut after SHOWN_CHARACTERS. @param {string} text */
 export declare const quote: (text: string) => string;
-/** Records what happens in one test, and lets the test wait for it. */
+/** Keeps one test's transcript and its handlers' failures, and lets the test wait for a condition with a timeout. */
 export declare class Journal {
     #private;
     /** @type {HandlerFailure[]} */
@@ -17,7 +17,10 @@ export declare class Journal {
     section(title: string): (/** @type {string} */ line: string) => void;
     /** Adds a line to the backend's section. @param {unknown[]} parts as for console.log */
     log(...parts: unknown[]): void;
-    /** Records a handler's exception, which fails the test unless `allowFailures` is set. @param {HandlerFailure} failure */
+    /**
+     * Adds a handler's exception to `failures` and the transcript. Unless `allowFailures` is set, the first one fails all waits and the test.
+     * @param {HandlerFailure} failure
+     */
     handlerFailed(failure: HandlerFailure): void;
     throwIfFailed(): void;
     /** Checks the conditions of all pending waits again. Call it after any change that a wait may depend on. */
@@ -28,8 +31,11 @@ export declare class Journal {
      * @param {string} what completes "waiting for" @param {() => unknown} condition
      */
     until(what: string, condition: () => unknown): Promise<void>;
-    /** Waits for a promise, with the same limits as `until`. @template T @param {string} what @param {Promise<T>} work */
+    /**
+     * Waits for a promise, and returns its result. Like `until`, it rejects at the timeout, or if a handler fails.
+     * @template T @param {string} what @param {Promise<T>} work
+     */
     result<T>(what: string, work: Promise<T>): Promise<T>;
-    /** Returns what the backend has logged, and what each player has sent and received. */
+    /** Returns the last SHOWN_LINES lines of what the backend has logged, and of what each player has sent and received, as one text. */
     transcript(): string;
 }

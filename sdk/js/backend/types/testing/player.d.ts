@@ -72,7 +72,7 @@ export declare class Player {
      */
     on<Name extends keyof PlayerEvents>(event: Name, listener: PlayerEvents[Name]): void;
     /**
-     * Waits for the next unread message. With `match`, it skips messages until one matches.
+     * Waits for the next unread message, and returns it. With `match`, it skips messages until one matches. It rejects if the session ends.
      * @param {string | RegExp | object | ((message: any) => unknown)} [match] a function, a pattern for the text, or an equal message
      * @returns {Promise<any>}
      */

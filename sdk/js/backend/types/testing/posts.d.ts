@@ -5,8 +5,16 @@ export declare class PostWatch {
     #private;
     /** The rooms of the running backend that the user's code has seen. @type {Set<Room>} */
     rooms: Set<Room>;
-    /** Notes whether a file that a backend has just created leaves its room with unsent posts. @param {string} folder @param {string} name @param {Buffer} data */
+    /**
+     * Decodes a record that a backend has just created, and adds its folder to `#folders` if it has unsent posts, or else removes the folder.
+     * It ignores other files, and seals that only point to an earlier state.
+     * @param {string} folder @param {string} name @param {Buffer} data
+     */
     created(folder: string, name: string, data: Buffer): void;
-    /** Commits the rooms that have posts, until no post is left. @param {Journal} journal */
+    /**
+     * Waits until neither a loaded room nor the store has an unsent post, within the journal's timeout. Meanwhile it keeps hurrying the
+     * commits of the rooms that have posts.
+     * @param {Journal} journal
+     */
     settle(journal: Journal): Promise<void>;
 }

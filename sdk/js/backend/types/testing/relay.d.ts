@@ -1,5 +1,5 @@
 /** @import { AddressInfo, Socket } from "node:net" */
-/** Carries a backend's tunnel to the node, until it is cut. */
+/** A local TCP proxy that carries a test backend's tunnel to the node, and counts the backend's data, until it is cut to fake a crash. */
 export declare class Relay {
     #private;
     /** The number of reads from the backend. It keeps rising, because the backend sends heartbeats. */

@@ -28,7 +28,10 @@ export declare class ClientSession {
     /** Breaks the connection without a goodbye. */
     drop(): void;
     leave(): void;
-    /** Sends a message, or keeps it for the next connection. It returns the message's number. @param {Buffer} data */
+    /**
+     * Numbers a reliable message, keeps it until it is acknowledged, and writes it now if the session is connected. It returns the number.
+     * @param {Buffer} data
+     */
     send(data: Buffer): number;
     /** @param {Buffer} payload */
     sendUnreliable(payload: Buffer): void;
@@ -36,6 +39,6 @@ export declare class ClientSession {
     flush(): void;
     /** Whether the backend has handled all of this session's messages. It is also true while the session cannot send. */
     get isFlushed(): boolean;
-    /** Makes the backend commit the messages so far without waiting for its `saveEvery`. */
+    /** Sends a heartbeat that makes the backend commit and acknowledge the messages so far, without waiting for its `saveEvery`. */
     askForAck(): void;
 }

@@ -1,6 +1,6 @@
 /** The timers that every step of a test needs. */
 export declare const ESSENTIAL: string[];
-/** The clock of a new context, which no runner has replaced. @type {() => number} */
+/** The real `Date.now`, taken from a new context, which no test runner has replaced. @type {() => number} */
 export declare const realNow: () => number;
 /**
  * Works like setTimeout, but no runner replaces it, and it does not keep the process alive. It returns a function that cancels the call.
@@ -9,16 +9,22 @@ export declare const realNow: () => number;
 export declare function realTimeout(action: () => void, ms: number): () => void;
 /** @param {number} ms @returns {Promise<void>} */
 export declare function realSleep(ms: number): Promise<void>;
-/** Returns the names of those timers that do not fire. @param {string[]} [names] */
+/**
+ * Starts a timer of each named kind, or of all kinds, and returns the names of those that have not fired after two PAUSE_MS.
+ * @param {string[]} [names]
+ */
 export declare function stoppedTimers(names?: string[]): Promise<string[]>;
 /** The error of a test whose fake timers keep the backend from running. */
 export declare class FakeTimersError extends Error {
     /** @param {string} problem */
     constructor(problem: string);
 }
-/** Throws if one of these timers does not fire. @param {string[]} names */
+/** Probes the named kinds of timers, and throws a FakeTimersError if one does not fire. @param {string[]} names */
 export declare function checkTimers(names: string[]): Promise<void>;
-/** Throws if fake timers would keep a backend from starting. That includes setInterval, for the heartbeats that renew its lease. */
+/**
+ * Points the SDK's timer imports at the real timers if those are back, and then throws if fake timers would keep a backend from starting.
+ * That includes setInterval, for the heartbeats that renew its lease.
+ */
 export declare function checkTimersForStart(): Promise<void>;
 /**
  * Returns a function that turns off any mock timers of node:test that were turned on after this call. The mocked functions cannot clear a

@@ -8,7 +8,10 @@ export type GraceChange = {
  * are equal if asking for more would not help, because the node's own period is too short.
  * @typedef {{ roundTrip: number, from: number, to: number }} GraceChange
  */
-/** Decides which grace period a backend asks for on one tunnel. Infinity stands for the node's period. It has no clock and no I/O. */
+/**
+ * Decides from measured round trips which grace period a backend asks for on one tunnel: a longer one at once if two round trips no longer
+ * fit, and a shorter one after SHORTEN_AFTER measurements. Infinity stands for the node's period. It has no clock and no I/O.
+ */
 export declare class GraceFitter {
     #private;
     /** @param {number} least @param {number} asked */

@@ -10,11 +10,21 @@ export declare class StaleFilter {
     get roundTrip(): number;
     /** Counts bytes that were queued for the node. @param {number} size */
     queued(size: number): void;
-    /** Whether the tunnel should end its batch with a heartbeat. */
+    /**
+     * Whether the tunnel should end its batch with a heartbeat: there was an unreliable message since the last one, and PROBE_BYTES and
+     * PROBE_MS have passed.
+     */
     get needsHeartbeat(): boolean;
     heartbeatSent(): void;
-    /** Records the answer to the oldest open heartbeat. The node answers every heartbeat, in order. */
+    /**
+     * Takes the answer to the oldest open heartbeat, as the node answers all in order. It updates the shortest round trip, counts the bytes
+     * before that heartbeat as confirmed, and recomputes the capacity.
+     */
     heartbeatAnswered(): void;
-    /** Returns whether to drop an unreliable message now. */
+    /**
+     * Returns whether to drop an unreliable message now, which is so if the tunnel was behind or dropping within STRICT_MS, and has more
+     * unconfirmed bytes than it can deliver in time. The verdict lasts for VERDICT_MS. The call also asks for a heartbeat, and calls
+     * `onDropping` when drops begin.
+     */
     drops(): boolean;
 }

@@ -12,8 +12,8 @@ export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | 
     version?: number;
 };
 /**
- * Completes the address of a game. The default node is the one that has served the page, or `trunkline dev` outside a browser. In a
- * browser, a node may also be a path on the page's host.
+ * Returns the nodes and the app of a game, with defaults for those that are missing. The default node is the one that has served the page,
+ * or `trunkline dev` outside a browser. The default app is that of `trunkline dev`. In a browser, a node may be a path on the page's host.
  * @param {Partial<App>} [address]
  * @returns {App}
  */

@@ -7,7 +7,7 @@ import type { Dial } from "./link.js";
  */
 export declare const linkMakers: WeakMap<object, (id: string) => Link>;
 /**
- * Returns a proxy of `known` that creates a value on demand for every other property name.
+ * Returns a proxy of `known` that creates and caches a value for every other property name, except `then` and `toJSON`.
  * @param {object} known
  * @param {(name: string) => unknown} make is called once for each name, unless `made` has it
  * @param {Map<string, unknown>} [made]

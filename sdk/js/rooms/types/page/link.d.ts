@@ -15,7 +15,7 @@ export type OpenCall = {
     resolve(value: unknown): void;
     reject(error: Error): void;
 };
-/** A page's side of the protocol, for one session in one room. */
+/** A page's side of one session in a typed room. It sends calls, matches their replies, patches the view, and passes on events. */
 export declare class Link {
     #private;
     /** The room as the page sees it. Each change replaces the whole object. @type {Snapshot} */
@@ -30,14 +30,14 @@ export declare class Link {
     /** @param {string} call @param {unknown} value @returns {Promise<unknown>} */
     call(call: string, value: unknown): Promise<unknown>;
     close(): Promise<void>;
-    /** Asks for the whole view and the stored replies. Call it when messages may be missing. */
+    /** Asks the room for the whole view and the stored replies, and ignores patches until they come. Call it when messages may be missing. */
     sync(): void;
     /** @param {string} text a message of the room */
     receive(text: string): void;
     /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
     noteConnection(isConnected: boolean, waiting: WaitReason | undefined): void;
     /**
-     * Rejects the open calls and an unfinished join, and sets the status "closed". Call it when the session has ended for good.
+     * Rejects the open calls and an unfinished join, and sets the status "closed" with the error, if any. Call it when the session has ended.
      * @param {number} code @param {string} reason
      */
     end(code: number, reason: string): void;

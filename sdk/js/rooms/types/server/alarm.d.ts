@@ -1,6 +1,9 @@
 /** @import { Host } from "./host.js" */
 import type { Host } from "./host.js";
-/** Runs a typed room's `alarm`, and tries it again after an exception. The SDK's own retry would reload the room. */
+/**
+ * Runs a typed room's `alarm`, and sets the alarm again with a growing pause after an exception, because the SDK's own retry would reload
+ * the room. It also holds the alarm back briefly after a load, and removes a deleted room from the store.
+ */
 export declare class Alarm {
     #private;
     /** Until this time, the alarm waits for the users of the room's last backend, so that a call made before a deadline still beats it. */

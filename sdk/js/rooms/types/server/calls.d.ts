@@ -1,4 +1,8 @@
 import type { Session } from "@trunkline/backend";
 import type { Host } from "./host.js";
-/** Answers a sync, or runs a call. The SDK passes each message once, and commits the reply with its effect. @param {Host} host @param {Session} session @param {Buffer} data */
+/**
+ * Drops the replies that a page's message confirms. It then answers a sync with the view and the stored replies, or runs a call and stores
+ * and publishes its reply. The SDK passes each message once, and commits the reply with its effect.
+ * @param {Host} host @param {Session} session @param {Buffer} data
+ */
 export declare function receiveMessage(host: Host, session: Session, data: Buffer): Promise<void>;

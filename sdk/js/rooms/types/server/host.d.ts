@@ -43,8 +43,8 @@ export declare class Host {
      */
     run({ name, action, caller, online, returns, access }: Step): Promise<Outcome>;
     /**
-     * Runs a function like `run`, but refuses it if the room is deleted or missing. `create` instead makes a missing room present, and is
-     * refused if the room exists.
+     * Runs a function like `run`, but refuses it if the room is deleted or missing. A `create` that succeeds makes a missing room present
+     * instead, and is refused if the room exists.
      * @param {Step} step
      */
     runIfPresent(step: Step): Promise<Outcome>;

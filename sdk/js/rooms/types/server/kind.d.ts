@@ -1,7 +1,7 @@
 import { Call, Room } from "./room.js";
 import type { Definition, RoomClass } from "../shared/types.js";
 import type { Surroundings } from "./run.js";
-/** One typed kind of room: what its class declares, checked when the backend starts. */
+/** One typed kind of room. It checks its class when the backend starts, holds the version and tick interval, and creates rooms' objects. */
 export declare class Kind {
     #private;
     name: string;
@@ -13,12 +13,18 @@ export declare class Kind {
     needsCreate: boolean;
     /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
     constructor(name: string, Class: RoomClass, all: Map<RoomClass, string>);
-    /** Returns the name of another room of the game. @param {RoomClass} Class @param {string} id */
+    /**
+     * Returns the name of the room with this class and ID. It throws if the class is no kind of the game.
+     * @param {RoomClass} Class @param {string} id
+     */
     nameOfRoom(Class: RoomClass, id: string): string;
     /** @param {string} id @param {Surroundings} surroundings */
     instantiate(id: string, surroundings: Surroundings): Instance;
 }
-/** Wraps the object of one loaded room. It lists the calls and events for pages, and finds the methods that other rooms may call. */
+/**
+ * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls and events
+ * for pages, and finds the methods that other rooms may call.
+ */
 export declare class Instance {
     object: Room & Definition;
     firstState: object;
@@ -29,7 +35,7 @@ export declare class Instance {
     /** @param {Room & Definition} object @param {Surroundings} surroundings */
     constructor(object: Room & Definition, surroundings: Surroundings);
     /**
-     * Returns a method that other rooms may call. It throws if the method is missing, which a later release may fix.
+     * Returns the named method, bound to the room's object, for other rooms. It throws for a hook, a member of Room or a missing method.
      * @param {unknown} name @returns {(...args: unknown[]) => unknown}
      */
     method(name: unknown): (...args: unknown[]) => unknown;

@@ -1,17 +1,19 @@
 import type { PostFailure } from "@trunkline/backend";
 import type { Host } from "./host.js";
-/** Reads `["method", argument, ...]`, and returns undefined for anything else. @param {string} text */
+/** Parses the JSON `["method", argument, ...]` into `{ method, args }`, and returns undefined for anything else. @param {string} text */
 export declare function decodeUse(text: string): {
     method: string;
     args: any[];
 } | undefined;
 /**
- * Runs the method that a post names. If the method throws, the sender is asked to retry, because the SDK's own retry would reload the room.
+ * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
+ * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room.
  * @param {Host} host @param {Buffer} data @param {string} from
  */
 export declare function receivePost(host: Host, data: Buffer, from: string): Promise<void>;
 /**
- * Runs the room's `postFailed`. If that throws, the room posts the failure to itself, so that it is retried like any other post.
+ * Runs the room's `postFailed`. If that throws, the room reports the exception and posts the failure to itself, so that it is retried like
+ * any other post. A deleted room only reports the loss.
  * @param {Host} host @param {PostFailure} failure
  */
 export declare function receiveFailure(host: Host, { target, data, reason, detail }: PostFailure): Promise<void>;

@@ -7,13 +7,13 @@ export declare class Presence {
     constructor(host: Host, rejoinWait: number);
     /**
      * Runs the room's `join` and takes a session's user online, unless the user is online already. In a missing room, the session waits for
-     * `create` instead. Throws a CloseError if the room refuses the user.
+     * `create` instead. Throws a CloseError if the session has no user, or the room is being deleted or refuses the user.
      * @param {Session} session
      */
     join(session: Session): Promise<void>;
     /** Restarts a page's wait for a missing room, which that page may be about to create. Call it on a message or a reconnect. @param {Session} session */
     noteActivity(session: Session): void;
-    /** Lets the waiting sessions join if the room has just been created. */
+    /** Once the room has been created, runs the join of each session that has waited for that, and closes those whose join fails. */
     admitWaiting(): Promise<void>;
     /** @param {Session} session */
     leave(session: Session): Promise<void>;

@@ -36,13 +36,13 @@ export type Source = {
     viewerOf(moment: Moment): Viewer;
     report(error: unknown): void;
 };
-/** Tells a room's pages of its changes, and only of committed ones. So a crash takes back nothing that a player has seen. */
+/** Sends a room's pages their views, events and replies, but only committed ones. So a crash takes back nothing that a player has seen. */
 export declare class Publisher {
     #private;
     /** @param {Room} room @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync @param {Source} source */
     constructor(room: Room, identity: Pick<Down, "version" | "life">, source: Source);
     /** Sends a change to the pages once it is committed. Call it in the handler that has made the change. @param {Change} change */
     add(change: Change): void;
-    /** Sends each page one message for all committed changes. */
+    /** Sends each page at most one message, with its replies, its events and its view's update for all committed changes that are unsent. */
     flush(): void;
 }

@@ -28,7 +28,7 @@ export type Saved = {
     online: readonly string[];
     replies: SavedReplies;
 };
-/** All that a typed room saves, except for its alarm and its posts, which the SDK keeps. */
+/** All that a typed room saves: its state, phase, online users, replies and random `life` ID. The SDK keeps its alarm and its posts. */
 export declare class RoomRecord {
     #private;
     life: string;

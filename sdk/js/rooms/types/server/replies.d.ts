@@ -24,6 +24,9 @@ export declare class Replies {
     of(user: string, page: string): Reply[];
     /** @param {string} user */
     noteDeparture(user: string): void;
-    /** Drops the replies of users who have left long ago, and returns the others. @param {readonly string[]} online @returns {SavedReplies} */
+    /**
+     * Drops the replies of users who have been gone for over ten minutes, and returns the others in the form in which they are saved.
+     * @param {readonly string[]} online @returns {SavedReplies}
+     */
     save(online: readonly string[]): SavedReplies;
 }

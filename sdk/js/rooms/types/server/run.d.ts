@@ -36,11 +36,14 @@ export declare const adopt: (member: object, surroundings: Surroundings) => unde
 export declare function runOf(member: object): Run;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
-/** Checks and freezes the new parts of a state. @param {unknown} state @param {object} [before] @returns {object} */
+/**
+ * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless that is a JSON object or array.
+ * @param {unknown} state @param {object} [before] @returns {object}
+ */
 export declare function seal(state: unknown, before?: object): object;
 /** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
 export declare function encodeUse(method: string, args: unknown[]): string;
-/** One run of one function. It collects the function's changes, and applies none of them. */
+/** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
 export declare class Run {
     #private;
     surroundings: Surroundings;
@@ -63,7 +66,7 @@ export declare class Run {
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
-    /** The connections of the users who are online. No view may use them, because their changes reach no page. */
+    /** The connections of the users who are online. It throws in a view, because their changes reach no page, and in an asked method. */
     get sessions(): Session<any>[];
     get state(): object;
     set state(state: object);
@@ -79,8 +82,8 @@ export declare class Run {
     emit(event: object, data: unknown, user: string | undefined): void;
     delete(): void;
     /**
-     * Returns the state after the function. It is the same object if nothing has changed. The draft stays usable, because a timer that has
-     * kept a part of it would otherwise throw, and end the process.
+     * Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state.
+     * The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process.
      */
     finishState(): object;
 }

@@ -24,7 +24,8 @@ declare class Release {
     constructor(rooms: Rooms, allowFailures: boolean);
     throwIfFailed(): void;
     /**
-     * Returns the game's handlers, wrapped to record each exception. The answer "reload" makes the backend's test kit fail the test.
+     * Returns the game's handlers, wrapped to record each exception of a typed room. Unless failures are allowed, the wrapper also calls
+     * `onFatal` and answers "reload", which makes the backend's test kit fail the test.
      * @param {TestOptions} options @returns {Handlers}
      */
     handlers(options: TestOptions): Handlers;
@@ -42,7 +43,7 @@ export declare class TestGame<R extends Rooms> {
     /** @param {TestApp} app @param {Release} release @param {number} timeout */
     constructor(app: TestApp, release: Release, timeout: number);
     /**
-     * Returns the game as a new page of a user has it.
+     * Opens a new page for a user, and returns its game object, as `connect` would.
      * @param {User} user an ID such as "ann", or the claims of a token
      * @param {{ version?: number }} [options]
      * @returns {Game<R>}
@@ -59,7 +60,7 @@ export declare class TestGame<R extends Rooms> {
     /** Runs a room's `tick`, with exactly `tickEvery` as the elapsed time. @param {keyof R & string} kind @param {string} [id] @param {number} [count] */
     tick(kind: keyof R & string, id?: string, count?: number): Promise<void>;
     /**
-     * Runs a function as one of a room's own, to read or change what no view shows. Its result must fit into JSON.
+     * Runs a function as one of a room's own, to read or change what no view shows, and returns its result, which must fit into JSON.
      * @template {keyof R & string} Kind @template T
      * @param {Kind} kind @param {string} id @param {(room: R[Kind] extends RoomClass<infer Instance> ? Instance : never) => T} action
      * @returns {Promise<Awaited<T>>}

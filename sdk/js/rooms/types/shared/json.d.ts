@@ -3,7 +3,7 @@ export declare function isRecord(value: any): value is Record<string, any>;
 /** Copies an array before a loop. V8 copies a frozen array much faster than it reads one item by item. @param {unknown[]} array */
 export declare const thaw: (array: unknown[]) => unknown[];
 /**
- * Throws a TypeError with the path of the first part that JSON cannot hold. A property or the whole value may be undefined.
+ * Returns `root`, or throws a TypeError with the path of the first part that JSON cannot hold. A property or `root` may be undefined.
  * @template T
  * @param {T} root
  * @param {string} name begins the path
@@ -13,7 +13,7 @@ export declare const thaw: (array: unknown[]) => unknown[];
  */
 export declare function checkJSON<T>(root: T, name: string, checked?: unknown, visit?: (container: any) => void): T;
 /**
- * Returns a deep copy, or throws like `checkJSON`.
+ * Returns a deep copy of a value. It throws a TypeError if JSON cannot hold the value.
  * @param {unknown} value @param {string} name @returns {unknown}
  */
 export declare const copyJSON: (value: unknown, name: string) => unknown;

@@ -69,7 +69,10 @@ export type Down = {
  * @property {string} [call]
  * @property {unknown} [input]
  */
-/** How a function has ended. A result of undefined leaves it empty. @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true }} Outcome */
+/**
+ * How a room's function has ended: with a value, with a refusal's code and detail, or as failed. A result of undefined leaves it empty.
+ * @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true }} Outcome
+ */
 /** @typedef {Outcome & { n: number }} Reply */
 /** @typedef {[name: string, data?: unknown]} EventMessage */
 /**
@@ -92,5 +95,5 @@ export declare const WINDOW = 64;
 export declare const REFUSED = 4600;
 /** The close code after which a page reconnects, or a post is retried. */
 export declare const TRY_LATER = 4100;
-/** Returns a room's name. @param {string} kind @param {string} id */
+/** Returns a room's name: "kind:id", or only the kind if the ID is empty. @param {string} kind @param {string} id */
 export declare function nameOf(kind: string, id: string): string;

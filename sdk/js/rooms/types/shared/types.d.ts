@@ -1,7 +1,7 @@
 import type { WaitReason } from "@trunkline/client";
 import type { Call, Room, RoomEvent } from "../server/room.js";
 import type { Refusal } from "./errors.js";
-/** What a room's class may define, besides its calls, events and methods. */
+/** What a room's class may define besides its calls, events and methods: its state and version, and hooks such as `view` and `join`. */
 export interface Definition {
     /** The room's state, which is all that is saved. Its first value is the state of a new room. */
     state?: object;
@@ -26,7 +26,7 @@ export interface Definition {
     /** Runs for each post of this room that its target has refused, or that has not arrived within a day. */
     postFailed?(failure: FailedPost): unknown;
 }
-/** A post that will not arrive. */
+/** A post that has been given up, as `postFailed` gets it: its target, its method and arguments, and why it has failed. */
 export interface FailedPost {
     /** The name of the room, such as "bag:ann". */
     target: string;
@@ -34,7 +34,7 @@ export interface FailedPost {
     method: string;
     /** The method's arguments, or the text of a post to plain handlers. */
     args: any[];
-    /** After "unreachable", the method may have run. */
+    /** Whether the target has refused the post, has failed at it, or has not confirmed it. After "unreachable", the method may have run. */
     reason: "refused" | "failed" | "unreachable";
     /** The code of a refusal, or else an explanation for a developer. */
     detail: string;
@@ -44,11 +44,11 @@ export type RoomClass<R = Room & Definition> = new () => R;
 type Instance<Class> = Class extends RoomClass<infer R> ? R : never;
 type Value<Result> = Exclude<Awaited<Result>, Refusal>;
 type CodesOf<Result> = Extract<Awaited<Result>, Refusal>["code"];
-/** A value that must not be changed. */
+/** A value that is read-only at every depth. */
 export type Frozen<T> = T extends object ? {
     readonly [Key in keyof T]: Frozen<T[Key]>;
 } : T;
-/** Other rooms reach only methods. This member is a call, an event or data. */
+/** The type that `this.post` and `this.ask` give a room's calls, events and data, because other rooms reach only its methods. */
 export interface NotAMethod {
     readonly notAMethod: true;
 }
@@ -59,13 +59,13 @@ type Posting<R> = {
 type Asking<R> = {
     [Name in keyof R]: R[Name] extends (...args: infer Args) => infer Result ? (...args: Args) => Promise<Value<Result>> : NotAMethod;
 };
-/** A room's methods, as `this.post` offers them. */
+/** A room's methods, as `this.post` offers them: with their own arguments, and without a result. */
 export type Posts<R> = Posting<Methods<R>>;
-/** A room's methods, as `this.ask` offers them. */
+/** A room's methods, as `this.ask` offers them: each returns a promise of its result, without the refusals. */
 export type Asks<R> = Asking<Methods<R>>;
 /** The refusals that any call can get. */
 export type CommonCode = "invalid-input" | "unknown-call" | "not-found" | "exists" | "deleted" | "outdated";
-/** A call on a page. `isRefusal` reads the codes, which exist only as a type. */
+/** A room's call on a page: a function from the input to a promise of the result. `codes` only types its refusals for `isRefusal`. */
 export interface PageCall<Input, Result, Code extends string> {
     (...input: undefined extends Input ? [input?: Input] : [input: Input]): Promise<Result>;
     readonly codes?: Code;
@@ -79,13 +79,13 @@ type Calls<R> = {
 type Events<R> = {
     [Name in keyof R as R[Name] extends RoomEvent<any> ? Name : never]: R[Name] extends RoomEvent<infer Data> ? Data : never;
 };
-/** What a page sees of a room. */
+/** What a page sees of a room: the read-only result of its `view`, or null if it has none. */
 export type View<R> = R extends {
     view(): infer Shown;
 } ? Frozen<Shown extends void ? null : Shown> : null;
-/** While the status is "outdated", the room has another version than the page, and the page must reload. */
+/** The status of a page's connection to a room. "outdated" means that the room has another version than the page, which must reload. */
 export type Status = "connecting" | "connected" | "reconnecting" | "outdated" | "closed";
-/** What a page knows of a room at one moment. */
+/** What a page knows of a room at one moment: the user's view, the connection's status, and why the room waits or is closed. */
 export interface Snapshot<Shown = any> {
     /** The user's view. It is undefined until she has joined. */
     readonly state: Shown | undefined;
@@ -100,7 +100,7 @@ export type UsedRoom<R> = Calls<R> & Snapshot<View<R>> & {
     /** Calls the listener at each event, until the returned function is called. */
     on<Name extends keyof Events<R>>(event: Name, listener: (data: Events<R>[Name]) => void): () => void;
 };
-/** A page's connection to a room. */
+/** A page's connection to a room: the room's calls, events, state and status, and the means to await the join, subscribe and leave. */
 export type Handle<R> = UsedRoom<R> & {
     /** Resolves with the first view, and rejects if the user cannot join. */
     readonly joined: Promise<View<R>>;
@@ -113,7 +113,7 @@ export type Handle<R> = UsedRoom<R> & {
 export interface Entrance<R> {
     (id?: string): Handle<R>;
 }
-/** A user's way into the rooms of a game, with one function for each typed kind. */
+/** A user's way into the rooms of a game: one function for each typed kind that joins a room, the user's ID, and `close`. */
 export type Game<Rooms> = {
     readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? Kind : never]: Entrance<Instance<Rooms[Kind]>>;
 } & {
