@@ -78,8 +78,8 @@ func (c *idClaims) tenant() string {
 	return tenant
 }
 
-// identity returns the user that the token describes, whose ID is prefix followed by the subject. It omits a name that is too long.
-// It also omits an unverified email address, because some issuers let users enter any address.
+// identity returns the user that the token describes: an ID of prefix followed by the subject, and the name, email address, locale and
+// picture. It omits a name that is too long, and an unverified email address, because some issuers let users enter any address.
 func (c *idClaims) identity(kind, prefix string) Identity {
 	id := Identity{Type: kind, ID: prefix + c.Subject, Name: c.Name, Email: c.Email, Locale: c.Locale, Picture: c.Picture}
 	if c.EmailVerified != true && c.EmailVerified != "true" {

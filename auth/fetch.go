@@ -154,8 +154,8 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	return body, nil
 }
 
-// fetchKeySet downloads an issuer's keys from address within the fetcher's timeout, and returns the usable ones by key ID. If address is
-// empty, it takes the URL from the issuer's OIDC discovery document, which must name the same issuer.
+// fetchKeySet downloads an issuer's keys from address within the fetcher's timeout, and returns the usable ones by key ID, or an error if
+// there are none. If address is empty, it takes the URL from the issuer's OIDC discovery document, which must name the same issuer.
 func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()

@@ -39,7 +39,7 @@ func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) 
 	return keys[last], nil
 }
 
-// trustsSigningKey reports whether the key that signed a cached token is still a current node key or app key.
+// trustsSigningKey reports whether the key that signed a cached token is still the node key with its key ID, or else one of its app's keys.
 func (t *Tokens) trustsSigningKey(e *cachedToken) bool {
 	if e.kid != "" {
 		key, ok := t.cfg.Public(e.kid)

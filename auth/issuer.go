@@ -127,9 +127,9 @@ func (s *issuerCache) keyFor(ctx context.Context, src issuerConfig, t *jwt.Token
 	return key.public, nil
 }
 
-// publicKey returns the issuer's public key with the given kid. If the cached key set is stale or lacks kid, publicKey
-// fetches the set again, as far as the rate limits allow: each issuer's set at most once a minute. It returns a Rejection if the set
-// still lacks kid, and ErrUnavailable if it has no usable set.
+// publicKey returns the issuer's public key with the given kid. If the cached key set is an hour old or lacks kid, publicKey fetches the
+// set again, as far as the rate limits allow: each issuer's set at most once a minute. While fetches fail, a set stays usable for 24 hours.
+// It returns a Rejection if the set still lacks kid, and ErrUnavailable if it has no usable set.
 func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid string) (issuerKey, error) {
 	if !s.contains(src) && !s.allowApp(src.app) {
 		return issuerKey{}, ErrUnavailable
@@ -146,7 +146,7 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 			return key, nil
 		}
 
-		// Another login is fetching the key set, so wait for its result.
+		// Another login is fetching the key set, so wait for that fetch and look again. If ctx ends first, return ErrUnavailable.
 		if wait := is.fetchDone; wait != nil {
 			is.mu.Unlock()
 			select {

@@ -41,13 +41,13 @@ type LoginConfig struct {
 type OIDCLogin struct {
 	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
 	Issuer string
-	// Audience lists the accepted client IDs. It is empty only if RequiredAudience or Parties is set.
+	// Audience lists the accepted client IDs, of which a token's aud needs one. It is empty only if RequiredAudience or Parties is set.
 	Audience []string
-	// RequiredAudience lists values that aud must all contain. It replaces Audience and Parties.
+	// RequiredAudience lists values that must all be in a token's aud claim. If it is set, Audience and Parties are not checked.
 	RequiredAudience []string
 	// Parties lists the accepted azp claims of tokens without aud.
 	Parties []string
-	// Tenants lists the accepted tid claims, or has the entry "*". If it is set, Issuer contains "{tenantid}".
+	// Tenants lists the accepted tid claims, or has the entry "*" to accept every tenant. If it is set, Issuer contains "{tenantid}".
 	Tenants []string
 	// JWKS is the URL of the key set. If it is empty, the URL comes from OIDC discovery.
 	JWKS string

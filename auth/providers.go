@@ -85,7 +85,7 @@ type LoginRequest struct {
 	Method string
 	// Config lists the login methods that the app allows.
 	Config LoginConfig
-	// Nickname is the requested display name. If it is empty, the user gets a random name.
+	// Nickname is the requested display name for a nickname login. If it is empty, the user gets a random name.
 	Nickname string
 	// IDToken is the OIDC ID token for a login with Google or a custom issuer.
 	IDToken string

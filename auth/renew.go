@@ -33,8 +33,8 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	return id, nil
 }
 
-// renewalKey returns the public key of the node that has issued a token, and never an app's key. It returns a Refusal if the token is
-// not from this cluster, or the key is unknown.
+// renewalKey looks up the public key of the node that has issued a token with Config.Renewing, and saves the key ID in the claims. It
+// returns a Refusal if the token has no key ID, is not from this cluster, or names an unknown key, so it never returns an app's key.
 func (t *Tokens) renewalKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	c.kid, _ = token.Header["kid"].(string)

@@ -2,7 +2,7 @@ package auth
 
 import "unicode/utf16"
 
-// appendPair appends "key":"value", and escapes the value with appendText.
+// appendPair appends the JSON member "key":"value" to dst, and escapes only the value, with appendText.
 func appendPair(dst []byte, key, value string) []byte {
 	dst = append(dst, '"')
 	dst = append(dst, key...)

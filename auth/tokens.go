@@ -188,8 +188,9 @@ func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Tim
 	t.cache.put(sha256.Sum256(token), e)
 }
 
-// appendClaims appends a new token's claims as an ASCII JSON object: the user and profile, any room or renewable flag, the app, the issuer,
-// and the times of issue and expiry. The result encodes identically in base64 and base64url (see appendText).
+// appendClaims appends a new token's claims as an ASCII JSON object: the user, the profile fields that are not too long, any room or else
+// the renewable flag, the app, the issuer, and the times of issue and expiry. The result encodes identically in base64 and base64url (see
+// appendText).
 func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) []byte {
 	p = append(p, '{')
 	p = append(appendPair(p, "type", id.Type), ',')
@@ -256,8 +257,9 @@ func (c *claims) validate() (v Verified, ok bool) {
 	return v, v.ID != "" && len(v.ID) <= maxID && len(v.Name) <= maxName && len(v.Room) <= maxRoom && len(v.Data) <= maxDataClaim
 }
 
-// Verify checks a token's size, signature, lifetime and claims, and returns the claims. It caches valid tokens, and does not allocate for
-// a cached one. Any error is a [Refusal]. The caller must check that [Verified.App] is the requested app.
+// Verify checks a token's size, signature, lifetime and claims, and returns the claims. It caches a valid token unless its data claim is
+// large. For a cached token, it checks only the expiry and that the key is still trusted, and does not allocate. Any error is a [Refusal].
+// The caller must check that [Verified.App] is the requested app.
 func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if len(token) == 0 || len(token) > MaxToken {
 		return Verified{}, t.refuse(RefusedSize)

@@ -236,8 +236,8 @@ func (a *admitter) checkJoin(from nodeport.Peer, req joinRequest) error {
 	return a.checkAddress(node, req.NodeAddr)
 }
 
-// checkAddress returns an error if another live node uses addr, or if the joining node is still live at a different address.
-// A node counts as live until it has missed two renewals.
+// checkAddress returns an error if another live node uses addr, or if the joining node, unless it is the leader itself, is still live at a
+// different address. A node counts as live until it has missed two renewals of its lease.
 func (a *admitter) checkAddress(node, addr string) error {
 	for _, lease := range a.table.Leases() {
 		silence, known := a.leader.granter.sinceRenewal(lease.ID, a.now())

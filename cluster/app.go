@@ -29,8 +29,8 @@ func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.
 	return wrapf(err, "create app %s", app)
 }
 
-// SetApp applies change to an app's settings, validates them and commits them. It calls change again after a conflicting update. It
-// returns placement.ErrNoApp if the app is not listed.
+// SetApp applies change to an app's settings, validates them and commits them. After a conflicting update it starts over, for at most
+// maxConflicts tries, and then returns placement.ErrStale. It returns placement.ErrNoApp if the app is not listed.
 func (p *Proposer) SetApp(ctx context.Context, app wire.AppID, change func(*placement.AppSettings)) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		change(&a.Settings)
@@ -38,8 +38,8 @@ func (p *Proposer) SetApp(ctx context.Context, app wire.AppID, change func(*plac
 	})
 }
 
-// AddSecret adds a secret to an app. It is idempotent. It returns placement.ErrNoApp if the app is not listed, and
-// placement.ErrFull if the app already has [placement.MaxSecrets] secrets.
+// AddSecret adds a secret to an app, or replaces the one with the same hash. It returns placement.ErrNoApp if the app is not listed, and
+// placement.ErrFull if the app already has [placement.MaxSecrets] other secrets.
 func (p *Proposer) AddSecret(ctx context.Context, app wire.AppID, secret placement.Secret) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		if i := slices.IndexFunc(a.Secrets, func(s placement.Secret) bool { return s.Hash == secret.Hash }); i >= 0 {
@@ -128,8 +128,8 @@ func (p *Proposer) DeleteApp(ctx context.Context, app wire.AppID) error {
 }
 
 // PutKey commits to the table, under the ID kid, the public key for the tokens that this node signs during its lease.
-// It returns placement.ErrStale if kid names another key. If the table is full, PutKey evicts a retired key and tries again, or returns
-// placement.ErrFull if no key is retired.
+// It returns placement.ErrStale if kid names another key. While the table is full, PutKey evicts the retired key that keyToEvict chooses
+// and tries again. It returns placement.ErrFull if no key is retired.
 func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.PublicKey) error {
 	if kid == "" || len(kid) > placement.MaxKeyID {
 		return fmt.Errorf("publish key %q: ID has %d bytes, want 1 to %d", kid, len(kid), placement.MaxKeyID)
@@ -192,8 +192,8 @@ func (p *Proposer) Key(kid string) (ed25519.PublicKey, bool) {
 	}
 }
 
-// keyMayArrive reports whether the key kid could still be replicated to this node. A key ID has the form NODE.BOOT. The node
-// must be in the table, and BOOT must be at least that node's boot count.
+// keyMayArrive reports whether the key kid could still be replicated to this node. That is so if kid has the form NODE.BOOT, the node is in
+// the table, and BOOT is at least that node's boot count.
 func (p *Proposer) keyMayArrive(kid string) bool {
 	dot := strings.LastIndexByte(kid, '.')
 	boot, err := strconv.ParseUint(kid[dot+1:], 10, 32)

@@ -72,8 +72,9 @@ func appendRecord(b []byte, r *record) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(r.lastSeen))
 }
 
-// Import merges the batch that another store's Export has returned with the cursor next, and keeps the newer of two records for a user.
-// It returns the number of changed identities. A corrupt or oversized batch is an error, and changes nothing.
+// Import merges the batch that another store's Export has returned with the cursor next. It keeps the newer of two records for a user, and
+// skips expired and future-dated ones. It returns the number of changed identities. A corrupt or oversized batch is an error, and changes
+// nothing.
 func (s *Store) Import(data, next []byte) (changed int, err error) {
 	records, err := decodeBatch(data)
 	if err != nil {

@@ -291,8 +291,8 @@ func (b *boltFile) get(k key) (_ record, ok bool) {
 	return p.record, ok
 }
 
-// appsWithUser returns the apps that have a user with this ID, and ignores tombstones. It stops at two, which is enough to
-// detect an ambiguous ID.
+// appsWithUser returns the apps for which the file has a user with this ID, even an expired one, but not a deleted one. It stops at two,
+// which is enough to detect an ambiguous ID.
 func (b *boltFile) appsWithUser(id string) (apps [][32]byte) {
 	_ = b.view(func(tx boltIndex) { // fails only if the file is closed or corrupt
 		prefix := ownerKey(id, nil)

@@ -36,7 +36,7 @@ func (s *Store) Delete(app, id string) error {
 	return nil
 }
 
-// IsDeleted reports whether the user has been deleted, and has not logged in since.
+// IsDeleted reports whether the user's newest record is a tombstone, which means that the user was deleted and has not logged in since.
 func (s *Store) IsDeleted(app, id string) bool {
 	k, ok := keyOf(app, id)
 	if !ok {

@@ -24,7 +24,7 @@ type Peer struct {
 }
 
 const (
-	// pollWait is how long ServePoll waits for a change.
+	// pollWait is how long ServePoll waits for a change before it responds with only the cursor.
 	pollWait       = 10 * time.Second
 	pollTimeout    = pollWait + 10*time.Second
 	pollRetryDelay = time.Second
@@ -68,9 +68,9 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	}
 }
 
-// Follow long-polls the stores of other nodes and imports their identities, until ctx is done. The peers function returns the live peers,
-// and a channel that is closed when that list changes. Follow runs one goroutine per peer while that peer is in the list, and waits
-// for the goroutines before it returns.
+// Follow long-polls the stores of other nodes and imports their identities, until ctx is done. It retries a failed poll after a second.
+// The peers function returns the live peers, and a channel that is closed when that list changes. Follow runs one goroutine per peer while
+// that peer is in the list, and waits for the goroutines before it returns.
 func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{})) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -14,7 +14,7 @@ func newQueue() queue {
 
 func (q *queue) empty() bool { return len(q.records) == 0 }
 
-// add queues r, replacing any queued identity with the same key. It returns false if the queue is full.
+// add queues r, replacing any queued identity with the same key. It returns false, and drops r, if the key is new and the queue is full.
 func (q *queue) add(r record) bool {
 	if _, ok := q.records[r.key]; !ok {
 		if len(q.records) >= maxQueue {

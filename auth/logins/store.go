@@ -75,8 +75,8 @@ func (r *record) identity() auth.Identity {
 	return auth.Identity{Type: r.kind, ID: r.id, Name: r.name}
 }
 
-// newerThan reports whether r has a later login time than old. Ties are broken by content, so that all stores keep the same
-// record.
+// newerThan reports whether r has a later login time than old. In a tie, the record whose type and name sort later is the newer one, so
+// that all stores keep the same record.
 func (r *record) newerThan(old *record) bool {
 	if r.lastSeen != old.lastSeen {
 		return r.lastSeen > old.lastSeen
@@ -297,8 +297,8 @@ func (s *Store) flush() error {
 	}
 }
 
-// writeOwn writes records to the file as batches of this node. If any record has changed, it has the batches sent to the peers, and warns
-// if the store is nearly full.
+// writeOwn writes records to the file as batches of this node. If any record has changed, it has the batches sent to the peers, wakes their
+// waiting polls, and warns if the store is nearly full.
 func (s *Store) writeOwn(records []record) error {
 	var batches []batch
 	for part := range slices.Chunk(records, maxExportRecords) {
@@ -340,7 +340,7 @@ func (s *Store) Close() error {
 	return s.file.close()
 }
 
-// Collect emits the store's metrics: its counters, the length of its queue, and how full its file is.
+// Collect emits the store's metrics: its counters, the length of its queue, how full its file is, its evictions and its failed fetches.
 func (s *Store) Collect(emit metrics.Emit) {
 	s.mu.Lock()
 	s.stats.Queued.Store(int64(len(s.queued.records) + len(s.writing.records)))
