@@ -11,8 +11,8 @@ import (
 // This file isolates the responses of a room's host from other rooms. Browsers treat the hosts of all rooms as one site, and a room's
 // server may run its user's code.
 
-// confineField removes from a response header or trailer of a room's host whatever could affect other rooms, such as a cookie's Domain.
-// It returns the remaining value. ok is false if the whole field must be dropped.
+// confineField removes from a response header or trailer of a room's host whatever could affect other rooms, such as a cookie's Domain,
+// and returns the remaining value. ok is false if the whole field must be dropped, such as a login cookie or a header for shared caches.
 func confineField(folded []byte, value string) (_ string, ok bool) {
 	switch string(folded) {
 	case "set-cookie":

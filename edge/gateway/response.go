@@ -69,8 +69,9 @@ func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 	}
 }
 
-// SetResponseHeaders copies the headers of a backend's final response that the client may see, and adds the node's own headers for CORS
-// and isolation. If the request had its token in the URL, a redirect to the same site gets that token too.
+// SetResponseHeaders copies the headers of a backend's final response that the client may see, and adds the node's own headers for
+// isolation and CORS. It adds none for CORS if the login has come from the cookie or is left to the app's server. If the request had its
+// token in the URL, a redirect to the same site gets that token too.
 func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 	c.CopyFields(dst, head.Headers)
 	if head.Status == http.StatusUpgradeRequired && c.request.ProtoMajor == 1 {
@@ -112,7 +113,7 @@ func addShared(dst http.Header, name string, values []string) {
 	dst[name] = values
 }
 
-// withToken adds the token from the request's URL to a redirect's location, if that location is on the same site.
+// withToken adds the token from the request's URL to a redirect's location, if that location is on the same site and has no token yet.
 func (c *Call) withToken(location string, status uint16) string {
 	target, _, _ := strings.Cut(location, "#")
 	_, query, hasQuery := strings.Cut(target, "?")

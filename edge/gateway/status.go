@@ -22,7 +22,8 @@ type Problem struct {
 	asText bool // the body is only the message
 }
 
-// ForCaller returns a plain-text copy of a Problem if a person has opened a room's host in a browser, and otherwise the Problem itself.
+// ForCaller returns a plain-text copy of a Problem if the request is for a room's own host and accepts HTML, as when a person opens that
+// host in a browser. Otherwise it returns the Problem itself.
 func (c *Call) ForCaller(p *Problem) *Problem {
 	if !c.isRoomHost() || !strings.Contains(c.request.Header.Get("Accept"), "text/html") {
 		return p

@@ -36,7 +36,7 @@ func (a *acknowledger) unacked() uint64 {
 	return a.received.Load() - sent
 }
 
-// markSent records that all received bytes are acknowledged, and returns their count. The caller must send that count to the peer.
+// markSent sets the count of acknowledged bytes to all that were received, and returns it. The caller must send that count to the peer.
 func (a *acknowledger) markSent() uint64 {
 	received := a.received.Load()
 	a.sent.Store(received)

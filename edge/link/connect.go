@@ -17,8 +17,9 @@ import (
 // it has ended or the main stream has lost its connection, or a connection has ended without delivering a record.
 var errAbandoned = errors.New("dial abandoned")
 
-// dialLoop keeps an outgoing stream connected until it ends, and retries failed dials with exponential backoff. The backoff also follows a
-// connection that delivers no record. It ends the stream if the peer cannot resume it or holds another lease.
+// dialLoop keeps an outgoing stream connected until it ends or is retired, and replaces the connection of a stalled link. It retries failed
+// dials with exponential backoff, which also follows a connection that delivers no record. It ends the stream if the peer cannot resume it
+// or holds another lease.
 func (s *stream) dialLoop(ctx context.Context) {
 	pause := s.links.cfg.Redial
 	for s.endError() == nil && !s.retired.Load() && ctx.Err() == nil {
@@ -54,7 +55,8 @@ func (s *stream) dialLoop(ctx context.Context) {
 	}
 }
 
-// replaceConn resumes a stalled link's main stream on a newly dialed connection, after closing the link's silent connections.
+// replaceConn resumes a stalled link's main stream on the newly dialed connection nc, and closes nc if that fails. It first closes the
+// connections of all the link's streams, unless the peer has sent anything on them meanwhile.
 func (s *stream) replaceConn(ctx context.Context, nc net.Conn) error {
 	s.link.dropSilentConnections()
 	err := s.dial(ctx, func(context.Context, wire.LeaseID) (net.Conn, error) { return nc, nil })
@@ -274,8 +276,8 @@ func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 	return s, true
 }
 
-// accept replies to a hello and attaches the connection. It first detaches the previous connection, so that the byte count
-// in the reply is final.
+// accept replies to a hello with the count of received bytes, and resumes the stream on the hello's connection. It first waits for any
+// other accept on the stream and detaches the previous connection, so that the count is final.
 func (s *stream) accept(ctx context.Context, nc net.Conn, h *hello) error {
 	select {
 	case s.attachSem <- struct{}{}:

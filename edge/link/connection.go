@@ -77,7 +77,8 @@ func (cs *connState) drop(c *connection) (wasCurrent bool) {
 	return true
 }
 
-// awaitReader waits until the reader uses no connection. The caller holds mu, the stream's lock, which is free during the wait.
+// awaitReader waits until the stream's reader uses no connection, and fails if ctx ends first. The caller holds mu, the stream's lock,
+// which is free during the wait.
 func (cs *connState) awaitReader(ctx context.Context, mu *sync.Mutex) error {
 	for cs.reading != nil {
 		if err := cs.readDone.Await(ctx, mu); err != nil {

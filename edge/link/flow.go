@@ -164,7 +164,7 @@ func (l *link) flowCount() int {
 	return len(l.flows)
 }
 
-// openFlow registers a new flow and announces it to the peer. The result is nil if the link has ended.
+// openFlow registers a new flow under the link's next flow ID, announces it to the peer, and returns it, or nil if the link has ended.
 func (l *link) openFlow(backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
 	l.mu.Lock()
 	if l.ended {

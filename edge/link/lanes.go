@@ -198,8 +198,8 @@ func (ls *lanes) setSpreading(on bool) {
 	ls.lanesChanged()
 }
 
-// lanesChanged redistributes the rooms over the link's streams after these have changed, records whether several streams are in use, and
-// wakes the writer so that paused flows can resume.
+// lanesChanged redistributes the rooms over the link's streams after these have changed, and gives heavy rooms the further streams that
+// they want. It then sets lanes.several, and wakes the writer so that paused flows can resume.
 func (ls *lanes) lanesChanged() {
 	ls.balance()
 	ls.fillStripes()

@@ -97,8 +97,9 @@ func (ls *lanes) log(message string) {
 	main.links.deps.Log.Info(message, "peer", uint64(main.peer), "link", main.number, "rtt", ls.roundTrip.Round(time.Millisecond))
 }
 
-// review runs periodically. It takes idle rooms off the link's streams, weighs and redistributes the other rooms, and asks for the streams
-// that they need. The dialer also lowers an inflated round trip, and closes the extra streams that have been unneeded for a while.
+// review runs every Config.Review while the link has active rooms or extra streams. It takes idle rooms off the streams, weighs and
+// redistributes the other rooms, and asks for the streams that they need. The dialer also lowers an inflated round trip, drops the extra
+// streams that the peer has refused, and closes those that have been unneeded for surplusReviews.
 func (ls *lanes) review() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -218,8 +219,9 @@ func (ls *lanes) lowerRoundTrip(sample time.Duration) {
 	}
 }
 
-// noticeLongLine raises the link's recorded round trip if even its fastest recent acknowledgement took Config.LongLine. The link thus
-// starts to use extra streams when its round trip has become long without a reconnect.
+// noticeLongLine raises the link's recorded round trip to the time of its fastest recent acknowledgement, if even that took at least
+// Config.LongLine. The link thus starts to use extra streams when its round trip has become long without a reconnect. It does nothing if
+// the round trip is long already.
 func (ls *lanes) noticeLongLine() {
 	main := ls.link.s
 	ls.mu.Lock()

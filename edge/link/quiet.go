@@ -67,7 +67,8 @@ func (s *stream) silence() time.Duration {
 	return s.links.cfg.Silence
 }
 
-// itemQueued wakes the stream's writer for a new item. It also shortens the read timeout, in case the longer one of an idle link applied.
+// itemQueued wakes the stream's writer for a new item. If the long read timeout of a link without flows is in force but no longer applies,
+// it also restarts the timeout with Config.Silence.
 func (s *stream) itemQueued() {
 	s.wakeWriter()
 	if c := s.currentConn(); c != nil {

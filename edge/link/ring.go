@@ -134,7 +134,8 @@ func (r *ring) ack(to uint64) {
 	r.head = (r.head + n) % len(r.buf)
 }
 
-// shrink frees the buffer if the ring is empty and idle, and replaces one that a past burst has made far too large.
+// shrink frees the buffer if the ring is empty and idle. Otherwise it replaces a buffer above maxKeptRing with a smaller one, if less than
+// an eighth of it has been used since the last call.
 func (r *ring) shrink(idle bool) {
 	switch {
 	case r.len() == 0 && idle:

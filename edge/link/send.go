@@ -136,7 +136,7 @@ func (l *link) backlog() int {
 	return max(int(l.s.out.pending.Load()), l.memory.excess()) + int(l.reserved.Load())
 }
 
-// wakeFlows calls Writable for paused flows in FIFO order, as long as the link has space.
+// wakeFlows resumes the paused flows, oldest first, by calling their Receiver.Writable, until the link's backlog reaches pauseThreshold.
 func (l *link) wakeFlows() {
 	for l.backlog() < pauseThreshold { // must match Pending, or the flow would pause again immediately
 		l.s.mu.Lock()

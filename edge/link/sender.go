@@ -76,7 +76,7 @@ func (s *sender) resume(peerReceived uint64) error {
 	return nil
 }
 
-// shrink gives back the memory that the ring no longer needs.
+// shrink frees the ring's buffer if it is empty and idle, or reduces one that is far too large, and lowers the memory charge to match.
 func (s *sender) shrink(idle bool) {
 	s.ring.shrink(idle)
 	s.publish()

@@ -46,7 +46,7 @@ func (l *lag) checkAck(now time.Time, at offsets, received uint64, usual time.Du
 	return false
 }
 
-// checkSend reports whether the bytes before a marked position have waited for maxSendWait on this machine. If they have left by then, it
+// checkSend reports whether the bytes before a marked position are still on this machine after maxSendWait. If they have left by then, it
 // marks the stream's current end instead. The callback returns how many sent bytes are still in the connection or the kernel. That costs a
 // system call, so checkSend asks only when it must.
 func (l *lag) checkSend(now time.Time, at offsets, buffered func() int) (isLate bool) {

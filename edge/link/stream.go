@@ -246,8 +246,8 @@ func (s *stream) finishedSending() bool {
 	return c == nil || c.endSent && !s.writing && c.base.Pending() == 0
 }
 
-// expireOrphan ends an accepted stream that has been disconnected for Config.Orphan. It also ends an extra stream that fails to reconnect
-// although the link's main stream works.
+// expireOrphan ends an accepted stream with ErrLost if it has been disconnected for Config.Orphan. It does the same to an extra stream that
+// has long failed to reconnect although the link's main stream works.
 func (s *stream) expireOrphan() {
 	connected, since := s.isConnected()
 	if !connected && (!s.outgoing && time.Since(since) > s.links.cfg.Orphan || s.isStranded(since)) {
@@ -255,8 +255,8 @@ func (s *stream) expireOrphan() {
 	}
 }
 
-// isStranded reports whether an extra stream has long failed to reconnect although the link's main stream works, as at a relay's limit of
-// connections.
+// isStranded reports whether an extra stream has been disconnected for five times Config.Silence, while the link's main stream has been
+// connected for at least as long. That happens at a relay's limit of connections. It is false for a stream that is retired or still unused.
 func (s *stream) isStranded(since time.Time) bool {
 	main := s.link.s
 	limit := 5 * s.links.cfg.Silence

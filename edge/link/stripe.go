@@ -110,7 +110,8 @@ func (ls *lanes) reviewStripes() {
 	}
 }
 
-// fillStripes gives lightly used streams to the heavy rooms that want more. A few quiet rooms on such a stream leave it at the next review.
+// fillStripes gives the heavy rooms that want more streams the least used ones, and stops when each stream has a load of busyWeight or
+// more. A few quiet rooms on such a stream leave it at the next review.
 func (ls *lanes) fillStripes() {
 	for _, st := range ls.active {
 		for sp := &st.stripes; len(sp.lanes) < sp.wanted; {

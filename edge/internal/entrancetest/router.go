@@ -190,7 +190,7 @@ func (s *Session) Send(message string) {
 	s.Out.Flush()
 }
 
-// Answer sends a whole response, and ends the attempt.
+// Answer sends a whole response to the client, and then ends the attempt with CodeNormal, as a backend does.
 func (s *Session) Answer(status uint16, headers, body string) {
 	s.Begin(status, wire.ResponseWhole, headers, body)
 	s.Out.Kick(wire.CodeNormal, "")

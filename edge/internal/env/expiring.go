@@ -34,7 +34,8 @@ type entry[V any] struct {
 	expires time.Time
 }
 
-// Add stores v under k until ttl elapses. It returns false if k has an unexpired entry, the map is full, or k's app has used up its share.
+// Add stores v under k until ttl elapses. It stores nothing and returns false if k has an unexpired entry, the map is full, or k's app
+// has used up its share. Expired entries count against both limits until they are removed.
 func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -75,7 +75,7 @@ func (c *crashLog) rulesOut(key room.Key, hasLoaded bool) bool {
 	return appKeepsCrashing || roomWasRemoved
 }
 
-// add counts a crash of one of the app's backends, and returns the number of the app's recent crashes.
+// add counts a crash of one of the app's backends, and returns the app's count, which expires after crashTTL without a change.
 func (c *crashLog) add(app wire.AppID) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,8 +132,8 @@ func (d *driver) recordCrash() {
 		r.room.Unlock()
 	}
 
-	// Remove the rooms in a second pass. Each removal lets another room start loading, and the first pass would wrongly
-	// blame that room for the crash.
+	// Remove each room that has now crashed several backends. This needs a second pass, because each removal lets another room start
+	// loading, and the first pass would wrongly blame that room for the crash.
 	for _, r := range fatal {
 		d.env.Log.Warn("removing a room: several backends died while loading it", "app", r.room.App.String(), "room", r.room.ID.String())
 		r.room.Update(r.hosted.RemoveRoom)

@@ -69,7 +69,7 @@ type notices struct {
 }
 
 // SendSynced flushes the flow to a legacy backend that has reconnected to a peer, and then tells that peer that this node has reopened its
-// sessions. While the flow is being replaced it sends nothing, because the router calls SendSynced again afterwards.
+// sessions. It ignores any other backend. While the flow is being replaced it sends nothing, because the router calls it again afterwards.
 func (n *notices) SendSynced(entry *placement.Backend) {
 	if entry.Native || entry.Gen == 1 || !n.peers.IsPeer(entry.Node) {
 		return
@@ -97,7 +97,8 @@ func (n *notices) Relay(entry *placement.Backend, sessions []tunnel.Session) {
 }
 
 // HandleNotice handles a peer's notice without blocking. It records that the peer has reopened its sessions, or queues leave
-// notifications for the users that the notice lists. It counts and drops a malformed notice.
+// notifications for the users that the notice lists. If their backend is not in the table yet, it retries in the background for up to
+// syncTimeout. It counts and drops a malformed notice.
 func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
 	if to, ok := decodeSynced(notice); ok {
 		n.synced.Add(syncKey{from, to}, struct{}{}, 2*syncTimeout)

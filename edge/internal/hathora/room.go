@@ -12,7 +12,7 @@ import (
 
 // A backend from Hathora's builder loads a room on the first SUBSCRIBE. If a second SUBSCRIBE arrives meanwhile, the backend
 // loads the room again and forgets the first user. The node therefore announces one user, and announces the others after the
-// backend's first message.
+// backend's first message, or after loadTimeout if it stays silent.
 
 // loadTimeout is how long the node waits for the backend's first message before assuming that the room has loaded. Some
 // backends stay silent until a client sends a message.

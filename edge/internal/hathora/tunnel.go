@@ -32,7 +32,8 @@ type driver struct {
 	crashes *crashLog
 	sync    *notices // nil unless peers must reopen their sessions on this node
 
-	// inheritedUpTo is the index of the newest row that the backend had on another node, or before this node restarted.
+	// inheritedUpTo is the table's index at the time when the backend arrived from another node, or returned after this node's restart.
+	// The backend counts as still having its rooms whose epoch is no later than that.
 	inheritedUpTo atomic.Uint64
 	hasLoaded     atomic.Bool // the backend has sent a message for a room that was unknown
 
