@@ -69,8 +69,9 @@ func hashParts(parts ...[]byte) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// runOnce calls run and caches a successful result under key. If key already has an entry, runOnce waits for that result instead, and
-// sets replayed. request is a hash of the request: runOnce fails if key was used with another hash, or if the cache has no space.
+// runOnce calls run and caches a successful result under key. If key already has an entry, runOnce sets replayed, and waits for that
+// entry's result or error until ctx ends. request is a hash of the request: runOnce fails if key was used with another hash, or if the
+// cache is full of requests in progress.
 func (c *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
 	create, first, err := c.findOrAdd(consumer, key, request, now)
 	if err != nil {

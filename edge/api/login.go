@@ -72,7 +72,8 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	return a.writeToken(w, app, id)
 }
 
-// handleRenew exchanges a guest's token for a new one of the same user. A nickname in the body renames the user.
+// handleRenew exchanges a guest's token for a new one of the same user. A nickname in the body renames the user. It refuses the renewal if
+// the address exceeds its login rate, or if the app has disabled the user's login method.
 //
 // A client discards its identity after problemNotRenewable or problemDisabled, so a temporary failure must never cause either.
 func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
@@ -107,7 +108,8 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 	return a.writeToken(w, app, id)
 }
 
-// renewableGuest verifies the guest token of a renewal request, and returns its user. It fails if that user is banned or deleted.
+// renewableGuest verifies the guest token of a renewal request, and returns its user. It fails if the token is invalid, or if that user is
+// banned or deleted. If the token's key is refused while the node is not ready, the error is the temporary problemNotReady.
 func (a *API) renewableGuest(r *http.Request, app wire.AppID) (auth.Identity, error) {
 	id, err := a.deps.Tokens.VerifyGuest(app.String(), requestCredential(r))
 	if errors.Is(err, auth.RefusedKey) && a.deps.Ready() != nil { // this node's table may lack a new key

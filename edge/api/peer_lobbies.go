@@ -82,7 +82,7 @@ func (r *peerLobbies) cachedFetch(q LobbyQuery) []Lobby {
 	return got.([]Lobby)
 }
 
-// EncodeLobbies encodes list as a JSON array. It repeatedly drops the second half of the list until the result fits in one RPC.
+// EncodeLobbies encodes list as a JSON array for an RPC. It repeatedly drops the list's second half until at most maxPeerLobbyBytes remain.
 func EncodeLobbies(list []Lobby) json.RawMessage {
 	if list == nil {
 		list = []Lobby{}

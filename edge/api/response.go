@@ -73,7 +73,7 @@ var (
 )
 
 // writeProblem responds with a problem's status, and with its code and message as JSON. If the problem has a retry delay, it sets
-// Retry-After to a random value of up to twice that delay, which spreads out the retries. Status 426 also gets the Upgrade headers.
+// Retry-After to a random value between that delay and twice as much, which spreads out the retries. Status 426 also gets Upgrade headers.
 func writeProblem(w http.ResponseWriter, p *problem) {
 	if p.retryAfter > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(p.retryAfter+rand.IntN(p.retryAfter+1)))

@@ -39,8 +39,8 @@ func (a *API) SitePath(r *http.Request) (path string, isShared, ok bool) {
 	return path, isShared, isShared
 }
 
-// isRouteFor reports whether the pattern that ServeMux has matched really applies to path. A pattern with {app} or {segment} applies only
-// if the path has an app ID in that position, so /play/users/7 belongs to the site.
+// isRouteFor reports whether ServeMux has matched a pattern, and that pattern really applies to path. A pattern with {app} or {segment}
+// applies only if the path has an app ID in that position, so /play/users/7 belongs to the site.
 func isRouteFor(pattern, path string) bool {
 	wildcard := slices.IndexFunc(strings.Split(pattern, "/"), func(s string) bool { return s == "{app}" || s == "{segment}" })
 	segments := strings.Split(path, "/")

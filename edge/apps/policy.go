@@ -52,8 +52,8 @@ func parseLogin(raw json.RawMessage) auth.LoginConfig {
 	return cfg
 }
 
-// HasSecret reports whether secret belongs to the app. For an unlisted app, p.Open must be set and the secret must hash to
-// the app's ID.
+// HasSecret reports whether secret is one of the secrets that the table lists for the app. For an unlisted app, p.Open must be set and the
+// secret must hash to the app's ID.
 func (p Policy) HasSecret(app wire.AppID, secret wire.Secret) bool {
 	hash := wire.AppIDOf(string(secret))
 	if a, _ := p.Table.App(app); a.Listed {

@@ -140,8 +140,8 @@ func (in *Inbound) QueuedBytes() (toBackend, toPeer int) {
 	return int(in.backlogBytes.Load()), in.far.Queued() - in.flow.Pending()
 }
 
-// drain handles a room's queued requests in order until the backlog is empty, and flushes the tunnels and the flow. It waits while the node
-// has no permit for the app, and retries a request that cannot be handled yet. q is the first request in the backlog.
+// drain handles a room's queued requests in order until the backlog is empty or the node stops, and flushes the tunnels and the flow. It
+// waits while the node has no permit for the app, and retries a request that cannot be handled yet. q is the first request in the backlog.
 func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	defer rr.in.env.Recover(rr.in.Cut)
 	var f pendingFlush
@@ -219,9 +219,9 @@ func (rr *remoteRoom) openOrCreate(q *request) (retry <-chan struct{}) {
 	return nil
 }
 
-// checkTable reports whether the table assigns the room to the flow's backend on this node. A non-nil retry means that the
-// local table lags, and the caller should check again once retry fires. After tableTimeout, checkTable gives up and reports
-// false.
+// checkTable returns the room's key, and reports whether the table assigns the room, at the peer's epoch, to the flow's backend on this
+// node. If so, it also counts the flow's memory against the app. A non-nil retry means that the local table lags, and the caller should
+// check again once retry fires. After tableTimeout, checkTable gives up and reports false.
 func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-chan struct{}) {
 	in := rr.in
 	e := rr.in.env

@@ -185,7 +185,8 @@ func (b *Bridge) probe(ctx context.Context, entry *placement.Backend) (alive boo
 	return b.deps.Probe(ctx, entry.Node, entry.ID, entry.Gen)
 }
 
-// Reachable reports whether a backend's owner node is a reachable peer, and any existing flow to the backend is open to that node.
+// Reachable reports whether a backend's owner node is a peer that the last Sweep did not find unreachable. It returns false if this node
+// has a flow to the backend that has ended or leads to another node.
 func (b *Bridge) Reachable(entry *placement.Backend) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -230,8 +231,9 @@ func (b *Bridge) NodesChanged() {
 	b.peersChanged.Broadcast()
 }
 
-// Sweep closes idle flows and the links to expired peers. It also opens links ahead, records which peers are unreachable, and
-// rechecks the rooms that peers are creating. The router calls Sweep once per second.
+// Sweep closes idle flows, and the unreachable links to peers whose lease has ended. It also opens links to other regions in advance,
+// records which peers are unreachable, expires the flows' wait reasons, and rechecks the rooms that peers are creating. The router calls
+// Sweep once per second.
 func (b *Bridge) Sweep() {
 	b.ahead.sweep()
 

@@ -134,9 +134,9 @@ func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	in.Released(id, epoch)
 }
 
-// RowChanged rechecks a room that a peer is creating on one of this node's backends. If the room was removed or reassigned,
-// it tells the backend to drop the room. If the peer has disconnected and does not return in time, it confirms the room on
-// the peer's behalf.
+// RowChanged rechecks a room that a peer is creating on one of this node's backends. It stops tracking the create once the row is confirmed
+// or the room is removed or reassigned, and in the last two cases tells the backend to drop the room. If the peer's flow has ended, and
+// the peer has lost its lease or does not return in time, it confirms the row on the peer's behalf.
 func (b *Bridge) RowChanged(key room.Key) {
 	c := b.creates.find(key)
 	if c == nil {

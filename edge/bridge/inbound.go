@@ -69,8 +69,8 @@ func (in *Inbound) session(channel uint32) *remoteSession {
 	return s
 }
 
-// Data forwards a client's message to the backend. It queues a reliable message in the room's backlog if the backend cannot
-// accept it yet.
+// Data forwards a client's message to the backend, and ignores one for an unknown channel. It queues a reliable message in the room's
+// backlog if the backend cannot accept it yet, or if the session already has requests there. An unreliable message is never queued.
 func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
 	s := in.session(channel)
 	if s == nil {
@@ -156,12 +156,13 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 	}
 }
 
-// Acked forwards a client's acknowledgement to the backend.
+// Acked forwards a client's acknowledgement to the backend, if the channel is a request or the backend numbers the session's messages.
 func (in *Inbound) Acked(channel uint32, seq uint64) {
 	in.updateHosted(channel, func(s *owner.HostedSession) { s.Ack(seq) })
 }
 
-// Repeat passes on a peer's request that the backend resend its messages to a channel's session, from number first on.
+// Repeat passes on a peer's request that the backend resend its messages to a channel's session, from number first on. It does nothing
+// unless the channel is a request or the backend numbers the session's messages.
 func (in *Inbound) Repeat(channel uint32, first uint64) {
 	in.updateHosted(channel, func(s *owner.HostedSession) { s.Repeat(first) })
 }
@@ -204,7 +205,7 @@ func (f *pendingFlush) addAck(s *remoteSession, seq uint64) {
 	f.acks = append(f.acks, ack{s, seq})
 }
 
-// flush writes to the tunnels and then queues the acknowledgements. The caller flushes the flow.
+// flush flushes the collected tunnels, then queues the collected acknowledgements for the peer, and empties f. The caller flushes the flow.
 func (f *pendingFlush) flush() {
 	for i, t := range f.tunnels {
 		t.Flush()

@@ -113,8 +113,8 @@ type postponedEvent struct {
 func (p *postponed) full() bool { return p.bytes.Load() >= maxPostponedBytes }
 
 // add queues an event that waits for the node's lease, and starts the goroutine that runs the events if necessary. It then blocks the
-// link's reader until the queue is empty, which slows the peer down. If any app serves without a quorum, add stops blocking when the
-// node's lease ends.
+// link's reader until the queue is empty or the node stops, which slows the peer down. If any app serves without a quorum, add also stops
+// blocking when the node's lease ends.
 func (p *postponed) add(size int, run func()) {
 	e := postponedEvent{int64(size) + requestOverhead, run}
 	p.bytes.Add(e.size)
@@ -169,7 +169,8 @@ func (p *postponed) take() (events []postponedEvent) {
 	return events
 }
 
-// inOrder handles a peer's notice at once, or queues it behind the frames that wait for the lease. A full queue drops the notice.
+// inOrder handles a peer's notice at once if no events are postponed, and otherwise queues it behind them, blocking as add does. A full
+// queue drops the notice, and counts it as rejected.
 func (p *postponed) inOrder(notice []byte, handle func([]byte)) {
 	switch {
 	case !p.active.Load():

@@ -68,8 +68,8 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	b.peersChanged.Broadcast()
 }
 
-// AwaitPeers waits until missing is false for every peer, and returns false after the timeout. It checks again after each change of the
-// peers, and after each call of OnNotice.
+// AwaitPeers waits until missing is false for every peer, and returns false after the timeout or once ctx ends. It checks again after each
+// change of the peers, and after each call of OnNotice.
 func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool {
 	return chans.WaitUntil(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
 }

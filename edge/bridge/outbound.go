@@ -169,7 +169,8 @@ func (out *Outbound) addChannel(id wire.RoomID, c *channel) uint32 {
 	return out.channels.AddWithSuffix(c, link.Strand(id), link.StrandBits)
 }
 
-// SendLeaves tells a backend on a peer that sessions have ended, by briefly reopening and then closing each one on the flow.
+// SendLeaves tells a backend on a peer that sessions have ended, by briefly reopening and then closing each one on the flow. It opens the
+// flow if necessary, and does nothing if none is available. A later sweep releases the rooms that have no path.
 func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session) {
 	if len(sessions) == 0 {
 		return
@@ -502,7 +503,7 @@ func (out *Outbound) lockRoom(id wire.RoomID, epoch wire.Epoch) *room.Room {
 	return nil
 }
 
-// Acked forwards an acknowledgement to the client. It also resumes a paused channel.
+// Acked forwards the backend's acknowledgement of the messages up to seq to a channel's client. It also resumes a paused channel.
 func (out *Outbound) Acked(number uint32, seq uint64) {
 	c := out.channels.Get(number)
 	if c == nil {

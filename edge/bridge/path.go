@@ -142,8 +142,9 @@ type channel struct {
 	closed bool   // Close or Discard has taken the channel off its path
 }
 
-// Downlink returns the downlink on which the client's messages may be sent now. It returns nil while the channel is paused, while the
-// room drains for a move, and while the link is disconnected, so that messages are not queued for a peer that may be dead.
+// Downlink returns the downlink on which the client's messages may be sent now. It returns nil while the channel is paused, and while the
+// room drains for a move, unless an upload is under way. It also returns nil while the link is disconnected, so that messages are not
+// queued for a peer that may be dead; the client is then woken when the link reconnects.
 func (c *channel) Downlink() *room.Downlink {
 	p := c.path
 	if !c.ready.Load() || p.draining && !c.info.Kind.ContinuesUpload(c.next) {
@@ -201,8 +202,8 @@ func (c *channel) resume() {
 	c.client.ChannelReady()
 }
 
-// Close removes the channel, and sends CLOSE to the owner node. If the path or the flow has ended, it queues a leave notification for the
-// backend instead, unless the code is CodeAbnormal.
+// Close removes an open channel, records the leave with the backend's Protocol, and sends CLOSE to the owner node. If the path or the flow
+// has ended, it removes the channel and only queues a leave notification for the backend, or none if the code is CodeAbnormal.
 func (c *channel) Close(code wire.Code) {
 	wasOpen := c.remove()
 	if !wasOpen {

@@ -245,7 +245,7 @@ func (rr *remoteRoom) close() {
 }
 
 // lostCode returns the close code for a session that has lost its flow. That is CodeAbnormal, after which the client may resume, if the
-// backend numbers its messages to the session, and otherwise CodeGoingAway.
+// backend numbers its messages to the session, or may do so for a resumed session. Otherwise it is CodeGoingAway.
 func (s *remoteSession) lostCode() wire.Code {
 	if s.numbered || s.info.Resumed && s.mayBeNumbered() {
 		return wire.CodeAbnormal
