@@ -49,8 +49,8 @@ func (l *lobbyStore) add(app wire.AppID, id wire.RoomID, lobby api.Lobby) {
 	l.totalWeight += lobbyWeight(lobby)
 }
 
-// makeSpaceLocked reduces the total weight to at most three quarters of the limit. It drops the lobbies of ended rooms
-// first, and then the oldest lobbies of the app with the most weight.
+// makeSpaceLocked reduces the total weight of the stored lobbies to at most three quarters of the limit. It drops the lobbies of ended
+// rooms first, and then, as often as needed, the older half of the lobbies of the app with the most weight.
 func (l *lobbyStore) makeSpaceLocked() {
 	for app := range l.byApp {
 		l.pruneLocked(app)

@@ -175,7 +175,7 @@ func (mv *mover) decideArrival(t *Tunnel, id wire.RoomID, epoch wire.Epoch, outc
 	}
 }
 
-// arrivals tracks the rooms that are moving to this node's backends. It is safe for concurrent use.
+// arrivals records, for each room that moves to one of this node's backends, whether it has loaded there. It is safe for concurrent use.
 type arrivals struct {
 	expected env.Expiring[arrivalKey, arrival] // from the latest handover of a room, for arrivalTTL
 }

@@ -52,8 +52,9 @@ func (x *byAcks) resumed(info *tunnel.Session, messages *delivery.ToBackend, tur
 	turn.wait = nil
 }
 
-// awaitTurn lets only one message that may have crashed earlier backends reach the backend at a time. It returns nil if message seq may be
-// sent now, and otherwise a channel that is closed once it may, at the latest after Config.Hold.
+// awaitTurn lets only one message that may have crashed earlier backends reach the backend at a time. It does not block: it returns nil if
+// message seq may be sent now, and otherwise a channel that is closed when the message gets its turn. The wait also ends, without the
+// turn, after Config.Hold or with the tunnel.
 func (x *byAcks) awaitTurn(turn *suspectTurn, seq uint64) <-chan struct{} {
 	if turn.wait == nil || turn.wait.seq != seq {
 		ready := make(chan struct{})
@@ -86,8 +87,8 @@ func (x *byAcks) noteDeparture(f room.InFlight) {
 }
 
 // report tells all nodes which messages were in flight on a tunnel that has ended. The callback returns those of the tunnel's open
-// sessions. If the backend's trace of handler calls has already judged the crash, the report is empty. It is still sent, so that the
-// clients' nodes do not count the crash themselves.
+// sessions. The report is empty if the backend's trace of handler calls has already judged the crash, if the isolator has given up, or with
+// Config.NameCrashesOnly. It is still sent, so that the clients' nodes do not count the crash themselves.
 func (x *byAcks) report(wasTraced bool, open func() []room.InFlight) {
 	c := x.conn
 	var report []room.InFlight

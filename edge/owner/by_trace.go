@@ -175,8 +175,8 @@ func (x *byTrace) started(f tunnel.Trace) {
 	}
 }
 
-// probeAfterStart probes the backend shortly after a call that is suspected of a crash has started, to learn whether the backend has
-// survived. The backend's own heartbeats are too rare to show that.
+// probeAfterStart waits for crashes.Sudden after the start of a call that is suspected of a crash, probes the backend, and stores the time
+// of an answer as its last sign of life. The backend's own heartbeats are too rare to show that it has survived the call.
 func (x *byTrace) probeAfterStart(ctx context.Context) {
 	if !chans.Sleep(ctx, crashes.Sudden) {
 		return

@@ -57,8 +57,9 @@ func newCheckRelay(conn *backendConn) *checkRelay {
 	return &checkRelay{conn: conn, open: map[CheckQuestion]*openCheck{}, unanswered: map[uint64]*openCheck{}}
 }
 
-// Abilities returns whether a backend's rooms move with their state, and whether it answers a rollout's checks, which it tests with a
-// ping. It fails if the backend has no tunnel to this node, or does not answer the heartbeat that follows the ping.
+// Abilities returns whether a backend's rooms move with their state, and whether it answers a rollout's checks. It tests the latter with a
+// ping, but only if the rooms do move and the backend has wire.FeatureTrace. It fails if the backend has no tunnel to this node, or does
+// not answer the heartbeat that follows the ping.
 func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, error) {
 	t := o.Tunnel(id)
 	if t == nil {

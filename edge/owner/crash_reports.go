@@ -35,7 +35,8 @@ func (cr *crashReports) publishRecord(app wire.AppID, record crashes.Record) {
 	cr.publish(crashes.Report{Header: crashes.Header{App: app}, Records: []crashes.Record{record}})
 }
 
-// LiftRefusals lets a room's refused calls reach its backends again, on all nodes. It returns false if the room has no refused call.
+// LiftRefusals lets the calls that are refused for crashing a room's backends reach them again, on all nodes. It returns false if the room
+// has no such call, or if its refusals are already lifted.
 func (cr *crashReports) LiftRefusals(key room.Key) bool {
 	record := cr.caseOf(key).Record
 	if !record.HasFatalCall() || record.Lifted {

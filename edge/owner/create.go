@@ -8,7 +8,7 @@ import (
 
 // A Creator sends new rooms to one backend, cancels their creation, and signals when the connection to that backend has ended.
 type Creator interface {
-	// Create sends a new room to the backend. It calls done at most once, and done must not block.
+	// Create sends a new room to the backend, and later passes the result to done. It calls done at most once, and done must not block.
 	Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply))
 	// Disown cancels a pending create and makes a native backend drop the room.
 	Disown(id wire.RoomID, epoch wire.Epoch)

@@ -40,7 +40,8 @@ type creation struct {
 	accepted  bool      // the backend has the room
 }
 
-// NoteCommit records that a new room's firm row is committed. It does nothing unless that row names this node and tunnel generation gen.
+// NoteCommit marks a new room's creation as committed, because the table has its firm row, so that the row is removed if the backend never
+// accepts the room. It does nothing unless that row names this node and tunnel generation gen.
 func (c *Creations) NoteCommit(key room.Key, epoch wire.Epoch, gen wire.Gen) {
 	if row := c.rooms.Row(key); row.Node == c.env.Node && row.Gen == gen {
 		c.update(assignment{key, epoch}, gen, func(e *creation) { e.committed = true })
@@ -48,7 +49,7 @@ func (c *Creations) NoteCommit(key room.Key, epoch wire.Epoch, gen wire.Gen) {
 }
 
 // begin marks a new room as waiting for its backend's acceptance, so that it takes no session. It returns false if the room is moving or
-// frozen, or is no longer assigned to that backend.
+// frozen, or is no longer assigned to that backend, and leaves the mark in place even then.
 func (c *Creations) begin(conn *backendConn, a assignment) bool {
 	c.update(a, conn.Gen, func(e *creation) { e.waits = true })
 

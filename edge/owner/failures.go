@@ -81,7 +81,8 @@ func (r *failureReports) forget(failed failure) {
 	delete(r.recent, failed)
 }
 
-// await blocks while a room's failure is being proposed. Call it before the room's release, so that every node knows its cause.
+// await blocks while a room's failure is being proposed, or until ctx ends. Call it before the room's release, so that every node knows
+// the cause of that release.
 func (r *failureReports) await(ctx context.Context, id wire.RoomID) {
 	r.mu.Lock()
 	ended := r.inFlight[id]

@@ -25,8 +25,8 @@ type Fault struct {
 	At       time.Time
 }
 
-// Faults holds the Fault of each room, for operators. Unlike a handler's failure, the end of a fault changes nothing in the table, so only
-// this node learns of it. It is safe for concurrent use.
+// Faults holds the latest failed load or rejected commit of each room on this node's backends, for operators. Unlike a handler's failure,
+// the end of a fault changes nothing in the table, so only this node learns of it. It is safe for concurrent use.
 type Faults struct {
 	mu    sync.Mutex // makes a change of rooms atomic
 	rooms env.Expiring[room.Key, Fault]
@@ -64,7 +64,7 @@ func (f *Faults) set(key room.Key, fault Fault, ttl time.Duration) {
 	f.rooms.Add(key, fault, ttl)
 }
 
-// end forgets a room's fault, unless it is of a later epoch.
+// end deletes the record of a room's failed load or rejected commit, unless that record is of a later epoch than the given one.
 func (f *Faults) end(key room.Key, epoch wire.Epoch) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

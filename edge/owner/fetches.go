@@ -43,8 +43,9 @@ type relayedFetch struct {
 	cost    int                 // guarded by fetchRelay.mu
 }
 
-// Fetch collects one part of a room's HTTP request, and starts the request once it is complete, or aborts it. It ignores the rest of
-// a fetch that it has refused or answered.
+// Fetch collects one part of a room's HTTP request, and starts the request in the background once it is complete. An abort part drops or
+// cancels the request. Fetch refuses a new request above maxOpenFetches, closes the tunnel if its ID is in use, and ignores the rest of a
+// fetch that it has refused or answered.
 func (r *fetchRelay) Fetch(part tunnel.FetchPart) {
 	if part.Kind == wire.FetchBegin {
 		r.begin(part)
@@ -83,7 +84,8 @@ func (r *fetchRelay) begin(part tunnel.FetchPart) {
 	r.open[part.ID] = fetch
 }
 
-// start performs a room's complete HTTP request on another goroutine, and sends the response or the error back to the backend.
+// start performs a room's complete HTTP request on another goroutine, sends the response or the error back to the backend, and then
+// removes the fetch. It sends nothing if the fetch was canceled.
 func (r *fetchRelay) start(id uint64, fetch *relayedFetch, request []byte) {
 	ctx, cancel := context.WithCancel(context.Background())
 	fetch.cancel = cancel

@@ -38,8 +38,8 @@ type follower struct {
 	checking ratelimit.Quota[wire.AppID] // has its own lock; 1 for each app with a running check
 }
 
-// sweep starts one check for each app whose rooms follow their players, unless the app's last check is still moving a room. So a node
-// starts at most one such move per app and second.
+// sweep starts a background check for each app whose rooms follow their players, which moves at most one room to its players' region. It
+// skips an app whose last check is still running. So a node starts at most one such move per app and second.
 func (f *follower) sweep() {
 	if f.deps.Follow == nil {
 		return

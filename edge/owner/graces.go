@@ -118,8 +118,8 @@ func (g *graceKeeper) StartGracesAfterRestart(entries []placement.Backend) {
 	}
 }
 
-// startMissing ensures that every detached backend has a grace period running. A failed commit can leave a backend
-// without a grace period, and its rooms would then never move.
+// startMissing starts a grace period, one second longer than usual, for each detached backend of this node that has none running. A failed
+// commit can leave a backend without one, and its rooms would then never move. It does nothing while the node stops.
 func (g *graceKeeper) startMissing() {
 	if g.env.Stopping.Load() {
 		return

@@ -257,7 +257,8 @@ func (h *HostedRoom) isMoving() bool {
 	return h.move != nil
 }
 
-// WaitReason returns why the room waits: its whole backend waits, the room is moving, or it has stalled.
+// WaitReason returns why the room waits: the reason of its whole backend, else that the room is moving, else the reason of its stall. It
+// returns wire.NotWaiting if none applies.
 func (l localPath) WaitReason() wire.WaitReason {
 	if reason := wire.WaitReason(l.hosted.backend.reportedWait.Load()); reason != wire.NotWaiting {
 		return reason
@@ -268,8 +269,8 @@ func (l localPath) WaitReason() wire.WaitReason {
 	return l.hosted.backend.stall(l.hosted.room.ID, l.hosted.epoch).Reason
 }
 
-// confirmRow records in the table that the backend has the room, if the row is still tentative. It does not require the
-// room's lock.
+// confirmRow has the table record that the backend has the room, if the row is still tentative. Only the first call has an effect. It does
+// not require the room's lock.
 func (h *HostedRoom) confirmRow() {
 	if !h.tentative.Load() { // avoids an atomic write for most messages
 		return

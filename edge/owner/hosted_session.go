@@ -210,8 +210,9 @@ func (s *HostedSession) sendOpen() {
 	}
 }
 
-// reportLosses handles messages that the previous tunnel may have lost. Without acknowledgements, the client is notified of a
-// gap. Otherwise the backend reports gaps, so the client is only asked to resend unacknowledged messages.
+// reportLosses is called when a session reopens, because the previous tunnel may have lost messages. If the backend sends no
+// acknowledgements, it notifies the client of a gap. Otherwise the backend reports gaps, so it only asks the client to resend any
+// unacknowledged messages.
 func (s *HostedSession) reportLosses() {
 	if !s.hosted.backend.Acks {
 		s.client.Gap()

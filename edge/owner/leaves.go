@@ -15,8 +15,8 @@ const (
 	leaveTTL = 10 * time.Minute
 	// maxLeaves is the maximum number of pending leave notifications per backend process. The node drops any excess.
 	maxLeaves = 100_000
-	// maxLedgers limits the number of backend processes with pending leave notifications. Above the limit, the node drops
-	// the notifications for backends that are gone.
+	// maxLedgers limits the number of backend processes with pending leave notifications. Each sweep drops the notifications of those
+	// beyond the limit whose backend is gone.
 	maxLedgers = 10_000
 )
 
@@ -199,8 +199,8 @@ func (q *Leaves) SendUnsent(p Process, onlyRoom *wire.RoomID, to TunnelID, send 
 	})
 }
 
-// sweep retries the pending leave notifications. It drops those that are older than leaveTTL, and those for a gone backend that can have
-// no use for them.
+// sweep sends the pending leave notifications that are due, and marks those for a backend on an unreachable peer as unsent. It drops those
+// that are older than leaveTTL, and those for a gone backend, unless that backend tracks users instead of sessions.
 func (q *Leaves) sweep() {
 	var pending []Process
 	q.mu.Lock()

@@ -92,7 +92,8 @@ func (r *registrar) Accepts(remote net.Addr) bool {
 	return false
 }
 
-// Adopt serves a tunnel that has arrived on another port. nc must have a pipe.Conn underneath. The caller is responsible for TLS.
+// Adopt takes over a backend's connection that has arrived on another port: it applies a tunnel's write limits, and then reads the
+// registration and serves the tunnel in the background. nc must have a pipe.Conn underneath. The caller is responsible for TLS.
 func (r *registrar) Adopt(nc net.Conn) {
 	pipe.Base(nc).SetLimits(r.pipeOptions())
 	r.startConn(nc, func(context.Context) (net.Conn, string) { return nc, "" })
@@ -129,7 +130,7 @@ func (r *registrar) startConn(nc net.Conn, secure securing) {
 }
 
 // addUnregistered admits a connection that has not registered yet, and reports whether there was space for it. When Config.MaxTunnels is
-// reached, it evicts another unregistered connection, so that idle connections cannot lock backends out.
+// reached, it closes another unregistered connection, so that idle ones cannot lock backends out, or returns false if there is none.
 func (r *registrar) addUnregistered(nc net.Conn) bool {
 	if r.env.Stats.TunnelConns.Load() < int64(r.env.Config.MaxTunnels) {
 		r.unregistered.Add(nc, r.env.Config.MaxTunnels)

@@ -57,8 +57,8 @@ func (l *roomLoads) opened(id wire.RoomID, epoch wire.Epoch, caller *tunnel.Sess
 	})
 }
 
-// accepted records that the backend has loaded the room. It reports whether a caller by ID had started that load, in which case requests
-// by name may have waited for it.
+// accepted marks a room as loaded, unless the table assigns it elsewhere. It reports whether a caller by ID had started that load, in which
+// case requests by name may have waited for it.
 func (l *roomLoads) accepted(id wire.RoomID, epoch wire.Epoch) (wasLoadingByID bool) {
 	if !l.conn.isAssigned(id, epoch) {
 		return false
@@ -76,7 +76,7 @@ func (l *roomLoads) handlerFailed(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// end resets a room's load state after the backend has refused or released the room, and returns the previous state.
+// end resets a room's load state, except for wasByID, after the backend has refused or released the room. It returns the previous state.
 func (l *roomLoads) end(id wire.RoomID, epoch wire.Epoch) (before loadState) {
 	l.rooms.ifKnown(id, epoch, func(s *loadState) {
 		before = *s
@@ -177,8 +177,8 @@ func (t *Tunnel) noteLoaded(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// provesRoom reports whether a backend's message to a session shows that the backend has the room. The answer to a post counts only once
-// the room is loaded, because a backend may answer a post and then refuse the room. It does not require the room's lock.
+// provesRoom reports whether a backend's message to a session shows that the backend has the room. Any message does, except the answer to a
+// post before the room is loaded, because a backend may answer a post and then refuse the room. It does not require the room's lock.
 func (t *Tunnel) provesRoom(s *HostedSession) bool {
 	return s.info.Kind != tunnel.Post || t.loads.phase(s.hosted.room.ID, s.hosted.epoch) == loaded
 }

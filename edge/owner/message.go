@@ -42,9 +42,9 @@ func (s *HostedSession) ShouldDrop(seq uint64) bool {
 	return s.state == sessionClosed || s.state == sessionOpen && s.toBackend.Offer(seq) == delivery.Skip
 }
 
-// AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspected of a crash and must be sent alone, and the
-// caller must call again when the returned channel is closed. Each node isolates only its own clients, so the owner node isolates the
-// clients of different nodes from each other.
+// AwaitTurn does not block. It returns nil if a peer's message may be sent now. Otherwise the message is suspected of a crash and must be
+// sent alone, and the caller must call again when the returned channel is closed. Each node isolates only its own clients, so the owner
+// node isolates the clients of different nodes from each other.
 func (s *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
 	if s.toBackend.Offer(seq) != delivery.Isolate || s.Downlink() == nil {
 		return nil
@@ -52,7 +52,8 @@ func (s *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
 	return s.hosted.tunnel.byAcks.awaitTurn(&s.turn, seq)
 }
 
-// Send queues a client's message on the tunnel, and records a reliable one as sent. It drops a message that the filter finds duplicate.
+// Send queues a client's message on the tunnel, and counts a reliable one as in flight until the backend acknowledges it. A request's body
+// counts as acknowledged at once. Send drops a message that the session's filter finds duplicate.
 func (s *HostedSession) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		s.toBackend.Sent(seq)

@@ -121,7 +121,8 @@ func (m *move) advance(event moveEvent) bool {
 	return true
 }
 
-// beginMove creates the room's move, and is the only place that does. The room must be locked, and have a tunnel and no move.
+// beginMove creates the room's move in the given first state, stores it in the hosted room so that new sessions wait, and returns it. No
+// other place creates a move. The room must be locked, and have a tunnel and no move.
 func (h *HostedRoom) beginMove(first moveState, forced bool) *move {
 	m := &move{tunnel: h.tunnel, forced: forced, state: first, decided: make(chan struct{}), saveFailed: make(chan struct{}, 1)}
 	h.move = m
@@ -141,7 +142,8 @@ func (m *move) drain(audiences []Audience) {
 func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc) (err error) {
 	defer func() { mv.count(q.Cause, err) }()
 
-	// Check the target with an empty handover, before any client waits. It must have the source's store, unless the state may be lost.
+	// Check the target with an empty handover, before any client waits, and fail if it does not pass. It must have the source's store,
+	// unless the state may be lost.
 	handover := Handover{Key: q.Key, To: q.To, Probe: true}
 	source := mv.backends.Tunnel(mv.rooms.Row(q.Key).Backend)
 	if source != nil && !q.DiscardState {
@@ -191,7 +193,7 @@ func (mv *mover) count(cause string, err error) {
 }
 
 // AwaitQuickRequests is called before a move that is not urgent. It waits until the room's currently open requests have ended, and delays
-// no other request meanwhile. It returns ErrRequestsOpen if one of them is slow or a stream.
+// no other request meanwhile. It returns ErrRequestsOpen if one of them is slow or a stream, and fails if the backend has no tunnel here.
 func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	t := mv.backends.Tunnel(mv.rooms.Row(key).Backend)
 	if t == nil {
@@ -346,7 +348,8 @@ func (mv *mover) awaitPeers(ctx context.Context, h *HostedRoom, m *move) {
 	}
 }
 
-// awaitOrCancel waits until done is closed, or the move is released or canceled. After the timeout, it cancels the move with timeoutErr.
+// awaitOrCancel waits until done is closed, or the move is released or canceled. It cancels the move itself after the timeout, with
+// timeoutErr, or when ctx ends.
 func (mv *mover) awaitOrCancel(ctx context.Context, h *HostedRoom, m *move, done <-chan struct{}, timeout time.Duration, timeoutErr error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
 	defer cancel()
@@ -392,8 +395,8 @@ func (mv *mover) save(ctx context.Context, h *HostedRoom, m *move) error {
 	return m.err
 }
 
-// awaitOrForceRelease waits for the backend to save and release the room. It calls forceRelease if the backend reports a failed save, or
-// after storeTimeout.
+// awaitOrForceRelease waits until the backend has saved and released the room, the move is canceled, or ctx ends. If the backend reports a
+// failed save first, or storeTimeout passes, it calls forceRelease to make the backend drop the room.
 func (mv *mover) awaitOrForceRelease(ctx context.Context, h *HostedRoom, m *move) {
 	select {
 	case <-m.decided:
@@ -467,8 +470,8 @@ func (mv *mover) reassign(ctx context.Context, h *HostedRoom, m *move, handover 
 	return nil
 }
 
-// abortMove cancels a move, unless the move is already released or canceled. If the backend's refusal of the room had started the move,
-// that refusal now takes effect. The caller must not hold the room's lock.
+// abortMove cancels a move with err, unless the move is already released or canceled. If the backend has refused to load the room, that
+// refusal now takes effect and closes the sessions to which it applies. The caller must not hold the room's lock.
 func (h *HostedRoom) abortMove(m *move, err error) {
 	h.room.Update(func() {
 		if m.state.isDecided() {

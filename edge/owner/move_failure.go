@@ -93,7 +93,8 @@ func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
 	return true
 }
 
-// commitsFailed tries to move a room to another backend, after its backend has reported that the store keeps rejecting the room's commits.
+// commitsFailed tries to move a room by force to a healthy backend, after its backend has reported that the store keeps rejecting the
+// room's commits. It does nothing if the room is already moving.
 func (mv *mover) commitsFailed(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 	mv.updateUnmovedRoom(t, id, epoch, func(h *HostedRoom) { mv.takeFromBackend(h, false, true) })
 }
@@ -135,8 +136,8 @@ func (mv *mover) handlerFailed(t *Tunnel, failed failure) {
 	})
 }
 
-// moveWithRelease moves a room whose handler keeps failing to a healthy backend, if there is one. It waits for the release that follows
-// the failure, so that the old backend first commits what it can.
+// moveWithRelease moves a room whose handler keeps failing to a healthy backend, if there is one, in the background. It waits for the
+// release that follows the failure, so that the old backend first commits what it can, and forces that release after storeTimeout.
 func (mv *mover) moveWithRelease(h *HostedRoom, handler wire.Handler) {
 	f := mv.beginMoveToHealthy(h, "a room's handler "+handler.String()+" keeps failing", false)
 	if f == nil {
@@ -219,7 +220,8 @@ func (mv *mover) moveByForce(ctx context.Context, f *failureMove, find targetFin
 	return to
 }
 
-// runFailureMove calls steps, which must call moveTo. It then ends the move, and counts and logs the outcome.
+// runFailureMove runs the steps of a move that takes a failed room from its backend. They must call moveTo. It then ends the move, and
+// counts and logs the outcome.
 func (mv *mover) runFailureMove(ctx context.Context, f *failureMove, steps func(context.Context) error) {
 	err := mv.run(f.hosted, f.move, func() error { return steps(ctx) })
 	mv.count("failed", err)
@@ -370,8 +372,8 @@ func (s *triedBackends) sweep() {
 	s.rooms.Sweep()
 }
 
-// failureGap returns how long a series of failures lasts after a failure of the handler. It is 0 unless the handler is unprompted,
-// because only then does the failure repeat in the reloaded room.
+// failureGap returns how long a room's count of consecutive failures is kept after a failure of the handler: 10 seconds to a minute. It is
+// 0 unless the handler runs by itself, such as a tick, because only then does the failure repeat in the reloaded room.
 func failureGap(handler wire.Handler) time.Duration {
 	switch {
 	case !handler.IsUnprompted():

@@ -11,7 +11,8 @@ import (
 // the room for any reason, the target is at fault. The same holds if the target fails while the clients rejoin. The room then returns,
 // and its clients must not learn of the failure.
 
-// isOnTrial reports whether a room that its backend has refused can return to its previous backend.
+// isOnTrial reports whether a room that its backend has refused can return to its previous backend: the room has come in a trial move, has
+// not loaded here, and the previous backend is still live.
 func (mv *mover) isOnTrial(h *HostedRoom) bool {
 	_, isLive := mv.env.LiveBackend(mv.arrivals.sourceOfTrial(arrivalKey{h.room.Key, h.backend.id}))
 	return isLive

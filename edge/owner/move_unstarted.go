@@ -123,7 +123,7 @@ func (u unstartedMover) begin(q unstartedRoom) (f *failureMove) {
 
 // findTarget offers the room's Note to the backends with a free place, and returns the first that takes it. Each failed start may cost the
 // clients a whole --start-timeout. So the backends that have started a room come first, and then the oldest, which are the least likely
-// to belong to the same rollout.
+// to belong to the same rollout. It returns errNoFreeTarget if none takes the note.
 func (u unstartedMover) findTarget(ctx context.Context, q unstartedRoom) (wire.BackendID, error) {
 	targets := u.freeTargets(ctx, q)
 	for _, proven := range []bool{true, false} {
