@@ -120,7 +120,7 @@ func (g *LeaseGranter) Renew(table *placement.Table, id wire.LeaseID, applied ui
 }
 
 // recordRenewal restarts the lease's timeout, stores the log index that its node has applied, and returns the current term. It returns
-// ErrNoLeader if this node is not the leader or the lease is overdue.
+// ErrNoLeader if this node is not the leader, or MarkOverdue has already marked the lease as overdue.
 func (g *LeaseGranter) recordRenewal(req renewRequest, now time.Time) (term uint64, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -161,8 +161,8 @@ func (g *LeaseGranter) MarkOverdue(open []placement.Lease, now time.Time, limit 
 	return overdue
 }
 
-// sinceRenewal returns the time since the last renewal of a lease. known reports whether g tracks the lease. Only the leader
-// tracks leases.
+// sinceRenewal returns the time since a lease's timeout last started: at a renewal, or when g began to track it or allowed for a pause.
+// known reports whether g tracks the lease. Only the leader tracks leases.
 func (g *LeaseGranter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.Duration, known bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -68,7 +68,7 @@ func (h *leaseHolder) hasResigned() bool {
 	return h.resigned
 }
 
-// waitForRenewal waits until a renewal sent after the given time is granted, and returns the leader's table index.
+// waitForRenewal waits until a renewal sent after the given time is granted, and returns the leader's table index. It fails if ctx ends.
 func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (index uint64, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -106,7 +106,7 @@ func (v *Invites) secret(id trust.KeyID) (trust.Secret, bool) {
 }
 
 // redeem marks the peer's invite in the table as used by that peer's key, and returns the cluster's key file. It fails if the invite is
-// missing, has expired or was used with another key. The same peer may repeat the call.
+// missing, has expired or was used with another key. The same peer may repeat the call, even after the invite has expired.
 func (v *Invites) redeem(ctx context.Context, from nodeport.Peer) ([]byte, error) {
 	name := inviteRecordName(from.Secret)
 	i, version, ok := v.read(name)

@@ -91,7 +91,8 @@ func (j *joiner) run(ctx context.Context) error {
 }
 
 // sendRound sends one round of join calls and returns their results. A node that is not admitted yet calls its peers, or admits itself
-// if it leads. An admitted node calls peers only if its lease renewals are overdue, or to retry join addresses that never responded.
+// if it leads. An admitted node calls peers only if its lease renewals are overdue, or to retry join addresses that never responded. A node
+// calls nobody while it is leaving, or before it has started the replica of a cluster that it forms.
 func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	n := j.node
 	switch {
@@ -128,7 +129,7 @@ func (j *joiner) renewalsOverdue() bool {
 	return time.Since(j.startTime) > 3*times.Renew && until.Sub(j.node.cfg.Now()) <= times.Lease-3*times.Renew
 }
 
-// samplePeers returns the addresses of the leader and of a random sample of the other nodes.
+// samplePeers returns the addresses of up to maxJoinPeers random peers, followed by the leader's address.
 func (j *joiner) samplePeers() []string {
 	addrs := j.node.roster.peerAddrs()
 	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
@@ -231,7 +232,7 @@ func (n *Node) newJoinRequest(probe bool) (joinRequest, error) {
 }
 
 // callJoin sends one join call to addr and returns the response. The result has an error if the call fails or is refused, or if the
-// responder's cluster or log conflicts with this node's. An empty nodeID accepts any node.
+// responder's cluster or log conflicts with this node's. An empty nodeID accepts any node. Only a failed call leaves the response nil.
 func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) joinResult {
 	var resp joinResponse
 	req, err := n.newJoinRequest(probe)
@@ -252,7 +253,7 @@ func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) jo
 	return joinResult{addr, &resp, err}
 }
 
-// joinLocally admits this node without an RPC. The node must be the leader.
+// joinLocally admits this node without an RPC, within joinTimeout, and returns the result as if it had called itself. The node must lead.
 func (n *Node) joinLocally(ctx context.Context) joinResult {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -290,8 +291,9 @@ func (j *joiner) storeResponses(results []joinResult) error {
 	return nil
 }
 
-// handleResults acts on a round of join responses until the node is admitted. It accepts a lease if a response grants one. Otherwise it
-// tries to bootstrap a cluster if the node has none, or starts the node's replica, whose vote may be needed to elect a leader.
+// handleResults acts on a round of join responses, unless the node is already admitted or still lacks the key file. It accepts a lease if
+// a response grants one. Otherwise it tries to bootstrap a cluster if the node has none, or starts the node's replica, whose vote may be
+// needed to elect a leader. It holds the replica back while the node may be a clone, or a peer may yet report a newer log.
 func (j *joiner) handleResults(ctx context.Context, results []joinResult) error {
 	n := j.node
 	granted := slices.IndexFunc(results, func(r joinResult) bool { return r.err == nil && r.resp.Lease != 0 })

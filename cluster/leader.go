@@ -118,7 +118,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	}
 }
 
-// runPeriodically calls task once per interval until ctx ends. It logs the task's errors at the given level.
+// runPeriodically calls task after each interval until ctx ends. It logs the task's errors at the given level, and goes on.
 func (l *Leader) runPeriodically(ctx context.Context, interval time.Duration, level slog.Level, name string, task func(context.Context) error) {
 	for tick := time.Tick(interval); chans.Wait(ctx, tick); {
 		if err := task(ctx); err != nil && ctx.Err() == nil {
@@ -181,8 +181,9 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	return err
 }
 
-// handleRenew restarts the timeout of the caller's lease, and returns the leader's table index once the voters have confirmed that this
-// node still leads, which needs no disk. It refuses a lease that has ended or belongs to another node, and a request for too long a lease.
+// handleRenew restarts the timeout of the caller's lease, and passes the request to renewalWatch. It returns the leader's table index once
+// the voters have confirmed that this node still leads, which needs no disk. It refuses a lease that has ended or belongs to another node,
+// a revoked or removed node, and a request for too long a lease.
 func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewRequest) (index uint64, err error) {
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
 		return 0, rpcErrorf(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)

@@ -47,7 +47,8 @@ func (r LeaderRegion) Costs() (costs []RegionCost, best string) {
 	return costs, best
 }
 
-// peersOf converts each member that has a Raft replica to a consensus.Peer, with the node's ID in place of a server ID.
+// peersOf converts each member that has a Raft replica to one consensus.Peer, with the node's ID in place of a server ID, and sorts them
+// by that ID. Every live member counts as caught up.
 func peersOf(members []Member) []consensus.Peer {
 	byNode := map[string]consensus.Peer{}
 	for _, m := range members { // a node's newest lease comes last
@@ -67,7 +68,8 @@ type costModel struct {
 }
 
 // newRoom predicts how long the creation of a room would take if the leader were in the given region: the average round trip from the
-// live regions to that leader, plus the round trip from the leader to its quorum.
+// live regions to that leader, plus the round trip from the leader to its quorum. known is false if the region has no live node, a round
+// trip is not measured, or no majority of the voters would be live.
 func (m costModel) newRoom(region string) (_ time.Duration, known bool) {
 	var successor consensus.Peer
 	toLeader := map[string]time.Duration{}

@@ -44,7 +44,8 @@ func (w cutWatch) run(ctx context.Context) {
 	}
 }
 
-// survey returns the nodes that this leader hears from. cutOff lists, by region, the nodes of the regions in which it hears from none.
+// survey returns the nodes that this leader hears from. cutOff lists, by region, the nodes of the other regions in which it hears from
+// none. It ignores the nodes that have no replica or were stopped on request.
 func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
 	l := w.leader
 	cutOff = map[string][]string{}
@@ -72,7 +73,7 @@ func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
 }
 
 // hears reports whether a node has recently answered this leader's Raft messages or renewed its lease. Either is enough, because packet
-// loss seldom silences all those connections.
+// loss seldom silences all those connections. A node whose lease the leader does not track yet also counts as heard.
 func (w cutWatch) hears(lease placement.Lease, server string) bool {
 	l := w.leader
 	r := l.replica()
@@ -82,8 +83,8 @@ func (w cutWatch) hears(lease placement.Lease, server string) bool {
 	return !isTracked || sinceRenewal < limit || now.Sub(r.LastAck(server)) < limit
 }
 
-// findSuccessor asks the other voters at once which nodes they reach, except voters that are draining or not in heard. It returns the first
-// that reaches all nodes in heard and a cut-off region, along with that region, or "" if none does.
+// findSuccessor asks the other voters in parallel which nodes they reach, except voters that are draining or not in heard. It returns the
+// first to answer that it reaches all nodes in heard and a cut-off region, along with that region, or "" if none does so in time.
 func (w cutWatch) findSuccessor(ctx context.Context, heard []string, cutOff map[string][]string) (successor, region string) {
 	l := w.leader
 	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)

@@ -70,7 +70,8 @@ func (s *steering) observeLeader() {
 	}
 }
 
-// run periodically tries to hand the leadership to a healthy node of the preferred region, until the term's ctx ends.
+// run periodically tries to hand the leadership to a healthy node of the preferred region, unless this node is in it, until the term's ctx
+// ends. While a region is preferred, it also demotes the second of two voters.
 func (s *steering) run(ctx context.Context) {
 	s.healthySince = nil
 	s.leader.runPeriodically(ctx, checkInterval, slog.LevelWarn, "moving the leadership to the preferred region", s.steer)
@@ -109,7 +110,7 @@ func (s *steering) steer(ctx context.Context) error {
 }
 
 // dropSecondVote demotes the other voter if the cluster has exactly two, because two voters tolerate no failure. This ends the handover
-// in a cluster with a single voter, whether or not the handover has succeeded.
+// in a cluster with a single voter, whether or not the handover has succeeded. It does nothing during a join or another change of voters.
 func (s *steering) dropSecondVote(ctx context.Context) error {
 	l := s.leader
 	if !l.serversLock.TryAcquire(1) { // another change may be passing through two voters
@@ -198,7 +199,7 @@ func (s *steering) checkReach(ctx context.Context, to Member, members []Member) 
 	return nil
 }
 
-// reachedNodes returns the nodes that answer this one, including itself.
+// reachedNodes asks every node with a lease for its status, and returns those that answer within reachTimeout, including this one.
 func (n *Node) reachedNodes(ctx context.Context, _ struct{}) (nodes []string) {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()

@@ -150,8 +150,8 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	}
 }
 
-// renewAfterElections calls renew as soon as a new leader is known. A leader grants nothing before its first commit, so the call
-// is repeated with backoff, until a renewal is granted or that commit is overdue.
+// renewAfterElections calls renew as soon as a new leader is known, each time until ctx ends. A leader grants nothing before its first
+// commit, so the call is repeated with backoff until a renewal is granted, for at most twice Times.RoundTrip.
 func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) error {
 	for changed := k.roster.leaderChanged(); chans.Wait(ctx, changed); {
 		changed = k.roster.leaderChanged()
@@ -283,7 +283,7 @@ func (k *leaseKeeper) sinceRenewal() time.Duration {
 	return min(h.Now().Sub(h.sentAt), k.state.times().Lease)
 }
 
-// logLapses logs each expiry of the node's lease with its cause, and logs again when the lease is renewed.
+// logLapses logs each expiry of the node's lease with its cause, unless the node gave the lease up. It logs again when it is renewed.
 func (k *leaseKeeper) logLapses(ctx context.Context) error {
 	for chans.Sleep(ctx, max(k.holder.Left(), retryInterval)) {
 		if k.holder.Held() || k.holder.hasResigned() {

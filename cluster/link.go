@@ -36,8 +36,8 @@ type Links struct {
 	paths linkPaths
 }
 
-// Dial opens a link connection to the node with the given lease. The connection starts with the lease IDs of both ends.
-// If the direct path fails, a third node relays the connection. A relayed connection closes when the direct path works again.
+// Dial opens a link connection to the node with the given lease, and sends a header with the lease IDs of both ends. If the direct path
+// fails, a third node relays the connection. A relayed connection closes when the direct path works again.
 func (l *Links) Dial(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
 	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialAnyPath(ctx, peer) })
 }

@@ -69,8 +69,9 @@ func (c *Loads) Of(id wire.BackendID) (permille uint32, sessions uint64, ok bool
 	return r.permille, r.sessions, true
 }
 
-// outgoing returns the backend loads that gossip sends in this second, and their recipient or "" for all peers. In a small cluster, a node
-// sends its own loads to all. In a large one, followers send theirs to the leader, which sends its own and those due for forwarding to all.
+// outgoing returns the backend loads that gossip sends in this second, and their recipient or "" for all peers. In a small cluster, or
+// below forwardLevel, a node sends its own loads to all. In a large one, followers send theirs to the leader, which sends its own and those
+// due for forwarding to all. A large cluster without a leader sends none.
 func (c *Loads) outgoing() (loads []gossip.Load, to string) {
 	own := c.own(c.now())
 	switch leader, known := c.roster.leader(); {
@@ -85,7 +86,7 @@ func (c *Loads) outgoing() (loads []gossip.Load, to string) {
 	}
 }
 
-// own returns the reports of this node's backends. It runs every second, so it also deletes all expired reports.
+// own returns the load reports of this node's backends. It runs every second, so it first deletes the expired reports of all backends.
 func (c *Loads) own(now time.Time) (out []gossip.Load) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

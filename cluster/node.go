@@ -157,8 +157,8 @@ func (n *Node) Leader() (node string, ok bool) { return n.roster.leader() }
 // IsLeader reports whether this node leads. It takes no lock, so an observer of the table may call it.
 func (n *Node) IsLeader() bool { return n.leader.isLeader() }
 
-// Close closes the node's replica, gossip and node port, wakes all waiting callers, and unlocks the data directory. Run calls it on exit,
-// so callers need it only for a Node that was never run.
+// Close closes the node's replica, gossip and the node port's listener, wakes all waiting callers, and unlocks the data directory. Run
+// calls it on exit, so callers need it only for a Node that was never run.
 func (n *Node) Close() error {
 	var err error
 	if r := n.replica.Load(); r != nil {

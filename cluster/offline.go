@@ -35,8 +35,8 @@ func InspectSnapshot(r io.Reader) (SnapshotInfo, error) { return consensus.Inspe
 type RecoverConfig struct {
 	// DataDir is the data directory of a stopped node.
 	DataDir string
-	// Apply performs the recovery. Without it, Recover only reports the node's state. Even such a dry run moves back the Raft files that
-	// consensus.SetAside has saved, if the node has no table.
+	// Apply performs the recovery. Without it, Recover only reports the node's state. Even such a dry run puts the Raft files that
+	// consensus.SetAside has saved back into use, if the node has no table.
 	Apply bool
 }
 
@@ -244,8 +244,8 @@ func (o *offlineNode) lacksTable() bool {
 	return err == nil && index == 0
 }
 
-// restoreAside moves back the Raft files that consensus.SetAside has saved and resets the node's server ID, if the node has no table. It
-// returns errNoTable if the node still has none afterwards.
+// restoreAside does nothing if the node has a table. Otherwise it moves back the Raft files that consensus.SetAside has saved, and gives
+// the node its first server ID again. It returns errNoTable if the node still has no table afterwards.
 func (o *offlineNode) restoreAside() error {
 	if !o.lacksTable() {
 		return nil
@@ -291,7 +291,7 @@ func (o *offlineNode) position() (term, index uint64, err error) {
 }
 
 // nextGeneration gives the stopped node's state a new cluster generation, above both last and its own, and a new random incarnation. It
-// returns the command that starts this generation in the table.
+// marks the node as recovered, and no longer as a copy or as having left. It returns the command that starts this generation in the table.
 func (o *offlineNode) nextGeneration(last uint32) placement.Recover {
 	c := o.state.Cluster
 	c.Generation = max(last+1, c.Generation+1, generationAt(time.Now()))

@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// commitOnce commits a command that must not be applied twice. It sends a new request counter with the command, by which the table
-// recognizes a retry.
+// commitOnce commits a command that must not be applied twice, and returns its result. It sends a new request counter with the command, by
+// which the table recognizes a retry. It first waits if that counter would be too far ahead of the oldest request in flight.
 func (p *Proposer) commitOnce(ctx context.Context, cmd placement.Command) (placement.Result, error) {
 	counter, err := p.requests.acquire(ctx)
 	if err != nil {

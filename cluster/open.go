@@ -153,7 +153,8 @@ func (n *Node) onProbe(peer string, roundTrip time.Duration, report []byte) {
 var errReplicaMissing = errors.New("table files are missing")
 
 // openReplica loads the node's replica, if it has one. If the files are damaged or missing and other nodes can supply the table, it clears
-// the server ID, moves the files aside and returns nil. If no other node can, the error tells the operator how to recover.
+// the server ID, moves the files aside and returns nil. If the node is the only voter, or knows no peer or join address, it returns an
+// error that tells the operator how to recover.
 func (n *Node) openReplica() error {
 	s := n.state.get()
 	dir := n.dir.path(raftDir)

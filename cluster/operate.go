@@ -10,14 +10,15 @@ import (
 )
 
 // AnnounceStop marks this node as draining, and gossips that it is about to stop, so that the other nodes stop directing new clients here.
-// It also saves the announcement in the state file.
+// Unless gossip is not running, it also saves the announcement in the state file.
 func (n *Node) AnnounceStop(ctx context.Context) error {
 	n.draining.Store(true)
 	err := n.gossip.Load().AnnounceLeave(ctx)
 	if errors.Is(err, gossip.ErrNotRunning) {
 		return nil
 	}
-	// Save the announcement, so that the node repeats it after its restart. The lease may expire under a leader that has missed it.
+	// Save the ID of the current lease as stopped, so that the node repeats the announcement after its restart. The lease may expire under
+	// a leader that has missed the announcement.
 	return errors.Join(err, n.state.update(func(s *nodeState) { s.Stopped = max(s.Stopped, n.LeaseID()) }))
 }
 
@@ -40,8 +41,8 @@ func ignoreNotRunning(err error) error {
 	return err
 }
 
-// HandOver prepares this node for a restart. It transfers the leadership and leaves the gossip pool.
-// The lease stays open until it expires, so the node's backends keep their rooms if they reconnect in time.
+// HandOver prepares this node for a restart. It marks the node as leaving, transfers the leadership if it leads, and leaves the gossip
+// pool. The lease stays open until it expires, so the node's backends keep their rooms if they reconnect in time.
 func (n *Node) HandOver(ctx context.Context) error {
 	n.leaving.Store(true)
 	n.handedOver.Store(true)
@@ -49,8 +50,8 @@ func (n *Node) HandOver(ctx context.Context) error {
 }
 
 // Leave removes this node from the cluster permanently: it gives up the lease, detaches the backends, has the leader remove the node, and
-// records that in the state file and in gossip. It returns ErrOnlyVoter if no other node can take over as voter. If Left reports true
-// afterwards, the caller must stop the node, even if Leave returned an error.
+// records that in the state file and in gossip. It returns ErrOnlyVoter if no other node can take over as voter. If the removal fails,
+// renewals extend the lease again. If Left reports true afterwards, the caller must stop the node, even if Leave returned an error.
 func (n *Node) Leave(ctx context.Context) error {
 	if err := n.removeSelf(ctx); err != nil {
 		return fmt.Errorf("leave cluster: %w", err)
@@ -93,8 +94,8 @@ func (n *Node) removeSelf(ctx context.Context) error {
 // Left reports whether this node has left the cluster.
 func (n *Node) Left() bool { return n.left.Load() }
 
-// ForceRemove removes an unreachable node. It removes the node's replica, waits for its leases to expire, and frees its ID
-// for another key. If the node is still running, it rejoins as a new member. Use Revoke to ban a node.
+// ForceRemove asks the leader to remove another node that is unreachable. The leader removes the node's replica, waits for its leases to
+// expire, and frees its ID for another key. If the node is still running, it rejoins as a new member. Use Revoke to ban a node.
 func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
 		return fmt.Errorf("%w; send the request to another node, or use 'trunkline leave'", ErrSelfRemoval)
@@ -102,8 +103,8 @@ func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeForce, Node: node}), "remove node %q by force", node)
 }
 
-// Revoke bans a node from the cluster. Its peers disconnect from it at once, and its leases expire as usual. The node can
-// rejoin only after ForceRemove.
+// Revoke asks the leader to ban another node from the cluster. Its peers disconnect from it at once, and its leases expire as usual. The
+// node can rejoin only after ForceRemove.
 func (n *Node) Revoke(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
 		return fmt.Errorf("%w; send the request to another node", ErrSelfRemoval)

@@ -11,7 +11,8 @@ import (
 )
 
 // placeRoom chooses a backend for a room, and adds the command that creates or moves the room's row to the batch. If the room is already
-// placed, it only writes the room's backend and epoch into the proposal's response. If it cannot be placed, the response says why.
+// placed, it only writes the room's backend and epoch into the proposal's response. It adds no command, and sets the response's status, if
+// the room limit is reached, no backend fits, or free rows are still held after a recovery.
 func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	row, known := l.table.Lookup(p.App, p.Room)
 	switch {

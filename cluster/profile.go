@@ -45,8 +45,8 @@ func (p Profile) NeedsRestart() bool {
 	return r != nil && p.keeper.holder.leaseID() != 0 && r.Timing() != raftTiming(p.Chosen())
 }
 
-// Set commits a new profile for the cluster, and waits until the leader expires leases according to it. It fails if the previous change of
-// the leases is not finished.
+// Set commits a new profile for the cluster, and waits until the local table has it. A change from multi-region to one-region also waits
+// until the longer leases have run out. Set fails if the previous change of the leases is not finished.
 func (p Profile) Set(ctx context.Context, profile uint8) error {
 	err := outcomeError(p.proposer.commit(ctx, &placement.SetProfile{Profile: profile}))
 	if errors.Is(err, placement.ErrStale) {
@@ -95,7 +95,8 @@ func (l *Leader) raiseLevelCommands(level uint16) []placement.Command {
 	return append(cmds, &placement.RaiseLevel{Level: level})
 }
 
-// expireAfter returns the time without a renewal after which the leader ends a lease. It outlasts every lease that a node may hold.
+// expireAfter returns the time without a renewal after which the leader ends a lease. It is the profile's Times.ExpireAfter, or that of
+// longLeaseTimes during a change to shorter leases, so that it outlasts every lease that a node may hold.
 func (l *Leader) expireAfter() time.Duration {
 	level := l.table.Level() // read first, because the entry that raises it also begins the change of the leases
 	if profile := l.profile(); !profile.HasLongerLeases() {

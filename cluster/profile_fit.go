@@ -38,7 +38,8 @@ type profileFit struct {
 	warned bool
 }
 
-// probed records the round trip of a gossip probe, and logs a warning for the first peer that is too far for one-region.
+// probed adds the round trip of a gossip probe to the peer's recent samples. If the profile is one-region and the peer is too far for it,
+// probed logs a warning, but only once until the profile changes.
 func (f *profileFit) probed(peer string, roundTrip time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

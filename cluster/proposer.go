@@ -120,8 +120,8 @@ const (
 )
 
 // Create commits a row with a random room ID, on a backend that the leader chooses, and returns the ID, backend and epoch. The row is
-// pending below placement.FinalCreateLevel. Create retries after a conflict, and can return placement.ErrNoBackend or
-// placement.ErrTooManyRooms.
+// pending below placement.FinalCreateLevel. After a conflict, Create tries again, up to maxConflicts times in all. It can return
+// placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
 	// Draw the room's random ID once for all attempts, so that a retry cannot create a second room.
 	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid, Version: r.Version}
@@ -149,8 +149,8 @@ func randomRoomID() wire.RoomID {
 	return wire.RoomID(max(binary.BigEndian.Uint64(b[:]), 1))
 }
 
-// Confirm records that the backend has the room, so that the row is no longer pending or tentative.
-// It returns placement.ErrStale if the row has another epoch.
+// Confirm records in the table that the backend has the room, so that the row is no longer pending or tentative. It commits nothing if the
+// local row is already confirmed, and returns placement.ErrStale if the row has another epoch.
 func (p *Proposer) Confirm(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	if row, ok := p.table.Lookup(app, room); ok && row.Epoch == epoch && !row.Pending && !row.Tentative {
 		return nil
@@ -246,8 +246,8 @@ func (p *Proposer) waitApplied(ctx context.Context, index uint64) bool {
 	return p.table.WaitIndex(last, index) == nil
 }
 
-// timeout returns the time limit for a proposal. It is short on a stopping node, because callers such as Unlock ignore their context's
-// end.
+// timeout returns the time limit for a proposal: proposalTimeout, or the shorter stoppingTimeout on a stopping node, because callers such
+// as Unlock ignore their context's end.
 func (p *Proposer) timeout() time.Duration {
 	if p.stopping() {
 		return stoppingTimeout

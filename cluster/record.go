@@ -31,8 +31,8 @@ func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) erro
 	return wrapf(err, "store record %s", name)
 }
 
-// commitRecord commits a change to records or locks at most once. It returns placement.ErrStale if the node has left the
-// cluster.
+// commitRecord commits a change to records or locks at most once, and returns its outcome as an error. It returns placement.ErrStale at
+// once if the node has left the cluster.
 func (p *Proposer) commitRecord(ctx context.Context, cmd placement.Command) error {
 	if p.left.Load() { // the node has lost its locks and can no longer reach a leader
 		return placement.ErrStale
@@ -66,7 +66,8 @@ func (p *Proposer) DeleteRecords(ctx context.Context, root string) error {
 	return wrapf(p.commitRecord(ctx, &placement.DeleteRecords{Name: root}), "delete records %s", root)
 }
 
-// Lock acquires a cluster-wide lock, waiting if necessary. The node holds the lock until it calls Unlock or its lease ends.
+// Lock acquires a cluster-wide lock. While the lock is held, it waits until ctx ends or the node stops. If the outcome of its proposal is
+// unknown, it unlocks and fails. The node holds the lock until it calls Unlock or its lease ends.
 func (p *Proposer) Lock(ctx context.Context, name string) error {
 	for {
 		changed := p.table.Changed()

@@ -53,8 +53,8 @@ func (p *linkPaths) pauseLeft(to wire.LeaseID) time.Duration {
 	return max(0, time.Until(p.failedAt[to].Add(relayPause)))
 }
 
-// Relay returns the node that relays this node's links to a peer, and the time at which it began. via is "" if the links
-// are direct.
+// Relay returns the node that relays this node's oldest relayed link connection to a peer, and when that connection was opened. via is ""
+// if no connection to the peer is relayed.
 func (l *Links) Relay(to wire.LeaseID) (via string, since time.Time) {
 	l.paths.mu.Lock()
 	defer l.paths.mu.Unlock()
@@ -130,8 +130,9 @@ func (l *Links) directHeadStart(to placement.Lease) time.Duration {
 	return headStart + 3*peer.RTT
 }
 
-// dialPathOf dials the same path that another connection to the node takes. A link has many lanes. If each lane searched for its own
-// path, a slow peer would get several more handshakes for every handshake that it has failed to answer in time.
+// dialPathOf dials a link connection on the same path, direct or through a relay, that another connection to the node takes, and tries no
+// other path. A link has many lanes. If each lane searched for its own path, a slow peer would get several more handshakes for every
+// handshake that it has failed to answer in time.
 func (l *Links) dialPathOf(ctx context.Context, to placement.Lease, other net.Conn) (net.Conn, error) {
 	var relay Member
 	if relayed, ok := other.(*relayedConn); ok {
@@ -172,9 +173,9 @@ func (l *Links) offerPath(ctx context.Context, to placement.Lease, relay Member,
 	}
 }
 
-// chooseRelays returns the nodes to try as relays for one dial: the nearestRelays best ones, and then randomRelays of the rest. It ranks
-// the nearest node of every region before a second node of any region, because the nodes of one region often lose the same paths. Nodes
-// that are draining or not live rank last.
+// chooseRelays returns the nodes to try as relays for one dial: the nearestRelays best ones, and then randomRelays random ones of the rest.
+// Any node with a lease qualifies, except the link's two ends. It ranks the nearest node of every region before a second node of any
+// region, because the nodes of one region often lose the same paths. Nodes that are draining or not live rank last.
 func chooseRelays(members []Member, from, to string) []Member {
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.Lease == 0 || m.Node == from || m.Node == to })
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(cmp.Or(a.RTT, time.Hour), cmp.Or(b.RTT, time.Hour)) })

@@ -14,7 +14,7 @@ const bulkSize = 1000
 
 // Place ensures that a room is assigned to a live backend, and returns its row. An unknown room gets a tentative row, and a free row gets a
 // new backend and epoch. With r.KeepRemoved, it returns an empty row if the row is removed right after its placement. It can return
-// placement.ErrNoBackend or placement.ErrTooManyRooms.
+// placement.ErrNoBackend or placement.ErrTooManyRooms, and gives up with placement.ErrStale after maxConflicts proposals.
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
 	placed := false
 	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid, Version: r.Version}
@@ -78,8 +78,9 @@ func (p *Proposer) Rest(ctx context.Context, app wire.AppID, room wire.RoomID, e
 	return wrapf(err, "release room %s", room)
 }
 
-// Transfer assigns a room to another backend, after its live backend has released the room on the tunnel of generation gen. It
-// returns placement.ErrStale if the row has another epoch or generation, or if the target cannot take the room.
+// Transfer assigns a room to another backend, after its live backend has released the room on the tunnel of generation gen. It succeeds if
+// the room is already on the target with a newer epoch. Otherwise it returns placement.ErrStale if the row has another epoch or generation,
+// or if the target cannot take the room.
 func (p *Proposer) Transfer(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error {
 	err := outcomeError(p.commit(ctx, &placement.Transfer{App: app, Room: room, Expect: epoch, To: to, Gen: gen}))
 	if row, _ := p.table.Lookup(app, room); row.Backend == to && row.Epoch > epoch { // an earlier attempt may have lost its response

@@ -67,8 +67,8 @@ func (r *roster) roles() map[string]string {
 	return roles
 }
 
-// addrOf returns the last known address of a node's node port, from gossip or the state file, whichever is newer, or "". Another node may
-// listen there by now, so callers verify the node ID.
+// addrOf returns the last known address of a node's node port, or "". It takes the state file's address, unless gossip shows the node as
+// live with a newer one. Another node may listen there by now, so callers verify the node ID.
 func (r *roster) addrOf(node string) string {
 	if node == r.self {
 		return r.addr
@@ -84,8 +84,8 @@ func (r *roster) addrOf(node string) string {
 	return known.Addr
 }
 
-// peerAddrs returns the node port addresses of all known peers. If gossip and the state file disagree on a peer's address,
-// the result includes both.
+// peerAddrs returns the sorted, distinct node port addresses of the peers in the state file. If gossip has a newer address for a peer, the
+// result includes both.
 func (r *roster) peerAddrs() (addrs []string) {
 	for node, p := range r.state.get().Peers {
 		addrs = append(addrs, r.addrOf(node), p.Addr)
@@ -149,8 +149,8 @@ func callLeader[Req, Resp any](ctx context.Context, r *roster, method rpc.Method
 }
 
 // callLeaderOrPeers sends an RPC to the leader. If the leader is unknown or unreachable, it calls the voters and a few other peers in turn,
-// until one succeeds or returns ErrLeaseOver. A removed replica receives no more entries, so it cannot learn the current leader or the
-// voters from Raft.
+// each for up to renewTimeout, until one succeeds or returns ErrLeaseOver. If none does, it returns ErrNoLeader. A removed replica receives
+// no more entries, so it cannot learn the current leader or the voters from Raft.
 func callLeaderOrPeers[Req, Resp any](ctx context.Context, r *roster, method rpc.Method[Req, Resp], req Req) (Resp, error) {
 	resp, err := callLeader(ctx, r, method, req)
 	if !errors.Is(err, ErrNoLeader) {

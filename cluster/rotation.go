@@ -66,8 +66,8 @@ func (r *Rotation) handle(_ context.Context, _ nodeport.Peer, req keysRequest) (
 	return r.keys.List(), err
 }
 
-// broadcast sends req to all nodes with a lease. It returns their secret IDs, keyed by node ID, even if some calls fail.
-// A peer whose call failed maps to nil.
+// broadcast sends req concurrently to all nodes with a lease, and waits for up to keysTimeout. It returns their secret IDs, keyed by node
+// ID, along with the errors of the calls that failed. A peer whose call failed maps to nil. It fails at once if this node has not joined.
 func (r *Rotation) broadcast(ctx context.Context, req keysRequest) (map[string][]trust.KeyInfo, error) {
 	if r.leaseID() == 0 {
 		return nil, ErrNotMember
@@ -91,7 +91,8 @@ func (r *Rotation) broadcast(ctx context.Context, req keysRequest) (map[string][
 	return byNode, errors.Join(errs...)
 }
 
-// Status asks all nodes for their secrets. For every secret that any node has, ordered by ID, it returns which nodes use, have or lack it.
+// Status asks all nodes for their secrets. For every secret that any node has, ordered by ID, it returns which nodes use, have or lack it,
+// and which did not respond. It fails only if no node has listed its secrets.
 func (r *Rotation) Status(ctx context.Context) (states []KeyState, _ error) {
 	byNode, err := r.broadcast(ctx, keysRequest{})
 	ids := map[trust.KeyID]bool{}

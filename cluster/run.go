@@ -46,7 +46,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 		return ErrLeaseOver
 	}
 
-	// Reopen gossip if joining has changed the node's profile or keys.
+	// Reopen gossip on the same address if joining has changed the node's profile, or the node started with an invite and may have new keys.
 	if g := n.gossip.Load(); n.state.get().Cluster.Profile != n.gossipProfile || n.cfg.Invite != nil {
 		g.Close()
 		if err := n.openGossip(g.Addr().String()); err != nil {
@@ -74,7 +74,8 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 }
 
 // becomeMember waits until the local table has the lease and the first renewal is granted. It then saves the membership in the state file,
-// deletes any Raft files that were set aside, updates gossip, checks the connected peers again, and unblocks the callers of WaitJoined.
+// deletes any Raft files that were set aside, updates gossip, checks the connected peers again, and unblocks the callers of WaitJoined. It
+// returns ErrLeaseOver if the table shows that the lease has already ended.
 func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if err := n.table.WaitIndex(ctx, uint64(id)); err != nil {
 		return err
@@ -110,8 +111,9 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	return nil
 }
 
-// watchMembership propagates membership changes to the state file, the node port and gossip. It runs until the node's lease
-// ends or ctx is done.
+// watchMembership acts once a second, and whenever the table's nodes change. It closes the connections of peers that are no longer
+// authorized, saves the peers and whether this node is the only voter in the state file, and publishes this node's changed metadata by
+// gossip. It runs until ctx is done, or returns an error once the node's lease has ended or the node is revoked.
 func (n *Node) watchMembership(ctx context.Context) error {
 	var (
 		seen      uint64
@@ -213,8 +215,8 @@ func (n *Node) gossipMeta() gossip.Meta {
 	return m
 }
 
-// gossipSeeds returns the gossip addresses of other nodes. It includes the addresses from join responses, because every address in
-// the table is stale if all nodes have moved.
+// gossipSeeds returns the gossip addresses of the other nodes that have a lease in the table. Until the node is admitted, the addresses
+// from join responses come first, because every address in the table is stale if all nodes have moved.
 func (n *Node) gossipSeeds() (addrs []string) {
 	if seeds := n.joinSeeds.Load(); seeds != nil {
 		addrs = slices.Clone(*seeds)

@@ -88,7 +88,8 @@ func (g *staleGuard) hasCompared(node string) bool {
 }
 
 // compareLog checks the local log against other, the position of a peer's last entry. It returns an error if this node started as the only
-// voter and lacks entries that the peer has. A peer that passes is remembered, and not checked again.
+// voter and lacks entries that the peer has: consensus.ErrStaleLog if the peer's log is newer, and another error if the logs have diverged.
+// A peer that passes is remembered, and not checked again.
 func (g *staleGuard) compareLog(node string, other logPosition) error {
 	start := g.start.Load() // read once, because the guard may be disarmed at any time
 	switch {

@@ -81,8 +81,9 @@ func (n *Node) OwnStatus() NodeStatus {
 	return st
 }
 
-// Status returns the status of every node that has a lease, ordered by lease ID. A failed request is reported in that node's
-// Error field. A node that has just restarted still has its earlier lease, but appears only with the newest one.
+// Status asks every node that has a lease for its status, waits for up to 2 s, and returns the results ordered by lease ID. A failed
+// request is reported in that node's Error field. A node that has just restarted still has its earlier lease, but appears only with the
+// newest one.
 func (n *Node) Status(ctx context.Context) []NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -118,7 +119,8 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	return st
 }
 
-// WaitReplicated polls the nodes' status until every reachable node has applied the entries that the local table had at the call.
+// WaitReplicated polls the nodes' status until every reachable node has applied the entries that the local table had at the call. It fails
+// if ctx ends first.
 func (n *Node) WaitReplicated(ctx context.Context) error {
 	index := n.table.Index()
 	behind := func(st NodeStatus) bool { return st.Error == "" && st.AppliedIndex < index }
@@ -141,8 +143,8 @@ func describeCallError(err error) string {
 	return err.Error()
 }
 
-// WaitingFor describes which other nodes must be up before this node can join. It returns "" if this node is not waiting for
-// other nodes.
+// WaitingFor describes for an operator which other nodes must be up before this node can join: those needed to form the cluster or, while
+// there is no leader, how many of which voters are needed for a quorum. It returns "" if this node is not waiting for other nodes.
 func (n *Node) WaitingFor() string {
 	if b := n.admitter.bootstrap.Load(); b != nil && b.waitingFor != "" {
 		return "waiting to form the cluster: " + b.waitingFor

@@ -41,7 +41,8 @@ const (
 )
 
 // fatalError returns an error if a join response requires the node to stop, for example because its data is stale or its invite is
-// invalid. It returns nil if the joiner can continue or retry.
+// invalid. It returns nil if the joiner can continue or retry. A taken name, an unknown invite and a rejection as a copy may be temporary,
+// so fatalError times them, and a joining node stops only if they persist.
 func (j *joiner) fatalError(results []joinResult) error {
 	n := j.node
 	s := n.state.get()
@@ -124,8 +125,8 @@ func (n *Node) ignoreWhileLeaving(err error) error {
 }
 
 // prepareNextRun converts cause, the error that stopped the node's tasks, into the result of Run: nil for a context's error, and otherwise
-// usually cause. If the replica is stale or was removed, it drops the replica from the state file and returns ErrLeaseOver. If the leader
-// has rejected the node as a duplicate, it marks the data directory as a copy.
+// usually cause. If the replica is stale or was removed, it drops the replica from the state file, saves any new generation of the cluster
+// there, and returns ErrLeaseOver. If the leader has rejected the node as a duplicate, it marks the data directory as a copy.
 func (n *Node) prepareNextRun(cause error) error {
 	update := (*nodeState).dropReplica
 	switch recovered, ok := errors.AsType[*recoveredError](cause); {

@@ -47,8 +47,8 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	return nil
 }
 
-// sweepRows removes the free rows of apps that are being deleted, and rows that have been free or orphaned for Config.FreeRowTTL. A pending
-// or tentative row is orphaned if it predates every open lease.
+// sweepRows removes the free rows of apps that are being deleted, and rows that have been free or orphaned for Config.FreeRowTTL within
+// this term. A pending or tentative row is orphaned if it predates every open lease.
 func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	goneSince := map[wire.BackendID]time.Time{}
 	expired := map[wire.BackendID]bool{}
@@ -135,8 +135,8 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// raiseLevelIfAlone raises the feature level at once if the cluster has no other node. Config.RaiseLevelAfter exists for rolling
-// upgrades, and a development node seldom runs that long. The caller must hold serversLock.
+// raiseLevelIfAlone raises the feature level at once to this node's, if no other node has a replica or a lease. Config.RaiseLevelAfter
+// exists for rolling upgrades, and a development node seldom runs that long. The caller must hold serversLock.
 func (l *Leader) raiseLevelIfAlone(ctx context.Context, term uint64) error {
 	isOfPeer := func(lease placement.Lease) bool { return lease.Node != l.cfg.NodeID }
 	if l.table.Level() >= l.cfg.Level || len(l.replica().Servers()) > 1 || slices.ContainsFunc(l.table.Leases(), isOfPeer) {

@@ -30,8 +30,8 @@ var codedRejections = map[string]error{
 	"the two nodes have no secret in common; the peer must rejoin its cluster before it can verify invites": ErrInvitesUnavailable,
 }
 
-// reasonFor returns the text that tells a rejected dialer why: the error's code, if codedRejections has one. For other errors it returns
-// the start of their message if the dialer has proved that it knows a secret, and otherwise "".
+// reasonFor returns the text that tells a rejected dialer why: the error's key in codedRejections, if it has one. For other errors it
+// returns the first 256 characters of their message if the dialer has proved that it knows a secret, and otherwise "".
 func reasonFor(err error, proved bool) string {
 	for code, target := range codedRejections {
 		if errors.Is(err, target) {

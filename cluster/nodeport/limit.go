@@ -9,10 +9,10 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 )
 
-// pendingSet tracks connections from peers that are not known to be members. It holds at most maxPendingPerAddr connections from
-// one source address, and maxPending from all strangers together. A stranger is an address from which no member is connected.
-// A link dials its further connections after its first one, so they do not count as a stranger's, and evict no handshake of another
-// address.
+// pendingSet limits the connections from peers that are not known to be members, by choosing an old one to evict. It holds at most
+// maxPendingPerAddr connections from one source address, and maxPending from all strangers together. A stranger is an address from which no
+// member is connected. A link dials its further connections after its first one, so they do not count as a stranger's, and evict no
+// handshake of another address.
 type pendingSet struct {
 	mu    sync.Mutex
 	conns []pendingConn // oldest first

@@ -50,8 +50,8 @@ func New(cfg Config) *Port {
 // Addr returns the listen address.
 func (p *Port) Addr() net.Addr { return p.cfg.Listener.Addr() }
 
-// Dial opens a connection of the given kind to the node at addr, and counts the success or failure in the metrics. If nodeID is not empty,
-// the peer must have that ID. On success, both ends have authorized each other.
+// Dial opens a connection of the given kind to the node at addr within dialTimeout, and counts the success or failure in the metrics. If
+// nodeID is not empty, the peer must have that ID. On success, both ends have authorized each other.
 func (p *Port) Dial(ctx context.Context, addr, nodeID string, kind Kind) (net.Conn, error) {
 	c, err := p.dial(ctx, addr, nodeID, kind)
 	if err != nil {
@@ -107,7 +107,7 @@ func (p *Port) authorize(c *Conn) error {
 	return nil
 }
 
-// Reauthorize closes the connections of all members that Config.Authorize now rejects.
+// Reauthorize runs Config.Authorize again for each open connection of a member, and closes, logs and counts those that it now rejects.
 func (p *Port) Reauthorize() {
 	p.mu.Lock()
 	conns := maps.Clone(p.conns)

@@ -48,7 +48,7 @@ func rejectionReason(err error) Reason {
 	return BadHandshake
 }
 
-// reject counts and logs a rejection, and closes c. err may be nil.
+// reject counts a rejected connection by its reason, logs it at a limited rate, and closes c. err may be nil.
 func (p *Port) reject(c *Conn, reason Reason, err error, attrs ...any) {
 	defer c.abort()
 	p.stats.Rejected.Add(string(reason), 1)

@@ -40,7 +40,7 @@ func (p *Port) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// isTemporary reports whether Accept should be retried after err.
+// isTemporary reports whether Accept should be retried after err: an aborted connection, an interrupt, or a lack of files or memory.
 func isTemporary(err error) bool {
 	known := []error{syscall.ECONNABORTED, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EINTR}
 	return slices.ContainsFunc(known, func(target error) bool { return errors.Is(err, target) })

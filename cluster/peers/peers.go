@@ -51,7 +51,7 @@ func (s *Set) Lease(id wire.LeaseID) (placement.Lease, error) {
 }
 
 // Call calls the RPC method m on the node that holds the given lease, and returns the response. It runs the handler directly if that is
-// this node, and fails if the lease is not in the table.
+// this node, and fails if the lease is not in the local table.
 func Call[Req, Resp any](ctx context.Context, s *Set, to wire.LeaseID, m rpc.Method[Req, Resp], req Req) (none Resp, _ error) {
 	l, err := s.Lease(to)
 	switch {

@@ -39,7 +39,7 @@ type Method[Req, Resp any] struct {
 	Join bool
 	// Fresh gives each call its own connection, for a caller that suspects that the shared connection has stalled.
 	Fresh bool
-	// ExtraTime raises the limit on the handler's time, which is one minute.
+	// ExtraTime is added to the limit on the handler's time, which is otherwise one minute.
 	ExtraTime time.Duration
 	// Failures, if not nil, marks a method whose Resp is struct{} and whose response is a JSON string: the text of the handler's
 	// error, or "". The caller gets a [Failure]. The map assigns codes to the errors that errors.Is must recognize in that Failure.
@@ -54,8 +54,9 @@ const (
 	errorHeader   = "Rpc-Error"   // response header with the error code; the body holds the error text
 )
 
-// Call calls m on a node and waits for the response. It reuses a connection to the node if it can, and otherwise dials addr.
-// An empty nodeID accepts any node at addr. The handler inherits the deadline and the cancellation of ctx.
+// Call calls m on a node and waits for the response. It reuses a connection to the node if it can, and otherwise dials addr. If a shared
+// connection breaks before the request is sent, Call tries a new one, up to three attempts in all. An empty nodeID accepts any node at
+// addr. The handler inherits the deadline and the cancellation of ctx.
 func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID string, req Req) (resp Resp, err error) {
 	var failure failureResponse
 	var out any = &resp

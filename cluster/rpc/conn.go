@@ -153,7 +153,7 @@ func NewClient(dialer Dialer) *Client {
 	return c
 }
 
-// Run waits until ctx ends and then closes all connections.
+// Run waits until ctx ends, and then closes all connections and waits for their goroutines. Later calls fail.
 func (c *Client) Run(ctx context.Context) error {
 	<-ctx.Done()
 	c.mu.Lock()
@@ -175,7 +175,7 @@ func (c *Client) ownConn(ctx context.Context, addr, nodeID string, kind nodeport
 	return conn, nil
 }
 
-// connect returns a new connection and dials it in the background, unless the client is closed. The caller holds c.mu.
+// connect returns a new connection at once, and dials and runs it in the background unless the client is closed. The caller holds c.mu.
 func (c *Client) connect(dial func(context.Context) (net.Conn, error)) *clientConn {
 	conn := &clientConn{budget: semaphore.NewWeighted(connBudget), ready: make(chan struct{})}
 	conn.ctx, conn.close = context.WithCancelCause(c.ctx)

@@ -60,7 +60,8 @@ func (e *Error) Is(target error) bool {
 }
 
 // codeOf returns the code to send for a handler's error: that of a wrapped Error, "deadline" or "canceled" for a context's error, or else
-// "failed". ErrUnknown and ErrNotSent take precedence over other codes, because they tell the caller whether a retry is safe.
+// "failed". An error that wraps ErrUnknown or ErrNotSent gets "unknown" or "not-sent", unless the wrapped Error's code implies the same,
+// because these two tell the caller whether a retry is safe.
 func codeOf(err error) Code {
 	isUnknown, isNotSent := errors.Is(err, ErrUnknown), errors.Is(err, ErrNotSent)
 	coded, ok := errors.AsType[*Error](err)

@@ -79,8 +79,8 @@ func (i *Invite) Keys(path string) *Keys {
 	return makeKeys(path, &keyring{name: i.Cluster, secrets: []Secret{i.Secret}, invite: true})
 }
 
-// InstallKeyFile saves the cluster's key file and replaces the invite's secret with the secrets in the file. It does nothing
-// if k already has the cluster's secrets.
+// InstallKeyFile parses the cluster's key file, saves it if k has a path, and replaces the invite's secret with the secrets in the file.
+// It does nothing if k already has the cluster's secrets.
 func (k *Keys) InstallKeyFile(file []byte) error {
 	if !k.HasOnlyInvite() {
 		return nil

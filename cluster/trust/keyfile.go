@@ -29,7 +29,7 @@ type keyring struct {
 	invite  bool     // secrets holds only an invite's secret
 }
 
-// Generate returns the text of a key file for the named cluster, with one random secret.
+// Generate returns the text of a key file for the named cluster, with one random secret. It fails unless the name passes CheckName.
 func Generate(name string) ([]byte, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err

@@ -111,13 +111,13 @@ func (k *Keys) Primary() Secret {
 // reading the keys.
 func (k *Keys) Changed() <-chan struct{} { return k.changed.Next() }
 
-// GossipKeys returns the AES-256 keys for gossip: the encryption key and all decryption keys.
+// GossipKeys derives the AES-256 keys for gossip: the primary secret's key for encryption, and the keys of all secrets for decryption.
 func (k *Keys) GossipKeys() (primary []byte, all [][]byte) {
 	all = k.derive(labelGossip)
 	return all[0], all
 }
 
-// TicketKeys returns the keys for TLS session tickets. The first key encrypts, and all keys decrypt.
+// TicketKeys derives a key for TLS session tickets from each secret. The first is the primary secret's and encrypts. All keys decrypt.
 func (k *Keys) TicketKeys() (all [][32]byte) {
 	for _, key := range k.derive(labelTickets) {
 		all = append(all, [32]byte(key))
@@ -125,7 +125,7 @@ func (k *Keys) TicketKeys() (all [][32]byte) {
 	return all
 }
 
-// CookieKeys returns the keys for the console's login cookies. The first key signs, and all keys verify.
+// CookieKeys derives a key for the console's login cookies from each secret. The first is the primary secret's and signs. All keys verify.
 func (k *Keys) CookieKeys() [][]byte { return k.derive(labelCookies) }
 
 // QUICKeys derives from the primary secret one key for QUIC address validation tokens, and one for stateless resets.
