@@ -35,7 +35,8 @@ func CallerOf(r *http.Request) Caller {
 }
 
 // authorize authenticates the sender of a request, and returns an error unless the sender may make it. Otherwise it returns the request
-// with its Caller, and limited to the sender's app if there is one. Plain health checks and public routes need no credentials.
+// with its Caller, and limited to the sender's app if there is one. Plain health checks and public routes need no credentials. On every
+// route, it rejects a browser's cross-origin write or live stream, and a Host other than loopback if the node has no admin token.
 func (s *Server) authorize(r *http.Request) (*http.Request, error) {
 	route := s.routeOf(r)
 	switch {

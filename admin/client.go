@@ -212,7 +212,7 @@ func (c *Client) Readiness(ctx context.Context) (r Readiness, err error) {
 	return r, c.decodeResponse(resp, &r)
 }
 
-// CheckHealth returns an error unless the node is ready. If the client is authorized, the error lists the failed checks.
+// CheckHealth returns an error unless the node is ready. If the client is authorized, the error has the details of the failed checks.
 func (c *Client) CheckHealth(ctx context.Context) error {
 	err := c.do(ctx, http.MethodGet, "/readyz", nil, nil, nil)
 	if failure, ok := errors.AsType[*Failure](err); !ok || failure.Status != http.StatusServiceUnavailable {

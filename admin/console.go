@@ -18,7 +18,7 @@ const (
 	routeCodes = "POST /v1/console/codes"
 
 	// These limit the console's open live streams for operators, for all apps together, and for one app. The streams thus take at most half
-	// of maxConnsPerPort, and apps cannot use the operators' share.
+	// of maxConnsPerPort, and apps cannot use the operators' share. streamWriteTimeout limits the time for writing one event to a stream.
 	maxOperatorStreams = 64
 	maxAppStreams      = 64
 	maxStreamsPerApp   = 16
@@ -107,7 +107,8 @@ func writeEvent(w http.ResponseWriter, live Live) error {
 	return cmp.Or(err, control.Flush())
 }
 
-// streamCounts counts the console's open live streams, in total and by [Caller.App], and refuses a stream beyond their limits.
+// streamCounts counts the console's open live streams, in total and by [Caller.App], and refuses a stream beyond their limits. Once apps
+// hold half of their common limit, only the apps that an operator has created get further streams.
 type streamCounts struct {
 	isListed func(app string) bool // whether an operator has created the app
 

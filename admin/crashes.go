@@ -25,7 +25,7 @@ type RoomSuspect struct {
 	Time    time.Time `json:"time"`    // of the last crash of the room's backend
 }
 
-// RetryRoom ends a room's quarantine, and the refusal of its users and requests that have crashed backends.
+// RetryRoom ends a room's quarantine, and lets the room again accept the users and requests that were refused for crashing its backends.
 func (c *Client) RetryRoom(ctx context.Context, app, room string) (crash RoomCrash, err error) {
 	return crash, c.do(ctx, http.MethodPost, roomPath(room)+"/retry", appFilter(app), nil, &crash)
 }

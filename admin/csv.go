@@ -13,7 +13,7 @@ import (
 	"unicode"
 )
 
-// csvResult is the result of an endpoint that also responds in CSV.
+// csvResult is an endpoint's result that the server can send as CSV instead of JSON. It writes its rows, and supplies the headers.
 type csvResult interface {
 	WriteCSV(w io.Writer, withHeader bool) error
 	// describeCSV sets the response headers for the fields that have no column, and returns the start of the file name.

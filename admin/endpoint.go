@@ -13,9 +13,9 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-// An Endpoint handles one API request. The server sends the result as JSON with status 200, or sends status 204 if the
-// result is nil, and 201 if it is a [Created]. An error from [Code.Errorf] determines the response status. Any other error results in
-// status 500.
+// An Endpoint handles one API request. The server sends the result as JSON with status 200, or sends status 204 if the result is nil, and
+// 201 if it is a [Created]. It sends a [Usage] or an [EventList] as CSV if the request asks for that. An error from [Code.Errorf]
+// determines the response status. Any other error is logged, and results in status 500.
 type Endpoint func(*http.Request) (result any, err error)
 
 // Created wraps the result of an Endpoint so that the server responds with status 201.

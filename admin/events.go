@@ -124,7 +124,7 @@ type EventQuery struct {
 	Limit int // defaults to DefaultPage; with After, a response may exceed it by a few hundred events
 }
 
-// Values returns the query as URL parameters.
+// Values returns the query as URL parameters, and omits its empty fields.
 func (q EventQuery) Values() url.Values {
 	values := rangeValues(q.From, q.To, map[string]string{
 		"app": q.App, "user": q.User, "room": q.Room, "backend": q.Backend, "kind": strings.Join(q.Kinds, ","), "after": q.After,

@@ -55,7 +55,7 @@ func (s *Server) protectConn(r *http.Request) (release func()) {
 	}
 }
 
-// recoverPanic logs a panic in a handler and turns it into a 500 response. It lets http.ErrAbortHandler pass, and must be deferred.
+// recoverPanic logs a handler's panic and responds with status 500, but panics again with http.ErrAbortHandler. It must be deferred.
 func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 	switch p := recover(); p {
 	case nil:

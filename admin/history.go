@@ -118,8 +118,8 @@ func (c Cause) SentenceFor(handler string) string {
 	return c.Sentence()
 }
 
-// IsTimeout reports whether the cause is a silent backend or a lost node, which the nodes detect by a timeout. The clients then wait
-// longer than the measured pause.
+// IsTimeout reports whether the cause is a silent backend or a lost node, which the nodes detect by a timeout. The clients have then
+// waited longer than Assignment.PauseMillis says.
 func (c Cause) IsTimeout() bool { return c == CauseSilent || c == CauseNodeLost }
 
 // SessionPath describes a session and the hops from its node to the room's backend, with the round trip of each hop and their total. A

@@ -123,8 +123,8 @@ func writeCookie(w http.ResponseWriter, r *http.Request, value string, maxAge in
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// newCookie returns the signed value of a console login's cookie, in the form EXPIRY.APP.FINGERPRINT.MAC. The app and the fingerprint
-// of its secret are empty for an operator.
+// newCookie returns the signed value of a console login's cookie, which is valid for cookieLifetime. Its form is
+// EXPIRY.APP.FINGERPRINT.MAC, where the app and the fingerprint of its secret are empty for an operator.
 func (s *Server) newCookie(caller Caller) string {
 	return s.signCookie(s.cfg.CookieKeys()[0], caller, time.Now().Add(cookieLifetime).Unix())
 }

@@ -32,8 +32,8 @@ const (
 // forbiddenLabels lists the labels that are rejected because they would create one series per user, room or connection.
 var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", "conn", "token"}
 
-// roomMetric names the metric of rooms that crash their backends, the only one that may have the label "room". It has few series for
-// each app, and an alert must name the room.
+// roomMetric names the metric of rooms that crash their backends, the only one that may have the label "room". The exception is made
+// because that metric has few series for each app, and an alert must name the room.
 const roomMetric = "crashing_room"
 
 // collector is the function Config.Collect as a Prometheus collector, which turns the emitted samples into Prometheus metrics.
@@ -155,7 +155,7 @@ func splitLabels(metric string, pairs []string) (names, values []string, ok bool
 	return names, values, true
 }
 
-// histogram holds consecutive NAME_bucket samples. The following NAME_sum sample completes it, and supplies its labels.
+// histogram collects the buckets and the total count from consecutive NAME_bucket samples, until a NAME_sum sample completes it.
 type histogram struct {
 	name    string
 	buckets map[float64]uint64

@@ -21,7 +21,7 @@ type OverdueList struct {
 	Unresponsive []string      `json:"unresponsive,omitempty"` // if the leader is among these nodes, the list is empty
 }
 
-// OverdueRooms lists the rooms of an app, or of all apps, that fail to load for their alarm.
+// OverdueRooms lists up to limit rooms that fail to load for their alarm, with the reasons. An empty app selects all apps.
 func (c *Client) OverdueRooms(ctx context.Context, app string, limit int) (l OverdueList, err error) {
 	return l, c.do(ctx, http.MethodGet, "/v1/overdue", withLimit(appFilter(app), limit), nil, &l)
 }

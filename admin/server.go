@@ -56,7 +56,7 @@ type Config struct {
 	Endpoints map[string]Endpoint
 	// Checks runs the readiness checks. The node is ready if all of them pass.
 	Checks func() []Check
-	// Collect emits the node's metrics, once per scrape.
+	// Collect is called once for each scrape of the metrics, and must pass each of the node's samples to the given function.
 	Collect func(Emit)
 	// Snapshot writes a snapshot of the table, as the body of GET /v1/snapshot.
 	Snapshot func(io.Writer) error
@@ -129,7 +129,8 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// SetToken replaces the admin token, or returns an error if the new one has fewer than 16 bytes. It is safe to call while Run runs.
+// SetToken replaces the admin token, which ends all console logins and share links. It rejects a token of fewer than 16 bytes.
+// It is safe to call while Run runs.
 func (s *Server) SetToken(token wire.Secret) error {
 	if err := checkToken(token); err != nil {
 		return err

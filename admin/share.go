@@ -52,7 +52,7 @@ func (c *Client) ShareApp(ctx context.Context, app string, req ShareRequest) (s 
 	return s, c.do(ctx, http.MethodPost, appPath(app)+"/shares", nil, req, &s)
 }
 
-// UnshareApp ends all share links of an app.
+// UnshareApp ends all share links of an app, and returns how many it has ended.
 func (c *Client) UnshareApp(ctx context.Context, app string) (e EndedShares, err error) {
 	return e, c.do(ctx, http.MethodDelete, appPath(app)+"/shares", nil, nil, &e)
 }

@@ -46,13 +46,13 @@ func (c *Client) BrowserProxy(hostPort string) (http.Handler, *Client) {
 	}, &links
 }
 
-// mayBeDev reports whether the client connects by plain HTTP to this machine, where `trunkline dev` listens.
+// mayBeDev reports whether the client uses plain HTTP to localhost or a loopback address, so that its node may be `trunkline dev`.
 func (c *Client) mayBeDev() bool {
 	return c.base.Scheme == "http" && (strings.EqualFold(c.Host(), "localhost") || net.ParseIP(c.Host()).IsLoopback())
 }
 
-// unreachable wraps a connection error with the node's address and with advice: to use sudo if the socket denies access, and otherwise
-// to check --admin and that a node is running.
+// unreachable wraps a connection error with the node's address and with advice. That is to use sudo if the socket denies access, and
+// otherwise to check --admin and that the node is running. For a plain HTTP address on loopback, it suggests starting `trunkline dev`.
 func (c *Client) unreachable(err error) error {
 	advice := "check --admin, or start a node with 'trunkline dev'"
 	if c.onSocket && errors.Is(err, fs.ErrPermission) {

@@ -25,7 +25,8 @@ type Status struct {
 
 	Certificates []Certificate `json:"certificates,omitempty"`
 	FailedOrders []FailedOrder `json:"failedOrders,omitempty"`
-	// ClockAheadMillis is how far the node's clock is ahead of its peers' median. It is 0 unless that is too far for tokens.
+	// ClockAheadMillis is the node's clock minus its peers' median, and so is negative if the node is behind. It is 0 unless the
+	// difference is too large for tokens.
 	ClockAheadMillis int64 `json:"clockAheadMillis,omitempty"`
 
 	TableIndex uint64 `json:"tableIndex"` // index of the last applied change
@@ -252,7 +253,7 @@ type RoomLocation struct {
 	Owner *Backend `json:"owner,omitempty"`
 }
 
-// MaxPage and DefaultPage are the maximum and default number of entries in a RoomList, SessionList or DisconnectList.
+// MaxPage and DefaultPage are the maximum and default number of entries in one response, such as a RoomList or a SessionList.
 const (
 	MaxPage     = 10_000
 	DefaultPage = 1_000

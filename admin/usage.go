@@ -101,7 +101,7 @@ type UsageQuery struct {
 	Step     string    // default: StepDay for a daily metric, and otherwise the finest kept step with at most 750 values
 }
 
-// Values returns the query as URL parameters.
+// Values returns the query as URL parameters, and omits its empty fields.
 func (q UsageQuery) Values() url.Values {
 	return rangeValues(q.From, q.To, map[string]string{"app": q.App, "metric": strings.Join(q.Metrics, ","), "by": q.By, "step": q.Step})
 }
