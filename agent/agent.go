@@ -61,7 +61,7 @@ type Config struct {
 
 // Agent relays the sessions and requests of one tunnel to one server, or to a process for each room.
 type Agent struct {
-	// The agent's configuration, its backend and its servers are constant after New.
+	// These fields are constant after New: the configuration, the backend, the servers, the SDK's hooks, and facts about the server's URL.
 	cfg           Config            // with its defaults; with Config.Process, ServerURL has the port 0
 	backend       *sdk.Backend      // calls the handlers in this file and in request.go
 	servers       servers           // a *shared, or a *perRoom with Config.Process
@@ -70,7 +70,7 @@ type Agent struct {
 	roomParams    []string          // the names of the URL's query parameters that contain the room's name
 	slowHandshake time.Duration     // how long the server may take to answer, before it counts as down
 
-	// The buffers, budgets, loggers and sets that all sessions share are safe for concurrent use.
+	// All sessions share these buffers, budgets, loggers, sets and signals of the agent's stop, which are safe for concurrent use.
 	buffers        copyBuffers         // for the bodies of all responses
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions; at most maxQueuedTotal
 	outages        outages             // how long the sessions of departed rooms have waited for a server
@@ -83,7 +83,7 @@ type Agent struct {
 	flushing       chan struct{}       // closed after stopping, when the requests have finished, and the sessions stop too
 }
 
-// New validates cfg and returns an agent.
+// New validates cfg and returns an agent with its backend. It connects to nothing until [Agent.Run] is called.
 func New(cfg Config) (*Agent, error) {
 	cfg.Backend.Log = cmp.Or(cfg.Backend.Log, slog.Default())
 	cfg.Backend.ManualUpgrade = true
@@ -123,8 +123,8 @@ func New(cfg Config) (*Agent, error) {
 }
 
 // chooseServers sets a.servers to one shared server, or with Config.Process to a process for each room. For processes, it also warns of
-// protections that the system lacks, makes Reconnect the default, sets the SDK's hooks, and takes the backend's capacity and load from the
-// processes' limits.
+// protections that the system lacks, sets Reconnect unless Keep is set, sets the SDK's hooks, and takes the backend's capacity and load
+// from the processes' limits.
 func (a *Agent) chooseServers() error {
 	cfg := &a.cfg
 	if cfg.Process == nil {
@@ -223,8 +223,8 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	return nil
 }
 
-// refuseJoin ends the room's use by a session that is refused a process, and tries to release the room, so that another agent takes it
-// together with the session. It returns the result of Join: nil if the room was released, and otherwise the refusal.
+// refuseJoin ends the room's use by a session that is refused a process. If the reason is that the agent is stopping, it tries to release
+// the room, so that another agent takes it with the session. It returns the result of Join: nil after a release, and otherwise the refusal.
 func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
 	defer useOf(room).endRefused()
 	released := a.servers.sendElsewhere(room, err)

@@ -45,13 +45,13 @@ type serverConn struct {
 	reader   wsutil.Reader        // owned by the reading goroutine, like the next two
 	inflater *deflate.Inflater    // nil unless the server has accepted compression
 	deflate  wsflate.MessageState // whether the current message is compressed
-	// onKeepAlive receives the server's pings and unsolicited pongs. It must be set before the first read.
+	// onKeepAlive is called for each ping and each unsolicited pong of the server. It must be set before the first read.
 	onKeepAlive func(kind wire.AgentControl, payload []byte)
 	unanswered  atomic.Int32 // pings of the client that await their pong
 
 	replies replyWatch // whether the server still owes a reply on this connection
-	// isClosedForGood is set when the server sends a close frame whose code does not announce a restart. The client then gets that
-	// frame's code.
+	// isClosedForGood is set when the server sends a close frame whose code is neither CodeGoingAway nor CodeRestart, which announce a
+	// restart. The client then gets that frame's code.
 	isClosedForGood atomic.Bool
 
 	unconfirmed atomic.Bool   // a message was written after the last ping
@@ -124,7 +124,7 @@ func (c *serverConn) writeKeepAlive(m message) error {
 }
 
 // writeEnd ends the connection to the server in the same way as the client ended its own. It writes a close frame with the code or
-// without one, or, if the client sent no close frame, it closes the sending half of the socket.
+// without one. If the client sent no close frame, it closes the sending half of the socket, or the whole socket where that is impossible.
 func (c *serverConn) writeEnd(code wire.Code, reason string) error {
 	switch {
 	case code.Sendable():

@@ -16,8 +16,8 @@ import (
 const answerTimeout = time.Second
 
 // dial makes one attempt to open the session's WebSocket to the server, and returns the connection or the reason for the failure. It
-// tells the server's hang watch and health of the result, and logs a warning if the server cannot be reached. A failure that the
-// server's warm-up explains becomes errWarmingUp.
+// tells the server's hang watch and health of the result, and logs a warning if the server cannot be reached. Unless the result shows that
+// the server is down, it wakes a Join that waits for the server. A failure that the server's warm-up explains becomes errWarmingUp.
 func (r *relay) dial() (*serverConn, error) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	var watching sync.WaitGroup
@@ -71,7 +71,7 @@ func (r *relay) dial() (*serverConn, error) {
 	return conn, explained
 }
 
-// isAnswer reports whether err, a result of dialServer, shows that the server has responded, whether it accepted the upgrade or not.
+// isAnswer reports whether err, a result of dialServer, shows a response of the server: a success, a rejection or any HTTP status.
 func isAnswer(err error) bool { return hasStatus(err) || !meansDown(err) }
 
 func hasStatus(err error) bool {
@@ -79,9 +79,10 @@ func hasStatus(err error) bool {
 	return ok
 }
 
-// watchHandshake marks a server as down while it leaves a handshake unanswered, and returns when the handshake should be given up. A paused
-// server answers once it continues, so the handshake stays open while the client waits, unless later handshakes succeed. If the client has
-// chosen the path, the server may simply ignore that path, and the client's node limits the wait.
+// watchHandshake checks an unanswered handshake after each slowHandshake, and marks the server as down unless it answers others. It returns
+// when the handshake should be given up, because the client has left or other handshakes succeed. Until then it waits, as a paused server
+// answers once it continues. If the client has chosen the path, the server may simply ignore that path. watchHandshake then tests the
+// server with a GET, and gives up only when the client has left, whose node limits the wait.
 func (r *relay) watchHandshake(ctx context.Context) {
 	a := r.agent
 	for chans.Sleep(ctx, a.slowHandshake) {

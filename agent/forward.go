@@ -38,9 +38,9 @@ func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
 	return m
 }
 
-// describeCaller adds the Trunkline-* headers, which tell the server the room, its epoch, the region, the user unless the caller is
-// anonymous, and whether the caller is a server. It also adds X-Forwarded-For if that is missing. The server may trust these headers,
-// because the client's node has removed any that the client has sent.
+// describeCaller adds the Trunkline-* headers, which tell the server the room, its epoch, the region, the user's ID, name and data unless
+// the caller is anonymous, and whether the caller is a server. It also adds X-Forwarded-For if that is missing. The server may trust these
+// headers, because the client's node has removed any that the client has sent.
 func describeCaller(header http.Header, room *sdk.Room, user string, info sdk.Info, flags wire.RequestFlags) {
 	header["Trunkline-Room"] = []string{url.PathEscape(room.Name())}
 	header["Trunkline-Epoch"] = []string{strconv.FormatUint(uint64(room.Epoch()), 10)}

@@ -19,7 +19,7 @@ var errOtherRoom = &sdk.CloseError{
 }
 
 // checkRequest returns errOtherRoom if, by the app's rules, the URL or the headers that the server would receive for req name another
-// room. server is the result of serverURL.
+// room, or if the rules are invalid. A request without rules passes. server is the result of serverURL.
 func (a *Agent) checkRequest(room *sdk.Room, server *url.URL, req *http.Request) error {
 	rules := sdk.RequestRoomRules(req)
 	if len(rules) == 0 {
@@ -28,7 +28,8 @@ func (a *Agent) checkRequest(room *sdk.Room, server *url.URL, req *http.Request)
 	return a.checkRooms(rules, room, a.mapPaths(server, req).toServer(sdk.RequestTarget(req)), clientHeaders(req.Header, req.Host))
 }
 
-// checkUpgrade returns errOtherRoom if, by the app's rules, the WebSocket upgrade that the server would receive names another room.
+// checkUpgrade returns errOtherRoom if, by the app's rules, the WebSocket upgrade that the server would receive names another room, or if
+// the rules are invalid. A session without rules passes.
 func (r *relay) checkUpgrade() error {
 	rules := r.session.RoomRules()
 	if len(rules) == 0 {

@@ -64,7 +64,8 @@ func newHangWatch(probe func(context.Context) bool, report func(sdk.Health)) *ha
 	return &hangWatch{probe: probe, report: report, start: time.Now(), open: map[*watchedReader]struct{}{}}
 }
 
-// beginWait records that the server owes the response to a request or an upgrade. Call endWait when that wait is over.
+// beginWait counts one more request or upgrade whose response the server owes, and starts timing the server's delay unless it already owes
+// one. Call endWait when that wait is over.
 func (w *hangWatch) beginWait() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -185,7 +186,8 @@ func (r *watchedReader) Close() error {
 	return r.ReadCloser.Close()
 }
 
-// run pings a server whose connections have become quiet, and probes one that may hang, at intervals until ctx ends.
+// run checks the server every hangCheckInterval until ctx ends. It sends one ping when the connections have been quiet for probeAfter. If
+// the server may hang, it probes the server until it reacts, and reports its health meanwhile.
 func (w *hangWatch) run(ctx context.Context) {
 	var pings sync.WaitGroup
 	defer pings.Wait()
@@ -268,7 +270,8 @@ func (w *hangWatch) conclude(health sdk.Health) {
 	w.report(health)
 }
 
-// awaitsUploadSince reports whether the server may be silent only because it waits for the client of an earlier upload.
+// awaitsUploadSince reports whether the server may be silent only because an upload that began before the silence waits for its client.
+// It returns false once the silence has lasted for maxUploadSilence.
 func (w *hangWatch) awaitsUploadSince(silence time.Time) bool {
 	if time.Since(silence) >= maxUploadSilence {
 		return false

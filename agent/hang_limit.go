@@ -22,7 +22,8 @@ type hangLimit struct {
 	timeout  time.Duration           // how long a request had waited when its node gave up; 0 if none has since the last answer
 }
 
-// beginRequest records the start of a request or an upgrade that is subject to a node's timeout. Call end when its wait is over.
+// beginRequest adds the start time of a request or an upgrade to the open requests, which can let a silent server keep its rooms. It is
+// for those that a node's timeout limits. The returned function removes the entry, and must be called when the wait is over.
 func (l *hangLimit) beginRequest() (end func()) {
 	began := new(time.Now())
 	l.mu.Lock()
@@ -39,8 +40,8 @@ func (l *hangLimit) beginRequest() (end func()) {
 	}
 }
 
-// noteCanceled records how long a timed-out request has waited, as the estimate of the nodes' request timeout. It ignores a request
-// whose client left earlier.
+// noteCanceled raises the estimate of the nodes' request timeout to the time that a timed-out request has waited, if that is longer. It
+// ignores a request that was canceled for another reason, such as a client that left.
 func (l *hangLimit) noteCanceled(request context.Context, waited time.Duration) {
 	if !errors.Is(context.Cause(request), context.DeadlineExceeded) {
 		return

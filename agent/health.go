@@ -96,8 +96,9 @@ func isUnreached(err error) bool {
 	return ok && op.Op == "dial"
 }
 
-// dialed updates the server's health from the result of dialServer: an answer makes the server healthy, and most other results mark it
-// as down and wake run to check it. A success also counts as an open connection, until the caller calls disconnected.
+// dialed updates the server's health from the result of dialServer. An answer makes the server healthy, and a success also counts as an
+// open connection until disconnected is called. A failure marks the server as down, and wakes run to check it. But dialed ignores a dropped
+// connection while others are open, and a timeout while the server hangs.
 func (h *serverHealth) dialed(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -168,7 +169,7 @@ func (h *serverHealth) isRunning(ctx context.Context) bool {
 	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// hasAnswered reports whether the server has answered a handshake within the last d.
+// hasAnswered reports whether the server has answered a handshake or a request within the last d.
 func (h *serverHealth) hasAnswered(d time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

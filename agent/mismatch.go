@@ -59,8 +59,9 @@ func (r *searchResult) get(ctx context.Context, search func(context.Context) err
 	return r.found
 }
 
-// explain returns an error that describes the protocol mismatch behind a failed request or upgrade, or nil if there is none. Unless the
-// failure itself gives the answer, it tests the server, and caches that result.
+// explain returns an error that describes the protocol mismatch behind a failed request or upgrade, or nil if there is none. A reply that
+// is not TLS means errLacksTLS, and a failed connect, a timeout, an HTTP status or a hang means no mismatch. For any other failure, it
+// tests the server, and caches that result.
 func (m *mismatchSearch) explain(ctx context.Context, failure error) error {
 	if _, isPlain := errors.AsType[tls.RecordHeaderError](failure); isPlain {
 		return errLacksTLS

@@ -23,8 +23,8 @@ const (
 
 var errMovedUndelivered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved before its server received all messages; reconnect"}
 
-// delayJoin blocks Join until the shared server has responded to a room's first session, or until the room's own process is ready, so
-// that the room can still move without loss. It returns false if it has released the room for such a move.
+// delayJoin blocks Join until the shared server has responded to a room's first session, but at most for firstConnectionWait, or until the
+// room's own process is ready. Meanwhile the room can move without loss. It returns false if it has released the room for such a move.
 func (a *Agent) delayJoin(room *sdk.Room, r *relay) (stays bool) {
 	if a.servers.delaysFirstJoin() {
 		return len(room.Sessions()) > 1 || a.awaitServer(room, r)

@@ -76,8 +76,8 @@ func (m *pathMap) namesRoom(pair string) bool {
 	return slices.ContainsFunc(m.roomParams, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
 }
 
-// rewriteLocation rewrites a Location header that points into the server, so that the redirect leads through the node. It changes only
-// the origin and the path's prefix.
+// rewriteLocation rewrites a Location header that points into the server, so that the redirect leads through the node. It replaces the
+// server's origin with the client's, and the path of the agent's URL with the client's prefix. A redirect to another host stays as it is.
 func (m *pathMap) rewriteLocation(header http.Header) {
 	location, u := rawurl.ParseLocation(header.Get("Location"))
 	if u == nil {

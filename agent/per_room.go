@@ -65,7 +65,8 @@ func newPerRoom(cfg Config) (*perRoom, error) {
 	}, nil
 }
 
-// hooks returns the callbacks by which the SDK reports a new tunnel, a room that an operator has closed, and a start on another agent.
+// hooks returns the callbacks by which the SDK reports a new tunnel, asks to stop the process of a room that an operator has closed, and
+// reports that a room which failed to start here has started on another agent.
 func (p *perRoom) hooks() *agenthooks.Hooks {
 	return &agenthooks.Hooks{SetTunnel: p.reports.setTunnel, StopProcess: p.stopProcess, StartedElsewhere: p.startedElsewhere}
 }
@@ -213,8 +214,9 @@ func (p *perRoom) endAll(cause error) {
 	}
 }
 
-// finish refuses new matches, waits up to ProcessConfig.FinishWithin for the running ones to end, and then calls stopRetries. It must not
-// call FinishRequests, because the node would then move rooms, and a move cuts their processes' StopTimeout short.
+// finish refuses new matches, waits up to ProcessConfig.FinishWithin for the running ones to end, and then calls stopRetries. After such a
+// wait, it first pauses for closeForwardDelay. It must not call FinishRequests, because the node would then move rooms, and a move cuts
+// their processes' StopTimeout short.
 func (p *perRoom) finish(ctx context.Context, _ *sdk.Backend, stopRetries func()) {
 	defer stopRetries()
 

@@ -22,9 +22,9 @@ const (
 // ErrCannotRun is wrapped by the error of [New] if the program of ProcessConfig.Command is missing, or can never start.
 var ErrCannotRun = errors.New("cannot run the command")
 
-// ProcessConfig makes an agent start one process for each room. Config.ServerURL must then have "{port}" as its port, and
-// Config.Reconnect is the default for all clients. A process that answers nothing for Config.HangWait is killed. All processes
-// stop when the agent has had no lease for Config.ServerWait.
+// ProcessConfig makes an agent start one process for each room, and has that process's command, limits and timeouts. Config.ServerURL must
+// then have "{port}" as its port, and Config.Reconnect is the default for all clients. A process that answers nothing for Config.HangWait
+// is killed. All processes stop when the agent has had no lease for Config.ServerWait.
 //
 // The calling program must begin with [Supervise].
 type ProcessConfig struct {
@@ -126,8 +126,8 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 	return nil
 }
 
-// withDefaults returns c with defaults for its unset fields. It leaves the limits of an address to newRoomLimits, which must know whether
-// they are set.
+// withDefaults returns a copy of c with defaults for MaxRoomsPerUser, StartTimeout, Idle and StopTimeout where they are unset. It leaves
+// MaxRoomsPerAddress and StartsPerMinute to newRoomLimits, which must know whether they are set.
 func (c ProcessConfig) withDefaults() ProcessConfig {
 	c.Command = slices.Clone(c.Command)
 	c.MaxRoomsPerUser = cmp.Or(c.MaxRoomsPerUser, min(3, c.MaxRooms-1), 1)

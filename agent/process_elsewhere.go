@@ -182,8 +182,9 @@ func (m *match) releaseForMove() error {
 	return m.room.Release()
 }
 
-// shareEnd makes the clients that are queued behind a Join get the same close error as that Join. Otherwise each of them would start a
-// process, and wait again.
+// shareEnd makes the clients that are queued behind a Join get the close error with which the match has ended. For that, it sets
+// answersQueue until the room has run the events that are queued now. Otherwise each of those clients would start a process, and wait
+// again. It does nothing if the match has ended without a close error.
 func (m *match) shareEnd() {
 	_, isAnswer := errors.AsType[*sdk.CloseError](context.Cause(m.ctx))
 	if !isAnswer || m.answersQueue {

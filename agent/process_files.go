@@ -61,7 +61,8 @@ func newBusyFile(path string) (*busyFile, error) {
 	return &busyFile{path: path, seen: seen, notice: rate.Sometimes{Interval: busyNoticeInterval}}, err
 }
 
-// watch polls the busy file, about ten times per idle period, and calls onTouch whenever it has been touched, until ctx ends.
+// watch polls the busy file until ctx ends, and calls onTouch whenever it has been touched. The interval is a tenth of idle, but between
+// minBusyPoll and maxBusyPoll.
 func (f *busyFile) watch(ctx context.Context, idle time.Duration, onTouch func()) {
 	for chans.Sleep(ctx, min(max(idle/10, minBusyPoll), maxBusyPoll)) {
 		if f.wasTouched() {
@@ -70,8 +71,8 @@ func (f *busyFile) watch(ctx context.Context, idle time.Duration, onTouch func()
 	}
 }
 
-// wasTouched reports whether the file has been modified or replaced since the last call. Only the change counts, and not the time
-// itself, so neither a time in the future nor a step of the clock keeps a process for longer.
+// wasTouched reports whether the file has been modified or replaced since the last call, and returns false while it is missing. Only the
+// change counts, and not the time itself, so neither a time in the future nor a step of the clock keeps a process for longer.
 func (f *busyFile) wasTouched() bool {
 	now, err := os.Stat(f.path)
 	if err != nil {

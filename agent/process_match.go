@@ -21,7 +21,8 @@ import (
 const (
 	// exitWait is how long a session whose connection has broken waits for its process's exit, whose status decides the close code.
 	exitWait = time.Second
-	// lastMessageDelay lets a process's last messages reach the clients' nodes, which drop the frames of a room that has left.
+	// lastMessageDelay is the pause between a process's exit and its room's departure. It lets the process's last messages reach the
+	// clients' nodes, which drop the frames of a room that has left.
 	lastMessageDelay = rejectedRoomTTL
 )
 
@@ -53,10 +54,10 @@ type matchEnv struct {
 	running   sync.WaitGroup      // the goroutines of all matches
 }
 
-// match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
-// Each session and request sees it through a visit.
+// match runs a room's process and restarts it after crashes, until the process finishes or keeps failing, or the room is idle or leaves. A
+// room gets a new match if a client arrives after the end of one. Each session and request sees the match through a visit.
 type match struct {
-	// The match's room, its log and its other inputs are constant.
+	// These fields are constant: the room, the caller who started it, its data, the log, the reports, and the signal of the match's end.
 	env    *matchEnv      // the same for all matches of the agent
 	room   *sdk.Room      // it may have left the agent
 	use    *roomUse       // the room's Data, for calls outside its handlers
@@ -68,7 +69,7 @@ type match struct {
 
 	refusal error // why a room from another agent has got no place, or nil; constant once run has begun
 
-	// Only the goroutine of run uses the fields about the starts of the room's processes.
+	// Only the goroutine of run uses these fields: a start's timeout, whether the room must stay here, and when it first got ready.
 	startTimeout time.Duration // of the current start
 	mustStay     bool          // no other agent has taken the room since its last start has failed
 	firstReady   time.Time     // when the first process got ready; zero until then
@@ -114,8 +115,8 @@ func (m *match) end(cause error) {
 	m.cancel(cause)
 }
 
-// stop ends the match for a room that leaves, and waits until its process has exited and its last messages have reached the clients.
-// It kills the process if ctx ends first.
+// stop ends the match for a room that leaves, and waits until its process has exited. It kills the process if ctx ends first. If the room
+// was in use, it then sleeps for lastMessageDelay, so that the process's last messages reach the clients.
 func (m *match) stop(ctx context.Context) {
 	defer context.AfterFunc(ctx, m.kill)()
 	hasClients := m.use.hasUsers()

@@ -38,7 +38,7 @@ func checkRoomMemory(limit int64) error {
 }
 
 // markOutOfMemory flags the process that has just ended as out of memory, so that its clients' close reason names that cause, also if
-// the process restarts.
+// the process restarts. It does nothing if the process never got ready.
 func (m *match) markOutOfMemory() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

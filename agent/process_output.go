@@ -47,7 +47,8 @@ func newProcessOutput(log *slog.Logger) *processOutput {
 	return &processOutput{log: log, limit: rate.NewLimiter(outputLineRate, outputLineBurst)}
 }
 
-// Write splits a process's output into lines, cuts each off at maxOutputLine, and logs the complete ones at a limited rate.
+// Write splits a process's output into lines, and cuts each off at maxOutputLine. It logs the complete lines that are not empty, skips
+// those beyond the rate limit, and keeps the last ones for the report of a failure. It never fails.
 func (o *processOutput) Write(b []byte) (int, error) {
 	for part := range bytes.Lines(b) {
 		o.line = append(o.line, part[:min(len(part), maxOutputLine-len(o.line))]...)

@@ -28,8 +28,8 @@ const (
 // reservedPorts is the set of the ports that this program's agents have given out.
 var reservedPorts sync.Map
 
-// portReservation keeps other rooms away from a port on which a room's process does not listen yet, or no longer. Otherwise the clients
-// of two rooms could reach the same process.
+// portReservation holds a port for one room's process, and keeps other rooms away from it also while that process does not listen yet, or
+// no longer. Otherwise the clients of two rooms could reach the same process.
 type portReservation struct {
 	port string
 	lock io.Closer // on Linux, an abstract socket that excludes the machine's other agents
@@ -61,8 +61,8 @@ func (r *portReservation) claim(host string) (err error) {
 		}
 	}
 
-	// Test the port by connecting, not by listening. A fork on another thread could keep a copy of a listening socket, which would pass for
-	// the room's process.
+	// Test the port by connecting to it, and count it as free if that fails. Listening would be unsafe, because a fork on another thread
+	// could keep a copy of the listening socket, which would pass for the room's process.
 	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, r.port), portCheckTimeout())
 	if err != nil {
 		return nil
@@ -71,8 +71,9 @@ func (r *portReservation) claim(host string) (err error) {
 	return errors.New("the port is in use")
 }
 
-// portCheckTimeout is the time after which a silent port counts as free. Windows takes seconds to report a closed port, so each start
-// waits this long there. Other systems report it at once unless they drop the packets, so a busy agent gets time to notice an open one.
+// portCheckTimeout returns the time after which a silent port counts as free: 20 ms on Windows, and a second elsewhere. Windows takes
+// seconds to report a closed port, so each start waits the whole time there. Other systems report it at once unless they drop the packets,
+// so a busy agent gets time to notice an open one.
 func portCheckTimeout() time.Duration {
 	if runtime.GOOS == "windows" {
 		return 20 * time.Millisecond

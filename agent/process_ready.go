@@ -17,10 +17,10 @@ import (
 // This file asks a new process at ProcessConfig.ReadyPath whether it is ready.
 
 const (
-	// maxReadyPoll is the longest pause between two requests. The pause grows from listenPoll, because servers log each request.
+	// maxReadyPoll is the longest pause between two GETs of the ready path. The pause grows from listenPoll, because servers log each one.
 	maxReadyPoll = 200 * time.Millisecond
-	// firstReadyTimeout limits a request, which a server that is still starting may never answer. The timeout doubles each time that it
-	// expires, so that a slow server can be found ready too.
+	// firstReadyTimeout limits one GET of the ready path, which a server that is still starting may never answer. The timeout doubles each
+	// time that it expires, so that a slow server can be found ready too.
 	firstReadyTimeout = time.Second
 )
 

@@ -54,8 +54,8 @@ type unsentReport struct {
 	state processState
 }
 
-// processReports sends the reports about all rooms' processes to the node, and queues them while the agent has no tunnel. Its zero value
-// is ready, and is safe for concurrent use.
+// processReports sends the reports about all rooms' processes to the node. While the agent has no tunnel, it drops status reports, and
+// queues the latest maxUnsentReports of the others. Its zero value is ready, and is safe for concurrent use.
 type processReports struct {
 	mu     sync.Mutex      // guards the fields below; it is taken after the lock of a processReport
 	send   agenthooks.Send // nil without a tunnel

@@ -24,7 +24,8 @@ type processRun struct {
 	began time.Time
 
 	ctx context.Context // ends when the process exits or is given up, or the match ends
-	// giveUp has the process killed, and makes cause the result of its run. Only the first call counts.
+	// giveUp ends ctx, after which stop kills the process if it still runs, and makes the cause the result of the run. Only the first call
+	// counts.
 	giveUp  context.CancelCauseFunc
 	watches sync.WaitGroup // goroutines that end with ctx
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// These limit the bytes of the messages that wait to be written to the server, for one session and for all sessions together.
+// These limit the bytes of the messages that wait to be written to the server, for one session and for all sessions together. Each message
+// counts with a fixed overhead.
 const (
 	maxQueuedPerSession = 1 << 20 // an empty queue also accepts one larger message
 	maxQueuedTotal      = 256 << 20

@@ -30,7 +30,8 @@ func (s *upstream) crashReason() *sdk.CloseError {
 	return errProcessCrashed
 }
 
-// isUpgradeLeftOpen reports whether the result of dialServer means that the server may have read the upgrade, and has not answered.
+// isUpgradeLeftOpen reports whether the result of dialServer means that the server may have read the upgrade, and has not answered. That
+// holds for each failure without an answer, except a failed connect, a reset and a broken pipe.
 func isUpgradeLeftOpen(err error) bool {
 	return !isAnswer(err) && !isUnreached(err) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE)
 }

@@ -35,8 +35,8 @@ const (
 	// stableAfter is the age at which a connection counts as a recovery. A server that drops each connection earlier counts
 	// as unreachable.
 	stableAfter = time.Second
-	// fullQueueWait is how long a message waits for space in its session's full queue, which delays the room's other sessions. The
-	// session is then closed.
+	// fullQueueWait is how long a message may wait for space in its session's full queue, which delays the room's other sessions. If there
+	// is still no space, the session is closed.
 	fullQueueWait = 5 * time.Second
 )
 
@@ -170,7 +170,8 @@ func (r *relay) run() {
 	}
 }
 
-// closeSession closes the session, unless its client has left. While the tunnel is down, it keeps trying until the room ends.
+// closeSession closes the session with the cause's code and reason, unless its client has left. While the tunnel is down, it tries again
+// every maxRetryDelay, until the room ends.
 func (r *relay) closeSession(cause *sdk.CloseError) {
 	for !chans.IsClosed(r.left) {
 		err := r.session.Close(cause.Code, cause.Reason)
@@ -207,8 +208,8 @@ func (r *relay) sendHello() {
 	}
 }
 
-// awaitRetry waits for a random time from half of delay up to delay. It returns earlier if ctx ends, or shortly after the server has
-// recovered.
+// awaitRetry waits for a random time from half of delay up to delay, or until ctx ends. If the server recovers meanwhile, it instead
+// returns a random time of up to recoverySpread after that recovery.
 func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct{}) {
 	select {
 	case <-time.After(delay/2 + rand.N(delay/2)):
@@ -295,8 +296,9 @@ func (r *relay) findServer() (isNew bool, err error) {
 	return true, nil
 }
 
-// explainEnd takes the error that has ended an established connection to the server. It returns a *sdk.CloseError if the client must be
-// closed, and any other error if the agent should reconnect to the server and keep the client.
+// explainEnd takes the error that has ended an established connection to the server, and returns a *sdk.CloseError if the client must be
+// closed. Any other result makes the agent reconnect to the server. That needs a client that stays connected through restarts, and either
+// a broken connection or a server's close code that announces a restart.
 func (r *relay) explainEnd(err error) error {
 	closed, deliberate := errors.AsType[*sdk.CloseError](err)
 	if !deliberate && !chans.IsClosed(r.left) {
@@ -317,8 +319,8 @@ func (r *relay) explainEnd(err error) error {
 }
 
 // serve passes the server's response to a waiting client, joins a Socket.IO client's namespaces again, and then relays messages in both
-// directions until conn ends. It returns the reason for that end. Queued messages first wait for writeDelay. isRejoin states that the
-// client has talked to an earlier connection.
+// directions until conn ends. It returns the reason for that end. Queued messages first wait for writeDelay. If the rejoin or a write takes
+// longer than serverTimeout, it stops the relay. isRejoin states that the client has talked to an earlier connection.
 func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool) error {
 	grace := restartGrace
 	if r.upgrade.paths != nil {

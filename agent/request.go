@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// flushInterval is how long a part of a response with a known length may wait for more. Other responses never wait.
+	// flushInterval is how long the proxy may buffer a part of a response with a known length, before it flushes that part to the client.
+	// Other responses are flushed at once.
 	flushInterval = 10 * time.Millisecond
 	// hungServerWait is how long a request waits for its room to leave a server that hangs, before it tries that server.
 	hungServerWait = 2 * probeTimeout
@@ -176,9 +177,10 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	describeCaller(header, x.room, x.caller.User, x.caller.Info, sdk.RequestFlags(r.In))
 }
 
-// RoundTrip sends the request and returns the server's response, and retries with backoff while the server is down or warms up. It
-// repeats only a request that has not reached the server, or a GET or HEAD without a streamed body. A request that a room's process has
-// read never goes to the next process. If the room moves or the agent stops during a wait, it returns sdk.ErrUnhandled.
+// RoundTrip sends the request and returns the server's response. It retries with backoff while the server warms up, and for up to
+// Config.ServerWait while it is down. It repeats only a request that has not reached the server, or a GET or HEAD without a streamed body.
+// A request that a room's process has read never goes to the next process. If the room moves or the agent stops during a wait, RoundTrip
+// returns sdk.ErrUnhandled.
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	start := time.Now()
@@ -227,8 +229,9 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// handleFailure logs a failed attempt of a request, and updates the server's health. It returns nil if another attempt should follow, and
-// otherwise the request's final error, such as errServerUnreachable once Config.ServerWait has passed since start.
+// handleFailure decides what follows a failed attempt of a request. It returns nil for another attempt, and otherwise the request's final
+// error, such as errServerUnreachable once Config.ServerWait has passed since start. Unless the request was canceled or the server warms
+// up, it logs the failure. If the server no longer runs, it also updates the server's health.
 func (x *exchange) handleFailure(req *http.Request, err error, start time.Time) error {
 	ctx := req.Context()
 	if ctx.Err() != nil { // the server may still handle the request
@@ -277,7 +280,8 @@ func (x *exchange) findServer(req *http.Request) (isNew bool, err error) {
 	return isNew, nil
 }
 
-// setCounted adds the request to the server's open requests, or removes it. A server that stops listening keeps its rooms for those.
+// setCounted adds the request to the server's count of open requests, or takes it out, unless it is in that state already. A server that
+// stops listening keeps its rooms for a limited time while it has such requests.
 func (x *exchange) setCounted(counted bool) {
 	switch {
 	case counted && !x.counted:

@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// Each session and request keeps its room for one of these times after its end. Clients that return earlier reach the same server.
+// A room stays loaded for one of these times after the end of a session or request, so that a client who returns reaches the same server.
+// The server's answer decides which: emptyRoomTTL is for an accepted client, and the shorter times for a doubtful or rejected one.
 const (
 	emptyRoomTTL = 10 * time.Minute
 	// doubtfulRoomTTL is how long a room stays after an anonymous client that the server has neither clearly accepted nor rejected.
@@ -19,7 +20,8 @@ const (
 	rejectedRoomTTL = time.Second
 )
 
-// loginTime is how long a server may take to reject a client whose upgrade it has accepted.
+// loginTime is how long a server may take to reject a client whose upgrade it has accepted. An anonymous session that lasts this long
+// counts as accepted.
 const loginTime = time.Minute
 
 // roomUse is a Room.Data. It counts the room's sessions and requests, and releases the room when it is no longer needed.

@@ -22,11 +22,11 @@ type servers interface {
 	sendElsewhere(room *sdk.Room, err error) bool
 
 	// delaysFirstJoin reports whether a room's first session waits in Join for its server, so that the room can move without loss
-	// if that is down.
+	// if that is down. It is true for shared, and false for perRoom.
 	delaysFirstJoin() bool
-	// hangs reports whether the server of all rooms has stopped answering, so that their requests would not end by themselves.
+	// hangs reports whether the shared server has stopped answering, so that requests would not end by themselves. For perRoom, it is false.
 	hangs() bool
-	// takesNoMessages reports whether the server of all rooms has failed, so that a move need not wait for their queues.
+	// takesNoMessages reports whether the shared server has failed, so that a move need not wait for the queues. For perRoom, it is false.
 	takesNoMessages() bool
 
 	// watch keeps the backend's health up to date until ctx ends. With perRoom, it also ends the processes of an agent without a lease.
@@ -34,8 +34,8 @@ type servers interface {
 
 	// The agent stops by calling finish, stop and close, in this order.
 
-	// finish waits for the work that may delay a stop, which is the open requests or the running rooms, at most until ctx ends. It calls
-	// stopRetries once, when requests should no longer wait for their server.
+	// finish waits for the work that may delay a stop: the open requests with shared, and the running rooms with perRoom. Each has its
+	// FinishWithin as the limit. It calls stopRetries once, when requests should no longer wait for their server.
 	finish(ctx context.Context, backend *sdk.Backend, stopRetries func())
 	// stop ends the servers that the agent has started. The sessions' queues are flushed by then, and the tunnel is still open.
 	stop()
@@ -52,7 +52,8 @@ type roomServer interface {
 	// awaitStart blocks Join while the room's own server starts, or until stopping is closed. If moving is signaled first, it releases
 	// the room and returns false.
 	awaitStart(moving, stopping <-chan struct{}) (stays bool)
-	// explainBreak returns the close error for a client whose connection to server has broken, or nil if the break is not final.
+	// explainBreak returns the close error for a client whose connection to server has broken, or nil if the break is not final. Only the
+	// end of a match is final, so it may wait up to exitWait for a room's process to exit.
 	explainBreak(ctx context.Context, server *upstream) *sdk.CloseError
 	// leave ends a session's or request's use of the room, which is released once it is unused. ttl is how long to keep the room
 	// afterwards, which depends on how the server treated the client. A match chooses that time itself.

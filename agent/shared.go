@@ -69,8 +69,8 @@ func (s *shared) takesNoMessages() bool { return s.upstream.health.takesNoMessag
 // that sessions and requests cause.
 func (s *shared) watch(ctx context.Context, _ *sdk.Backend) { s.upstream.watch(ctx) }
 
-// finish waits for the open requests before the agent stops. It first calls stopRetries, so that requests which still wait for the server
-// go to another agent.
+// finish waits for the open requests before the agent stops, at most for Backend.FinishWithin. It first calls stopRetries, so that
+// requests which still wait for the server go to another agent.
 func (s *shared) finish(_ context.Context, backend *sdk.Backend, stopRetries func()) {
 	stopRetries()
 	backend.FinishRequests()

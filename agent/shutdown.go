@@ -19,7 +19,8 @@ const (
 	flushTimeout = 5 * time.Second
 	// closeReplyTimeout is how long the agent waits for the server's close frame when it gives up a session.
 	closeReplyTimeout = 2 * time.Second
-	// closeForwardDelay lets close codes reach the clients' nodes, which discard a backend's frames once the backend is gone.
+	// closeForwardDelay is how long a stopping agent keeps its tunnel after it has closed sessions. That lets the close codes reach the
+	// clients' nodes, which discard a backend's frames once the backend is gone.
 	closeForwardDelay = 2 * time.Second
 	// replyCheckInterval is how often awaitReplies checks whether the server has finished its replies on a connection.
 	replyCheckInterval = 50 * time.Millisecond
@@ -74,8 +75,9 @@ func (r *relay) awaitHandlers() <-chan struct{} {
 	return done
 }
 
-// flush waits until the server has read all messages, and has replied. If ctx ends first, it closes the session with undelivered
-// or errUnanswered. It reports whether the session is closed for any reason.
+// flush waits until the server has read the session's queued messages and seems to have replied, at most until ctx ends. It closes the
+// session with undelivered if the server has not confirmed all messages, and with errUnanswered if the client could miss a reply. It
+// reports whether the session is closed for any reason.
 func (r *relay) flush(ctx context.Context, undelivered *sdk.CloseError) (closed bool) {
 	empty := r.queue.waitEmpty(ctx)
 	conn := r.conn.Load()
@@ -95,7 +97,8 @@ func (r *relay) flush(ctx context.Context, undelivered *sdk.CloseError) (closed 
 }
 
 // awaitReplies waits until the server seems to have finished its replies on conn, or ctx ends. It returns false if the client could miss
-// a reply without noticing.
+// a reply without noticing. It waits at most quietTime for an SDK client, and not at all for another client that has to reconnect anyway.
+// For both, it returns true.
 func (r *relay) awaitReplies(ctx context.Context, conn *serverConn) bool {
 	isSDK := !r.usesMarker
 	switch {

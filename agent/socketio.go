@@ -81,7 +81,7 @@ func (n *namespaces) markUnknown() {
 }
 
 // canRejoin reports whether the agent can join the client's namespaces again on a restarted server. It cannot with an unknown variant of
-// Socket.IO. engineIO is the URL's parameter EIO.
+// Socket.IO, or if engineIO, which is the URL's parameter EIO, is neither empty nor "4".
 func (n *namespaces) canRejoin(engineIO string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -131,8 +131,9 @@ func (r *relay) refuseUpgrade(failure *sdk.CloseError) {
 	_ = r.respond(statusOf(failure), http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, "", []byte(failure.Reason+"\n"))
 }
 
-// respond answers the client's pending upgrade with a status, headers and a body, and before status 101 it also sends the agent's hello.
-// It leaves out the headers that are invalid or describe the connection, and fails if the others are too long.
+// respond answers the client's pending upgrade with a status, a subprotocol, headers and a body, and marks it as answered. Before status
+// 101, it also sends the agent's hello. It leaves out the headers that are invalid or describe the connection. If the others are too long,
+// it sends nothing and returns errHeadersTooLong.
 func (r *relay) respond(status int, header http.Header, protocol string, body []byte) error {
 	head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: uint16(status)}
 	if protocol != "" {

@@ -12,7 +12,8 @@ import (
 // maxSocketBuffers exceeds what a connection's buffers hold by default. Once more of an upload has passed, the server must be reading.
 const maxSocketBuffers = 8 << 20
 
-// upload passes a streamed request body to the transport, and tells the hangWatch whether it waits for client or server.
+// upload wraps a streamed request body for the transport. It keeps when the transport last read a part, and whether a read is waiting for
+// the client, so that the hangWatch can tell a slow client from a server that hangs.
 type upload struct {
 	body   io.ReadCloser // from the client
 	watch  *hangWatch    // of the server that the last attempt has used; nil before setWatch

@@ -59,8 +59,8 @@ func (w *warmUp) logWait() {
 }
 
 // attemptWhileWarming sends a request once to a process that may still be loading, and returns errWarmingUp in place of a 503. A request
-// that could take effect twice, or whose body is gone after one attempt, is never repeated. It is sent only when a GET at the server's
-// own URL no longer gets 503, and it then gets whatever the server answers.
+// that is no GET or HEAD, or has a streamed body, cannot be repeated. For it, a GET first tests the server's own URL. If that gets 503, the
+// result is errWarmingUp. Otherwise the request is sent, and gets whatever the server answers.
 func (x *exchange) attemptWhileWarming(req *http.Request) (*http.Response, error) {
 	warmUp := &x.server.warmUp
 	isRepeatable := isReadOnly(req) && x.upload == nil

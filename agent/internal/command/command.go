@@ -17,7 +17,8 @@ import (
 )
 
 // Check inspects a command's program, interpreters and placeholders without running it. It returns an error if the command can never
-// start, and warnings about what is probably a mistake. args is not empty.
+// start, and warnings about what is probably a mistake. On Windows, it only finds the program and checks the placeholders. args must not be
+// empty.
 func Check(args []string) (warnings []string, err error) {
 	path, err := find(args[0])
 	if err != nil {
@@ -71,8 +72,8 @@ func find(name string) (path string, err error) {
 	return "", cause
 }
 
-// checkEnv returns an error if program is env, and the command in its arguments cannot be found. It checks nothing if an option or a new
-// PATH comes before that command.
+// checkEnv returns an error if program is env, and the command in its arguments cannot be found. It checks nothing if PATH is unset, if an
+// option or a new PATH comes before that command, or if a word up to the command has a brace, a dollar sign, a quote or a backslash.
 func checkEnv(program string, args []string) error {
 	if filepath.Base(program) != "env" || os.Getenv("PATH") == "" { // without PATH, env has a default of its own
 		return nil

@@ -121,7 +121,8 @@ func inspectScript(path, head string, interpreters int) *finding {
 	return inspect(interpreter, interpreters-1)
 }
 
-// envWords returns the arguments that env gets from a script's first line. Linux passes them as one, which only -S splits.
+// envWords returns the arguments that env gets from the text after the interpreter in a script's first line. Linux passes that text as one
+// argument, unless it begins with -S. With -S, and on other systems, the text is split at white space.
 func envWords(argument string) []string {
 	rest, splits := strings.CutPrefix(argument, "-S")
 	if splits || argument == "" || runtime.GOOS != "linux" {

@@ -79,8 +79,9 @@ func allProcesses() (pids []int) {
 	return pids
 }
 
-// census knows the parents of the machine's processes. It reads only those that are new or have lost their parent, so its cost is
-// little more than a listing of /proc. It is safe for concurrent use.
+// census caches the parent and the session of each of the machine's processes, in order to find a process's descendants. An update lists
+// /proc, and reads only the processes that are new or have lost their parent, except that it reads all of them after lineageAge. It is safe
+// for concurrent use.
 type census struct {
 	mu       sync.Mutex
 	listedAt time.Time

@@ -14,7 +14,7 @@ import (
 // child is the parent's handle on a supervisor process: its command, the pipe that keeps it alive, and the pipe with its reports.
 type child struct {
 	cmd *exec.Cmd
-	// lifeline is the supervisor's standard input. The supervisor kills the tree when it closes, as it does at the parent's death.
+	// lifeline is the write end of the supervisor's standard input. When it closes, as at the parent's death, the supervisor kills the tree.
 	lifeline io.WriteCloser
 	reports  *os.File     // see reportsFD
 	decoder  *gob.Decoder // of reports

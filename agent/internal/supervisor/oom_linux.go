@@ -24,8 +24,8 @@ const (
 	oomSampleInterval = 5 * time.Second
 )
 
-// raiseOOMScore raises the OOM score of this process, so that a child inherits the score from its first instruction on. It returns a
-// function that restores the old score. Neither raising nor undoing needs a privilege.
+// raiseOOMScore raises the OOM score of this process by oomScoreRaise, up to maxOOMScore, so that a child inherits the score from its
+// first instruction on. It returns a function that restores the old score. Neither raising nor undoing needs a privilege.
 func raiseOOMScore() (undo func(), err error) {
 	old, err := os.ReadFile(oomScoreFile)
 	if err != nil {
@@ -48,7 +48,7 @@ func cgroupFile(controller, name string) string {
 	return ""
 }
 
-// oomCounter returns the file that counts OOM kills: the control group's if it is readable, and otherwise the machine's.
+// oomCounter returns the path of the file that counts OOM kills: the control group's if it is readable, and otherwise the machine's.
 var oomCounter = sync.OnceValue(func() string {
 	for _, file := range []string{cgroupFile("", "memory.events"), cgroupFile("memory", "memory.oom_control")} {
 		if _, ok := readOOMKills(file); ok {

@@ -68,7 +68,8 @@ func peekEndedChild() int {
 	return int((*childInfo)(unsafe.Pointer(&info)).pid)
 }
 
-// ReapOrphans reaps all children that Start did not create, until ctx ends. It returns at once unless this process has PID 1.
+// ReapOrphans collects the exit status of each child that Start did not create, whenever one exits, until ctx ends. It returns at once
+// unless this process has PID 1.
 func ReapOrphans(ctx context.Context) {
 	if os.Getpid() != 1 {
 		return

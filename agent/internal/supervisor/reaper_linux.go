@@ -35,7 +35,8 @@ type startReport struct {
 	IsSubreaper, HasOOMScore bool
 }
 
-// takeOver runs the supervisor and then exits, if this process was started as one. Otherwise it returns at once.
+// takeOver runs the supervisor and then exits, if this process was started as one. It returns at once in any other process, and in a
+// set-user-ID or set-group-ID program.
 func takeOver() {
 	isSetID := os.Getuid() != os.Geteuid() || os.Getgid() != os.Getegid() // such a program must not run its caller's command
 	if len(os.Args) != 1 || os.Args[0] != processName || isSetID {
@@ -185,7 +186,8 @@ func (r *reaper) reap() bool {
 	}
 }
 
-// hasStrays reports whether descendants run that this process could not adopt.
+// hasStrays reports whether descendants run that this process could not adopt. Those are the other members of its session if it cannot
+// adopt orphans, or without /proc the members of the program's group.
 func (r *reaper) hasStrays() bool {
 	if !hasProc() {
 		return unix.Kill(-r.program, 0) == nil

@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// outputWait limits the wait for the end of the output, which a descendant that has escaped may keep open.
+// outputWait limits how long the output is still copied after the process has exited, because an escaped descendant may keep it open.
 const outputWait = time.Second
 
 var hasMain atomic.Bool
@@ -128,7 +128,8 @@ func (t *Tree) Err() error {
 	return t.exit
 }
 
-// Stop sends the program SIGTERM, kills whatever remains of the tree after grace, and waits until the tree has ended.
+// Stop sends the program SIGTERM, kills whatever remains of the tree after grace, and waits until the tree has ended. On Windows, it kills
+// the program at once.
 func (t *Tree) Stop(grace time.Duration) {
 	if chans.IsClosed(t.done) {
 		return
