@@ -55,7 +55,8 @@ func (c *echoCommand) measure(ctx context.Context, t *target) (sample, error) {
 	if err != nil || c.Rate > 0 {
 		return result, err
 	}
-	// At full load, latency mostly reflects queueing, so measure latency in a second run with one message in flight.
+	// Without --rate, repeat the run with one connection and one message in flight, and report that run's latencies. At full load,
+	// latency mostly reflects queueing.
 	single := *c
 	single.Conns, single.Window = 1, 1
 	single.Profile = ""

@@ -72,8 +72,8 @@ func (e *environment) startCluster(ctx context.Context, binary string, size int,
 	return s, err
 }
 
-// startApp starts a backend, waits until creating a room succeeds, and returns a target for the app's clients. If backend.Secret is
-// empty, the backend registers a new app with a random secret.
+// startApp starts a backend process, and retries for up to setupTimeout to log in a user and create a room. It returns a target for the
+// app's clients. If backend.Secret is empty, the backend registers a new app with a random secret.
 func (e *environment) startApp(ctx context.Context, s *server, tr transport, backend backendCommand) (*target, error) {
 	secret := cmp.Or(backend.Secret, rand.Text())
 	_, err := e.startChild(ctx, []string{
@@ -124,7 +124,8 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 	return newTarget(s, tr, ""), nil
 }
 
-// startChild runs a hidden subcommand of this program in a child process, and waits for the child's first line of output.
+// startChild runs a hidden subcommand of this program in a child process, and returns the process once it has printed its first line. It
+// fails if that takes longer than setupTimeout.
 func (e *environment) startChild(ctx context.Context, args []string, env ...string) (*subprocess.Process, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()

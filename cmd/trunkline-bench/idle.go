@@ -107,7 +107,7 @@ func (c *idleCommand) memoryAfterWait(ctx context.Context, s *server) (float64, 
 	return u.memoryBytes, err
 }
 
-// warmUp opens and closes up to n connections, so that the server's one-time costs are not measured.
+// warmUp opens and closes n connections, but at most maxWarmupConns, so that the server's one-time costs are not measured.
 func (t *target) warmUp(ctx context.Context, n int) error {
 	conns, err := t.connectAll(ctx, min(n, maxWarmupConns), idlePerRoom)
 	closeAll(conns)

@@ -130,8 +130,8 @@ func (c *isolationCommand) startBroadcasts(l *workload, e *environment, t *targe
 	}, nil
 }
 
-// receiversCommand connects clients to one room and discards their messages. It runs at the
-// lowest priority, because real clients do not compete with the nodes for CPU time.
+// receiversCommand connects clients to one room, prints "ready", and discards their messages until a connection fails. Once they are
+// connected, it runs at the lowest priority, because real clients do not compete with the nodes for CPU time.
 type receiversCommand struct {
 	Addr  string   `arg:""`
 	Conns int      `arg:""`

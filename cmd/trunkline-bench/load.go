@@ -21,7 +21,7 @@ import (
 const (
 	// headerSize is the size in bytes of a message's header: a sequence number followed by a timestamp.
 	headerSize = 16
-	// deliveryTimeout is how long a measurement waits for outstanding reliable messages.
+	// deliveryTimeout is how long a measurement waits for outstanding reliable messages before it fails.
 	deliveryTimeout = 30 * time.Second
 )
 
@@ -138,8 +138,8 @@ func (r *receiver) verify(message []byte) error {
 	return nil
 }
 
-// measure waits for the warmup, measures the running traffic and then stops the senders. It returns the rate of deliveries, their
-// latencies, the number of lost datagrams, and the server's CPU and memory use.
+// measure waits for the warmup, measures the running traffic, and then stops the senders and waits for the messages in flight. It returns
+// the rate of deliveries, their latencies, the number of lost datagrams, and the server's CPU and memory use.
 func (l *workload) measure(s *server) (sample, error) {
 	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)
@@ -151,7 +151,7 @@ func (l *workload) measure(s *server) (sample, error) {
 		if err := l.waitAndProfile(s); err != nil {
 			return 0, err
 		}
-		// Extend the measurement until at least one message has arrived, which can take a while on a busy machine.
+		// If no message has arrived yet, as can happen on a busy machine, measure for up to deliveryTimeout longer, and then fail.
 		err := retry(l.ctx, deliveryTimeout, func() error {
 			if l.received.Load() == before {
 				return errors.New("clients received no messages during the measurement")
@@ -170,7 +170,7 @@ func (l *workload) measure(s *server) (sample, error) {
 	return result, err
 }
 
-// waitAndProfile blocks for the length of the measurement and records profiles if they were requested.
+// waitAndProfile blocks for l.Duration, or until the workload fails. With --profile, it records the server's CPU profiles meanwhile.
 func (l *workload) waitAndProfile(s *server) error {
 	end := l.elapsed() + l.Duration
 	if l.Profile != "" {
@@ -182,8 +182,8 @@ func (l *workload) waitAndProfile(s *server) error {
 	return context.Cause(l.ctx)
 }
 
-// drain stops the senders and waits for the messages in flight. It returns the number of lost datagrams, or an error if a
-// reliable message was lost.
+// drain stops the senders and waits for the messages in flight. For datagrams, it waits up to lossTimeout and returns the number that are
+// lost. For reliable messages, it fails if any is still missing after deliveryTimeout.
 func (l *workload) drain() (lost int64, err error) {
 	l.draining.Store(true)
 	check := func() error {
@@ -199,8 +199,8 @@ func (l *workload) drain() (lost int64, err error) {
 	return 0, retry(l.ctx, deliveryTimeout, check)
 }
 
-// measureRate calls work, which returns the number of operations that it performed. The resulting sample contains the rate
-// of operations and the server's CPU and memory use.
+// measureRate calls work, which returns the number of operations that it performed. The resulting sample contains the operations per
+// second, the server's CPU time and context switches per operation, and its memory at the end.
 func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (sample, error) {
 	before, err := s.readUsage(ctx)
 	if err != nil {
@@ -223,7 +223,7 @@ func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (s
 	}, err
 }
 
-// latencyHistogram records latencies. It is sharded by connection to reduce lock contention.
+// latencyHistogram counts latencies in eight histograms with a lock each, over which the connections are spread to reduce contention.
 type latencyHistogram [8]struct {
 	mu        sync.Mutex
 	histogram *hdrhistogram.Histogram
@@ -242,7 +242,7 @@ func newLatencyHistogram() *latencyHistogram {
 	return &l
 }
 
-// record adds the latency now-start for each of starts. connIndex selects the shard.
+// record adds the latency now-start, capped at maxLatency, to the histogram for each of starts. connIndex selects the shard.
 func (l *latencyHistogram) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()

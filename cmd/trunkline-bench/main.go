@@ -42,7 +42,7 @@ type commands struct {
 	Realtime   realtimeCommand  `cmd:"" help:"Measure the ticks of an action game with each backend SDK and store, through a stalled store and a killed backend. Needs Node and PostgreSQL."`
 	World      worldCommand     `cmd:"" help:"Measure joins, ticks, downloads and faults across three regions with delay and loss, beside direct connections. Needs Linux, root, iproute2 and Node."`
 
-	// The benchmarks run these commands as child processes.
+	// These hidden commands are the backends, servers and clients that the benchmarks start as child processes.
 	Backend   backendCommand   `cmd:"" hidden:""`
 	Baseline  baselineCommand  `cmd:"" hidden:""`
 	Uploader  uploaderCommand  `cmd:"" hidden:""`

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// withTicker calls f with a function that blocks until the next tick. Missed ticks are coalesced. The ticks come from timerfd: in
-// an idle process, Go's timers fire up to a millisecond late, which exceeds the latencies being measured.
+// withTicker calls f once, with a function that blocks until the next tick of a periodic timer. Missed ticks are coalesced. The ticks come
+// from timerfd: in an idle process, Go's timers fire up to a millisecond late, which exceeds the latencies being measured.
 func withTicker(every time.Duration, f func(waitForTick func() error) error) error {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {

@@ -153,8 +153,9 @@ func (c *peersCommand) measure(ctx context.Context, k *contest, report *peersRep
 	return nil
 }
 
-// judge computes the ratio of Trunkline's figure to that of the other server with the best median, and whether the contest's target is
-// met. Taking the best server of each round would favor the other servers by their noise.
+// judge returns a contest's verdict: the ratio of Trunkline's figure to that of the other server with the best median, and whether the
+// target is met by that ratio or, if the target is absolute, by the figure itself. Taking the best server of each round would favor the
+// other servers by their noise.
 func (k *contest) judge(e entry) verdict {
 	m := k.metric
 	v := verdict{Row: k.name, Clients: e.clients, Unit: m.title, Value: m.values(e.ours), Target: k.target, Absolute: k.absolute, contest: k}

@@ -99,8 +99,8 @@ type trial struct {
 	report func(result matchResult, line, store string)
 }
 
-// rows returns a row to measure for each combination of the selected SDKs, trials and stores. The stores of one trial are adjacent, so
-// that they are measured under similar conditions.
+// rows returns a row to measure for each combination of the selected SDKs, trials and stores, except for stores that a trial does not use.
+// The stores of one trial are adjacent, so that they are measured under similar conditions.
 func (r *realtimeRun) rows() (rows []*row) {
 	for _, language := range r.SDK {
 		for _, name := range r.Only {

@@ -15,10 +15,10 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// poolSize is the number of database connections that docs/build/buckets.md recommends.
+// poolSize limits a backend's open and idle connections to PostgreSQL. It is the number that docs/build/buckets.md recommends.
 const poolSize = 10
 
-// meteredBucket counts and delays the calls of another bucket.
+// meteredBucket wraps another bucket. It counts the rooms' calls by kind, and holds each call for a fixed delay or until a stall ends.
 type meteredBucket struct {
 	inner        store.Bucket
 	delay, stall time.Duration

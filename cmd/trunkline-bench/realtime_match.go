@@ -94,7 +94,8 @@ func (m *match) setUp(ctx context.Context, binary string, rooms int) error {
 	return nil
 }
 
-// startBackend starts a backend, and returns when it has attached. The backend's first line of output is the URL of its controls.
+// startBackend starts a Go or JavaScript backend, and returns its process when it has attached, or fails after setupTimeout. The backend's
+// first line of output is the URL of its controls.
 func (m *match) startBackend(ctx context.Context) (*subprocess.Process, error) {
 	config, err := json.Marshal(m.game)
 	if err != nil {
@@ -215,7 +216,8 @@ func playFor(d time.Duration) func(*match, context.Context) error {
 	}
 }
 
-// stallStore tells the backend to stall its store, and waits while the game goes on through the stall and the commits that catch up.
+// stallStore tells the backend to stall its store, and lets the game go on for the stall and one more sendInterval, in which the commits
+// catch up.
 func (m *match) stallStore(ctx context.Context) error {
 	if _, err := subprocess.Get(ctx, m.backend.ReadyLine()+"/stall"); err != nil {
 		return err
@@ -239,7 +241,7 @@ func (m *match) replaceBackend(ctx context.Context) (err error) {
 	return m.awaitTicks(ctx)
 }
 
-// awaitTicks waits until each player has received a new tick from the current backend.
+// awaitTicks waits until each player has received a new tick from the current backend. It fails if one takes longer than setupTimeout.
 func (m *match) awaitTicks(ctx context.Context) error {
 	since := time.Now()
 	return m.await(ctx, func(g *gamer) error {

@@ -100,7 +100,7 @@ func (t tickTimes) keeps(rate int) time.Duration {
 	return since
 }
 
-// lowestRate returns the fewest ticks in any second after a time.
+// lowestRate returns the fewest ticks in any one-second window between the time from and the end of the measurement.
 func (t tickTimes) lowestRate(from time.Duration) int {
 	lowest := t.rateAfter(from)
 	for _, at := range t.starts() {

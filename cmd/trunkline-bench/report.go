@@ -78,7 +78,7 @@ func (c column) values(r *row) spread {
 }
 
 // ratios divides this column's results of r by those of base, and returns the median and range of the quotients. It compares samples from
-// the same round, because they were measured under similar conditions.
+// the same round, because they were measured under similar conditions, and skips a round in which the result of base is zero.
 func (c column) ratios(r, base *row) spread {
 	var ratios []float64
 	for i, s := range r.Samples {

@@ -23,7 +23,7 @@ type row struct {
 
 type measureFunc func(context.Context, *target) (sample, error)
 
-// targetRow returns a row that measures the target which start sets up.
+// targetRow returns a report row whose every measurement first calls start to set up a server, and then calls measure on that target.
 func targetRow(name string, measure measureFunc, start func(context.Context, *environment) (*target, error)) *row {
 	return &row{Name: name, measure: func(ctx context.Context, e *environment) (sample, error) {
 		t, err := start(ctx, e)
@@ -37,7 +37,7 @@ func targetRow(name string, measure measureFunc, start func(context.Context, *en
 // clusterFunc is a function that measures a running cluster, and returns the sample.
 type clusterFunc func(context.Context, *environment, *server) (sample, error)
 
-// onApp returns a clusterFunc that starts an app and measures it.
+// onApp returns a clusterFunc that starts an app's backend on the running cluster, and calls measure with a target for that app.
 func onApp(tr transport, backend backendCommand, measure measureFunc) clusterFunc {
 	return func(ctx context.Context, e *environment, s *server) (sample, error) {
 		t, err := e.startApp(ctx, s, tr, backend)

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// allBackLabel precedes the duration of the storm in the output of stormClientsCommand.
+// allBackLabel is the text that stormClientsCommand prints before the number of microseconds that all its clients took to reconnect.
 const allBackLabel = "microseconds until all were back:"
 
 // stormClientsCommand joins rooms with many clients, breaks their connections and prints "ready". After a line on standard input, all

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// concurrency is the number of clients that connect at once. It matches the length of quic-go's accept queue.
+// concurrency limits how many calls runParallel makes at once, such as connects and logins. It is the length of quic-go's accept queue.
 const concurrency = 32
 
 // target is what a benchmark's clients connect to: a server, a transport and, on a node, an app with its users' tokens and its rooms.
@@ -46,7 +46,7 @@ func (t *target) ensureUsersAndRooms(ctx context.Context, users, rooms int) erro
 	})
 }
 
-// growList extends list to n elements, calling next concurrently to produce the missing elements.
+// growList extends list to n elements, calling next concurrently for the missing ones. If a call fails, the list stays unchanged.
 func growList(ctx context.Context, list *[]string, n int, next func(context.Context) (string, error)) error {
 	added := make([]string, max(n-len(*list), 0))
 	err := runParallel(ctx, len(added), func(ctx context.Context, i int) (err error) {
@@ -103,7 +103,8 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 	return c, nil
 }
 
-// openAll calls open n times concurrently. If any call fails, openAll closes the connections that were opened.
+// openAll calls open n times, with limited concurrency, and returns the connections. If any call fails, it closes those that were opened
+// and returns the error.
 func openAll(ctx context.Context, n int, open func(context.Context, int) (*conn, error)) ([]*conn, error) {
 	conns := make([]*conn, n)
 	err := runParallel(ctx, n, func(ctx context.Context, i int) (err error) {

@@ -81,8 +81,8 @@ func (tr transport) scheme() string {
 	return "http"
 }
 
-// checkSize returns an error if a message of size bytes cannot hold the header or does not fit in one frame. The benchmark's
-// clients do not fragment messages.
+// checkSize returns an error if a message of size bytes cannot hold the header, or does not fit in one frame of the transport, or exceeds
+// 1,000 bytes for datagrams. The benchmark's clients do not fragment messages.
 func (tr transport) checkSize(size int) error {
 	limit := wire.MaxFragment
 	switch {
@@ -103,7 +103,7 @@ func (t *target) dialClientPort(ctx context.Context) (net.Conn, error) {
 	return t.dialStream(ctx, t.clientAddr)
 }
 
-// dialStream opens a TCP connection, with TLS if the transport uses it.
+// dialStream opens a TCP connection to addr, with TLS if the transport uses it. Closing the connection sends a TCP reset.
 func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) {
 	dialer := net.Dialer{LocalAddr: sourceAddr(addr), KeepAlive: -1}
 	nc, err := dialer.DialContext(ctx, "tcp", addr)
@@ -126,8 +126,8 @@ func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) 
 
 var dialCount atomic.Uint32
 
-// sourceAddr returns the local address for dialing remote, or nil to let the kernel choose. Loopback connections rotate
-// through 250 addresses, because each address has only about 28,000 ephemeral ports.
+// sourceAddr returns the local address for dialing remote. On Linux, loopback connections rotate through 250 addresses, because each
+// address has only about 28,000 ephemeral ports. In all other cases it returns nil, to let the kernel choose.
 func sourceAddr(remote string) net.Addr {
 	if runtime.GOOS != "linux" || !strings.HasPrefix(remote, "127.") {
 		return nil

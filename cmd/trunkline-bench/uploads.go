@@ -24,7 +24,8 @@ const (
 	// uploadHops is the number of processes between client and server: two nodes and an agent, or as many Caddys.
 	uploadHops = 3
 	megabyte   = 1_000_000
-	// The WebSocket of another room sends chatRate messages of chatSize bytes per second.
+	// chatRate is the number of messages per second, and chatSize their size in bytes, that a WebSocket sends to another room during the
+	// uploads, to measure its round trips.
 	chatRate = 200
 	chatSize = 64
 )
@@ -231,7 +232,7 @@ func (p *pattern) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// serveUpload answers with the size and the checksum of the body, or echoes the messages of a WebSocket.
+// serveUpload answers a request with the size and the CRC-32 of its body. If the request opens a WebSocket, it echoes the messages instead.
 func (b *baselineCommand) serveUpload(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Upgrade") != "" {
 		if nc, _, _, err := ws.UpgradeHTTP(r, w); err == nil {

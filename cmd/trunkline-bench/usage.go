@@ -81,7 +81,8 @@ func busySeconds() float64 {
 	return sumFields(stat, user, nice, system, irq, softirq, steal) / ticksPerSecond
 }
 
-// trackLoad returns a function that computes the growth of cpuSeconds since this call, as a fraction of all CPUs' time.
+// trackLoad returns a function that computes the growth of cpuSeconds since this call, as a fraction from 0 to 1 of the time that all CPUs
+// had available meanwhile.
 func trackLoad(cpuSeconds func() float64) func() float64 {
 	start, before := time.Now(), cpuSeconds()
 	return func() float64 {

@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 )
 
-// dialWebSocket opens a WebSocket connection. It returns the raw socket for the legacy protocol, and a webSocketStream for
-// the others.
+// dialWebSocket opens a WebSocket connection to /connect/APP on the target's client port. It returns the raw socket for the legacy
+// protocol, and a webSocketStream for the others.
 func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	nc, err := t.dialStream(ctx, t.clientAddr)
 	if err != nil {
@@ -97,8 +97,9 @@ func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 	}
 }
 
-// splitFrame parses the first frame in b and unmasks it in place, so the payload points into b. n is the number of bytes
-// consumed, or 0 if the frame is incomplete. The gobwas/ws parser would need an io.Reader and two extra copies.
+// splitFrame parses the first WebSocket frame in b and unmasks it in place, so the payload points into b. n is the number of bytes
+// consumed, or 0 if the frame is incomplete. A frame above 1 MiB is an error. The gobwas/ws parser would need an io.Reader and two extra
+// copies.
 func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 	if len(b) < 2 {
 		return f, 0, nil

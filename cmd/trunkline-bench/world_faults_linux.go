@@ -151,7 +151,7 @@ func (s *stage) joinLocalRooms(ctx context.Context, app *world.App) ([]*world.Pl
 	})
 }
 
-// reportPing reports the highest median ping among the players, beside the median ping of a direct connection.
+// reportPing has each player ping 21 times, and reports the highest of their medians, beside that of a direct connection within syd.
 func (s *stage) reportPing(ctx context.Context, line string, players []*world.Player) error {
 	const table, pings = "local ping in syd, ms", 21
 	direct, err := s.direct[s.SYD].Join(ctx, s.SYD)

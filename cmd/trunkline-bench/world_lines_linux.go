@@ -15,7 +15,7 @@ const (
 	askInterval = 100 * time.Millisecond
 	// flapInterval is how long a flapping line is cut, and then how long it works.
 	flapInterval = 300 * time.Millisecond
-	// detour is the minimum time that a route through another region adds to a ping in syd.
+	// detour is the time from which a ping in syd counts as slow. It is the minimum that a route through another region adds.
 	detour = 200 * time.Millisecond
 )
 

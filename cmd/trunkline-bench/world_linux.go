@@ -186,7 +186,7 @@ func (s *stage) startApp(ctx context.Context, regions ...*world.Region) (*world.
 	return app, backends, nil
 }
 
-// reportMedian calls try several times, and reports the median of its results in milliseconds.
+// reportMedian calls try as often as --tries says, with a pause of 300 ms before each call, and reports the median in milliseconds.
 func (s *stage) reportMedian(ctx context.Context, table, line, column string, try func() (time.Duration, error)) error {
 	var times []time.Duration
 	for range s.flags.Tries {

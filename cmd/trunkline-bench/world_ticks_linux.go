@@ -47,8 +47,8 @@ func (s *stage) measureLastMile(ctx context.Context) error {
 	return nil
 }
 
-// tickDelays opens rooms in fra with one player in syd each, and runs ticking direct connections beside them. It returns the delays
-// of all ticks, by the column of the report.
+// tickDelays opens rooms in fra with one player in syd each, and ticking direct connections beside them. After a warmup, it applies the
+// given packet loss for --duration. It returns by how much each tick of that time exceeded the minimum one-way delay, by report column.
 func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLoss float64) (map[string][]time.Duration, error) {
 	app, backends, err := s.startApp(ctx, s.FRA)
 	if err != nil {
