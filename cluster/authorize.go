@@ -54,8 +54,8 @@ func (g *gate) authorize(p nodeport.Peer) error {
 		return nodeport.ErrNoSharedSecret
 	}
 
-	// Refuse a connection that this node has dialed to a revoked node, because its responses cannot be trusted. Join calls from a revoked
-	// node are accepted, so that it learns why it must stop.
+	// Refuse a connection that this node has dialed to a revoked node that presents its pinned key, because its responses cannot be trusted.
+	// Join calls from a revoked node are accepted, so that it learns why it must stop.
 	if info, _ := g.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
 		return fmt.Errorf("node %q is revoked", p.NodeID)
 	}

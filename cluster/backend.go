@@ -18,7 +18,8 @@ import (
 const registerTimeout = 2500 * time.Millisecond
 
 // Register commits a backend's attachment to this node, and returns its ID, its generation and whether it was known. A backend that is
-// already in the table keeps its rooms. A native backend also reclaims each room in r.Holds that has not been reassigned.
+// already in the table keeps its rooms. A native backend waits at most registerTimeout for a leader, and also reclaims each room in r.Holds
+// that has not been reassigned.
 //
 // Register returns a *placement.HeldError if a backend with the same name is already attached. Set r.Replace to replace that
 // backend's registration. Register returns placement.ErrStale if a later attempt is registered. It can also return

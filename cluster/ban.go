@@ -49,8 +49,8 @@ func checkBan(ban placement.Ban) error {
 	return nil
 }
 
-// checkBanShare returns an error if the app has used its share of placement.MaxBans, unless the ban replaces one of the same user. Bans
-// that are still being committed do not count, so an app can exceed its share by that number.
+// checkBanShare returns an error if the app has used its share of placement.MaxBans, the cluster's limit, unless the ban replaces one of
+// the same user. Bans that are still being committed do not count, so an app can exceed its share by that number.
 func checkBanShare(table *placement.Table, ban placement.Ban) error {
 	share := ratelimit.Share{Capacity: placement.MaxBans, Listed: table.IsListed(ban.App)}
 	share.OfApp, share.Used = table.BanCounts(ban.App)

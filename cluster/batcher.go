@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// outcomeWait is how long a caller whose context has ended still waits for a proposal that was already sent. If the outcome arrives in
-// that time, the caller need not recover from an unknown outcome.
+// outcomeWait is how long a caller whose context has ended still waits for a proposal that was already sent, before it gets errAbandoned.
+// If the outcome arrives in that time, the caller need not recover from an unknown outcome.
 const outcomeWait = time.Second
 
 const (
@@ -106,8 +106,8 @@ func (b *batcher) flushQueue() {
 	}
 }
 
-// waitForTurn waits until the next batch of proposals may be flushed, and returns true. If the queue is empty, it marks the batcher as
-// idle and returns false, and flushQueue must end.
+// waitForTurn waits until the next batch of proposals may be flushed, as nextTurn decides, and returns true. If the queue is empty, it
+// marks the batcher as idle and returns false, and flushQueue must end.
 func (b *batcher) waitForTurn() bool {
 	for {
 		ended := b.flushEnded.Next()
@@ -122,8 +122,9 @@ func (b *batcher) waitForTurn() bool {
 	}
 }
 
-// nextTurn returns how long the next batch of proposals must wait before it is submitted, unless a running flush ends earlier. If the
-// queue is empty, it marks the batcher as idle, and queued is false.
+// nextTurn returns how long the next batch of proposals must wait, unless a running flush ends earlier. That is 0 while fewer than
+// eagerFlushes run, stalledFlush if the oldest flush has stalled, and otherwise the rest of flushInterval since the latest flush began. If
+// the queue is empty, it marks the batcher as idle, and queued is false.
 func (b *batcher) nextTurn() (delay time.Duration, queued bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

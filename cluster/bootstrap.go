@@ -125,8 +125,8 @@ func (n *Node) createCluster() error {
 	})
 }
 
-// generationAt returns the generation of a cluster formed at now: the number of minutes since the start of 2025. A cluster
-// that replaces a lost cluster therefore starts with higher epochs.
+// generationAt returns the generation of a cluster formed at now: the number of minutes since the start of 2025, kept between 1 and
+// 2^24-1. A cluster that replaces a lost cluster therefore starts with higher epochs.
 func generationAt(now time.Time) uint32 {
 	minutes := now.Sub(time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)) / time.Minute
 	return uint32(min(max(minutes, 1), 1<<24-1))

@@ -149,8 +149,8 @@ func (l *Leader) startCommit(proposals []*proposal) awaitResponses {
 	}
 }
 
-// checkLimits returns an error if p is too large or invalid. It also rejects a command above the cluster's feature level,
-// because such a command would make older nodes exit.
+// checkLimits returns an error if the commands of p are too large, or if validateForwarded has rejected p. It also rejects a command above
+// the cluster's feature level, because such a command would make older nodes exit.
 func (l *Leader) checkLimits(p *proposal) error {
 	if len(p.Commands) > maxCommandBytes {
 		return fmt.Errorf("proposal too large: commands have %d bytes, limit is %d", len(p.Commands), maxCommandBytes)

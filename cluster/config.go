@@ -91,16 +91,16 @@ type Config struct {
 	// SweepInterval is how often the leader checks whether to raise the feature level, and to remove old nodes, free rows and token keys. See
 	// RaiseLevelAfter, ForgetAfter, FreeRowTTL and KeyRetention.
 	SweepInterval time.Duration
-	// ForgetAfter is how long the leader waits before it removes a node that has no lease. Zero disables the removal.
+	// ForgetAfter is how long the leader waits before it removes a node that has no lease from the cluster. Zero disables the removal.
 	ForgetAfter time.Duration
 	// FreeRowTTL is how long the table keeps a room's row after the room has lost its backend.
 	FreeRowTTL time.Duration
 	// KeyRetention is how long the table keeps a token key after the signing node's lease has ended. It must exceed the
 	// lifetime of a token.
 	KeyRetention time.Duration
-	// KeyLifetime is the part of KeyRetention in which a key has unexpired tokens. A full table evicts older keys first.
+	// KeyLifetime is the part of KeyRetention in which a token key has unexpired tokens. A full table first evicts keys that have outlived it.
 	KeyLifetime time.Duration
-	// SnapshotBytes is the log size that triggers a snapshot.
+	// SnapshotBytes is how much the Raft log may grow, in bytes, before the node takes a new snapshot of the table.
 	SnapshotBytes int64
 	// Log receives the node's log. If nil, the log is discarded.
 	Log *slog.Logger

@@ -50,7 +50,8 @@ func (d *dataDir) path(elem ...string) string {
 	return filepath.Join(d.root, filepath.Join(elem...))
 }
 
-// has reports whether a file may exist in the directory. It reports true if the path is unreadable, so that opening it shows the cause.
+// has reports whether a file may exist in the data directory, and is false if the node has no such directory. It reports true if the path
+// is unreadable, so that opening it shows the cause.
 func (d *dataDir) has(elem ...string) bool {
 	_, err := os.Lstat(d.path(elem...))
 	return d.root != "" && !errors.Is(err, fs.ErrNotExist)
@@ -123,8 +124,8 @@ func (d *dataDir) checkFormat() error {
 	return osfile.WritePrivate(path, []byte(formatText))
 }
 
-// checkEmpty tells a new directory from a damaged one when a required file is absent. If the Raft directory holds any data,
-// it returns an error that names the missing file.
+// checkEmpty tells a new directory from a damaged one when a required file is absent. If the Raft directory holds anything but the lock and
+// format files, it returns an error that names the missing file.
 func (d *dataDir) checkEmpty(missing string) error {
 	entries, err := os.ReadDir(d.path(raftDir))
 	for _, e := range entries {

@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Distances returns the measured round trips between the cluster's regions. The caller must not modify them.
+// Distances returns the round trip between each known pair of the cluster's regions, as the shortest of its last five samples. The caller
+// must not modify the result.
 func (c *Loads) Distances() distance.Map { return c.distances.current() }
 
 // keptSamples is the number of measurements kept for each pair of regions. The shortest counts, so a few slow ones change nothing.

@@ -82,8 +82,8 @@ func (s *DropoutDetector) HearsLeader() bool {
 	return s.silence() < s.times().heard && !s.missesRenewals()
 }
 
-// missesRenewals reports whether a renewal of this node's lease is overdue. A stuck table counts too, because the node is then about to
-// give up its lease.
+// missesRenewals reports whether a renewal of this node's lease is overdue: none has come for the renewal interval plus a round trip and a
+// tick. A stuck table counts too, because the node is then about to give up its lease.
 func (s *DropoutDetector) missesRenewals() bool {
 	t := s.roster.state.times()
 	return s.keeper.sinceRenewal() > t.Renew+t.RoundTrip+t.Tick || s.keeper.tableStuck()

@@ -86,7 +86,7 @@ func (m *migration) replicaConfig(d *dataDir) consensus.Config {
 	return consensus.Config{Dir: d.path(raftDir), ID: m.member.Server, Log: m.log}
 }
 
-// state converts the state file of format 1 to the current form. It drops the peers, because format 1 lacks their names.
+// state returns the state file of format 1 in the current form, and writes nothing. It drops the peers, because format 1 lacks their names.
 func (m *migration) state() *nodeState {
 	old := m.member
 	return &nodeState{

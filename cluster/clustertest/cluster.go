@@ -28,8 +28,8 @@ const (
 // survive a panic in the test.
 const LogVariable = "TRUNKLINE_TEST_LOG"
 
-// Cluster runs nodes in one process, each on its own simulated host. At cleanup, it fails the test if the running nodes'
-// tables differ, stops the nodes, and prints their logs if the test has failed.
+// Cluster runs nodes in one process, each on its own simulated host. At cleanup, it heals the network and fails the test if the running
+// nodes' tables do not become equal. It then stops the nodes, and prints their logs if the test has failed.
 type Cluster struct {
 	// Net connects the nodes. Each host has the name of its node.
 	Net *memnet.Network
@@ -121,7 +121,7 @@ func (c *Cluster) instances() map[string]*cluster.Node {
 	return running
 }
 
-// Leader waits until the running nodes agree on a running leader, and returns it.
+// Leader waits until the running nodes agree on a running leader, and returns it. It fails the test after two minutes.
 func (c *Cluster) Leader() *Node {
 	c.t.Helper()
 	var leader *Node
@@ -153,8 +153,8 @@ func (c *Cluster) Follower() *Node {
 	return nil
 }
 
-// WaitVoters waits until every running node sees the given number of voters. Checking only the leader would not be enough,
-// because followers learn of a change later.
+// WaitVoters waits until there is a leader and every running node sees the given number of voters, and fails the test after two minutes.
+// Checking only the leader would not be enough, because followers learn of a change later.
 func (c *Cluster) WaitVoters(want int) {
 	c.t.Helper()
 	c.WaitUntil(fmt.Sprintf("there are %d voters", want), func() bool {
@@ -192,8 +192,9 @@ func (c *Cluster) Partition(groups ...[]string) { c.Net.Partition(groups...) }
 // Heal restores all network paths that were cut.
 func (c *Cluster) Heal() { c.Net.Heal() }
 
-// WaitConverged waits until the running nodes have reached the same index, and fails the test if their tables differ at that index. The
-// nodes may reach it at different moments, because a far node may always lag by one of the leader's empty entries.
+// WaitConverged waits until the running nodes have reached the same index, and fails the test if that takes over two minutes or their
+// tables differ at that index. The nodes may reach it at different moments, because a far node may always lag by one of the leader's
+// empty entries.
 func (c *Cluster) WaitConverged() {
 	c.t.Helper()
 	var newest uint64
@@ -254,7 +255,7 @@ func (c *Cluster) cleanup() {
 	}
 }
 
-// Log returns the combined log of all nodes.
+// Log returns the combined log of all nodes, or about its first 4 MiB if it is longer.
 func (c *Cluster) Log() string { return c.log.text() }
 
 // logBuffer collects the nodes' log output in memory, up to about maxLogSize bytes, and copies all of it to an optional file.

@@ -58,7 +58,7 @@ func (d *Disk) Hang() {
 	}
 }
 
-// Heal removes all faults.
+// Heal removes all faults, and releases the syncs that Hang has blocked.
 func (d *Disk) Heal() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -33,7 +33,8 @@ type Node struct {
 	proc  atomic.Pointer[nodeProcess]
 }
 
-// nodeProcess is one simulated process. It replaces its cluster.Node whenever the node lease expires.
+// nodeProcess is one simulated process: its current cluster.Node, a function to stop it, and its exit error. It replaces the cluster.Node
+// whenever the node lease expires.
 type nodeProcess struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
@@ -59,7 +60,7 @@ func (n *Node) Start() *Node {
 	return n
 }
 
-// Keys returns the cluster secrets that the node uses. All nodes share them unless [Cluster.SeparateKeyFiles] is set.
+// Keys returns the cluster secrets that all nodes share. With [Cluster.SeparateKeyFiles], it returns the node's own copy of them.
 func (n *Node) Keys() *trust.Keys {
 	if !n.c.SeparateKeyFiles {
 		return n.c.Keys
@@ -181,7 +182,7 @@ func (n *Node) TryGet() *cluster.Node {
 	return nil
 }
 
-// Err returns the error with which the node exited, or nil.
+// Err returns the error with which the node exited by itself. It is nil while the node runs, and after Kill or Crash.
 func (n *Node) Err() error {
 	if l := n.proc.Load(); l != nil && chans.IsClosed(l.ended) {
 		return l.err
@@ -189,14 +190,15 @@ func (n *Node) Err() error {
 	return nil
 }
 
-// WaitExit waits until the node exits, and returns its error.
+// WaitExit waits until the node exits, and returns its error. It fails the test after two minutes.
 func (n *Node) WaitExit() error {
 	n.c.t.Helper()
 	n.c.WaitUntil("node "+n.Name+" has ended", func() bool { return n.TryGet() == nil })
 	return n.Err()
 }
 
-// WaitJoined waits until the node is a member, and returns the running cluster.Node.
+// WaitJoined waits until the node is a member, and returns the running cluster.Node. It fails the test if the node stops, or after two
+// minutes.
 func (n *Node) WaitJoined() *cluster.Node {
 	n.c.t.Helper()
 	var node *cluster.Node
@@ -215,7 +217,7 @@ func (n *Node) Kill() {
 	n.stopProcess()
 }
 
-// Crash kills the node's process, which resets its connections.
+// Crash kills the node's process, which resets its connections, and waits until the node has stopped. The data directory remains.
 func (n *Node) Crash() {
 	n.Host.Crash()
 	n.stopProcess()

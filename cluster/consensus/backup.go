@@ -84,7 +84,7 @@ func writeBackup(w io.Writer, info BackupInfo, table io.WriterTo) error {
 	return err
 }
 
-// Inspect verifies a backup and returns its metadata.
+// Inspect reads and verifies a whole backup. It returns the backup's metadata, with its cluster's identity, statistics and records.
 func Inspect(r io.Reader) (BackupInfo, error) {
 	info, _, err := readBackup(r)
 	return info, err

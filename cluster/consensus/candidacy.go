@@ -40,7 +40,7 @@ func (c *candidacy) noteRival(request raft.RequestPreVoteRequest) {
 	c.rivals[string(request.ID)] = rival{request, time.Now()}
 }
 
-// standBack delays this replica's pre-votes by d, so that the other voters try first.
+// standBack holds back this replica's pre-vote requests until d from now, so that the other voters try first.
 func (c *candidacy) standBack(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,7 +86,8 @@ func (c *candidacy) isInRound(request *raft.RequestPreVoteRequest) bool {
 	return c.round == request && c.isStanding(request.Term)
 }
 
-// hasBetterRival reports whether a recent rival has a newer log than this replica's request shows, or the same log and a smaller ID.
+// hasBetterRival reports whether a voter that has asked for a pre-vote within the last election timeout has a newer log than this replica's
+// request shows, or the same log and a smaller ID.
 func (c *candidacy) hasBetterRival(own *raft.RequestPreVoteRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -77,8 +77,8 @@ func (a *answerTracker) expect(id raft.ServerID, term uint64) (answered func(fol
 	}
 }
 
-// confirm reports whether a majority of the voters has answered requests of term that were sent after round. The leader counts
-// if it is a voter.
+// confirm reports whether a majority of the voters has answered requests of term that were sent after round. The leader, if it is a voter,
+// always counts as having answered.
 func (a *answerTracker) confirm(servers []Server, leader string, term, round uint64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

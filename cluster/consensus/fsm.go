@@ -97,8 +97,8 @@ func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return fsmSnapshot{m.table.Snapshot()}, nil
 }
 
-// Restore replaces the table with a snapshot. If the snapshot is unreadable, the replica stops, because raft has already
-// stored that snapshot as its latest.
+// Restore replaces the table with a snapshot. If the snapshot is corrupt or needs a higher feature level, Restore stops the replica and
+// returns the error, because raft has already stored that snapshot as its latest.
 func (m *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	if err := m.table.Restore(bufio.NewReaderSize(r, 1<<20)); err != nil {

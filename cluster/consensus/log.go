@@ -269,8 +269,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	return s.flushBatch(from, nil)
 }
 
-// dropThrough drops all entries up to and including the given index, and deletes the segments that become unused. Dropped
-// entries in a remaining segment reappear after a restart, which is harmless.
+// dropThrough drops all entries up to and including the given index, and deletes the segment files that become unused, except the newest.
+// Dropped entries in a remaining segment reappear after a restart, which is harmless.
 func (s *logStore) dropThrough(to uint64) error {
 	if to >= s.first {
 		s.refsMu.Lock()
@@ -286,7 +286,7 @@ func (s *logStore) dropThrough(to uint64) error {
 	return nil
 }
 
-// removeAll deletes every segment. It starts with the oldest, so that a crash cannot leave a gap in the log.
+// removeAll empties the log and deletes every segment file. It starts with the oldest, so that a crash cannot leave a gap in the log.
 func (s *logStore) removeAll() error {
 	s.refsMu.Lock()
 	s.refs = nil
@@ -326,7 +326,7 @@ func (g *guardedLog) IsMonotonic() bool {
 	return ok && m.IsMonotonic()
 }
 
-// GetLog reads the entry at index into l. If the entry is unreadable, GetLog stops the replica, because raft would panic on
+// GetLog reads the entry at index into l. On any error but raft.ErrLogNotFound, GetLog stops the replica, because raft would panic on
 // the error.
 func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 	err := g.LogStore.GetLog(index, l)

@@ -147,7 +147,7 @@ func hasFlippedBit(b []byte) bool {
 	return ok && intactIfFlipped(batchChecksumStart+at, bit)
 }
 
-// isIntact reports whether b starts with a batch in which all checksums match.
+// isIntact reports whether b starts with a valid batch whose own checksum and whose entries' checksums all match.
 func isIntact(b []byte) bool {
 	next, ok := readBatch(b)
 	at := batchHeaderSize

@@ -84,8 +84,8 @@ func (r *Replica) AddNonvoter(ctx context.Context, id string) error {
 	})
 }
 
-// Promote turns a non-voter into a voter. Promote a replica only after it has caught up, because a lagging voter can delay
-// commits.
+// Promote turns a non-voter into a voter and waits for the commit, or returns an error if the server is unknown. Promote a replica only
+// after it has caught up, because a lagging voter can delay commits.
 func (r *Replica) Promote(ctx context.Context, id string) error {
 	if !r.HasServer(id) {
 		return fmt.Errorf("promote to voter: unknown server %q", id)
@@ -105,8 +105,8 @@ func (r *Replica) Remove(ctx context.Context, id string) error {
 	return r.changeConfiguration(ctx, "remove", id, func(rf *raft.Raft) raft.IndexFuture { return rf.RemoveServer(raft.ServerID(id), 0, 0) })
 }
 
-// TransferLeadership transfers leadership to the voter with the given ID. An empty ID selects the most up-to-date voter.
-// Proposals fail with ErrNotLeader during the transfer.
+// TransferLeadership transfers leadership to the voter with the given ID and waits for the outcome, or returns an error if the ID is
+// unknown. An empty ID selects the most up-to-date voter. Proposals fail with ErrNotLeader during the transfer.
 func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
 	if to != "" && !r.HasServer(to) {
 		return fmt.Errorf("transfer leadership: unknown server %q", to)

@@ -108,7 +108,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	return future, nil
 }
 
-// isOverdue reports whether an answer has been missing for two round trips. More requests would only queue behind it.
+// isOverdue reports whether the oldest request in flight has been unanswered for two round trips. More requests would only queue behind it.
 func (p *pipeline) isOverdue() bool {
 	limit := 2 * p.trans.roundTrips.to(p.follower)
 	p.mu.Lock()
@@ -116,8 +116,8 @@ func (p *pipeline) isOverdue() bool {
 	return len(p.inFlight) > 0 && time.Since(p.inFlight[0].at) > limit
 }
 
-// isNeedless reports whether the pipeline can skip req: it has no entries, and either follows closely on another request, or tells a
-// non-voter nothing new. Skipping such requests keeps a pipeline from adding traffic to an idle cluster.
+// isNeedless reports whether the pipeline can skip req: it has no entries, and another request is in flight or was answered within
+// commitTimeout, or req tells a non-voter nothing new. Skipping such requests keeps a pipeline from adding traffic to an idle cluster.
 func (p *pipeline) isNeedless(req *raft.AppendEntriesRequest) bool {
 	p.mu.Lock()
 	recent := len(p.inFlight) > 0 || time.Since(p.lastAnswer) < commitTimeout

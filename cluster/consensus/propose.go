@@ -195,13 +195,13 @@ func applyEntries(rf *raft.Raft, entries [][]byte, queued func()) (out commitRes
 	return out, err
 }
 
-// CommitIndex returns the highest index that this replica knows to be committed.
+// CommitIndex returns the highest index that this replica knows to be committed, or 0 before Run.
 func (r *Replica) CommitIndex() uint64 { return r.raftValue((*raft.Raft).CommitIndex) }
 
-// LastIndex returns the index of the last entry in the log, committed or not.
+// LastIndex returns the index of the last entry in the log, committed or not. It returns 0 before Run.
 func (r *Replica) LastIndex() uint64 { return r.raftValue((*raft.Raft).LastIndex) }
 
-// Term returns this replica's current term.
+// Term returns this replica's current Raft term, or 0 before Run.
 func (r *Replica) Term() uint64 { return r.raftValue((*raft.Raft).CurrentTerm) }
 
 func (r *Replica) raftValue(of func(*raft.Raft) uint64) uint64 {

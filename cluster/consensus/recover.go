@@ -47,8 +47,8 @@ func (r *Replica) LastPosition() (term, index uint64, err error) {
 	return l.Term, last, nil
 }
 
-// HasEntry reports whether the log contains the entry with the given term and index. Entries that a snapshot has replaced count
-// as present.
+// HasEntry reports whether the log contains the entry with the given term and index. It is also true for any index before the log's first
+// entry, and for an empty log, because a snapshot has replaced those entries.
 func (r *Replica) HasEntry(term, index uint64) bool {
 	if first, err := r.logs.FirstIndex(); err == nil && (first == 0 || index < first) {
 		return true

@@ -140,7 +140,7 @@ func New(cfg Config, table *placement.Table) (*Replica, error) {
 	return r, nil
 }
 
-// commitTimeout is the time without a request after which raft repeats the commit index. Raft adds up to as much at random.
+// commitTimeout is the time without a request after which raft repeats the commit index to a follower. Raft adds up to as much at random.
 const commitTimeout = 50 * time.Millisecond
 
 func (r *Replica) raftConfig() *raft.Config {

@@ -152,8 +152,8 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 
 // drainRequests waits for pending requests, because raft would leave some of them unanswered after its shutdown.
 //
-// Requests hang forever if abort has ended raft's main goroutine, so the wait normally has a timeout. There is no timeout if
-// a restore is running.
+// Requests hang forever if abort has ended raft's main goroutine, so drainRequests gives up after the leader's lease plus 500 ms, and at
+// most half of shutdownTimeout. There is no timeout if a restore is running.
 func (r *Replica) drainRequests() {
 	answered := make(chan struct{})
 	go func() {

@@ -89,8 +89,8 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return err
 }
 
-// isNeedlessRepeat reports whether a request can be skipped, because it tells a non-voter nothing new. A voter gets the request anyway,
-// because its answers confirm the leadership.
+// isNeedlessRepeat reports whether a request can be skipped, because it has no entries and repeats a position that a non-voter has accepted
+// within repeatInterval. A voter gets the request anyway, because its answers confirm the leadership.
 func (t *transport) isNeedlessRepeat(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	return t.repeats.isRepeat(id, req, t.stream.cfg.Now()) && !t.isVoter(id)
 }
@@ -206,7 +206,7 @@ func (t *transport) header() raft.RPCHeader {
 
 var errWrongReplica = errors.New("connection is addressed to a different replica")
 
-// targetTimeout is how long an accepted connection has to send the ID of its target replica.
+// targetTimeout is how long an accepted connection has to send the ID of its target replica, before it is closed.
 const targetTimeout = 10 * time.Second
 
 // streamLayer is the raft.StreamLayer that accepts and dials the connections between replicas. Closing it closes all of them.
@@ -258,7 +258,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to the replica whose ID is target, and sends that ID first, so that the receiver can verify it.
+// Dial connects to the replica whose ID is target within timeout, and sends that ID first, so that the receiver can verify it.
 func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()

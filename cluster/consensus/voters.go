@@ -88,7 +88,7 @@ func (p *plan) maxBalancedVoters(limit int) int {
 	return limit
 }
 
-// liveVotersIn counts a region's live voters, except those that are leaving.
+// liveVotersIn counts a region's live voters, except those that are leaving, as they would be after the plan's steps so far.
 func (p *plan) liveVotersIn(region string) int {
 	return p.count(func(q *Peer) bool { return q.Voter && q.Live && !q.Leaving && q.Region == region })
 }
@@ -190,8 +190,8 @@ func (p *plan) replaceDead() {
 	}
 }
 
-// grow promotes replicas until there are target voters. It stops early if too few candidates remain to reach the next odd
-// number.
+// grow plans promotions until there are target voters, not counting leaving ones. It stops early if too few candidates remain to reach the
+// next odd number, or if a promotion would leave no live majority.
 func (p *plan) grow(target int) {
 	for n := p.remainingVoters(); n < target; n = p.remainingVoters() {
 		need := 1 + n%2
@@ -232,7 +232,8 @@ func (p *plan) preferRegion(target int) {
 	}
 }
 
-// balance moves votes out of any region that holds at least half of all votes.
+// balance plans to move votes, one by one, out of any region whose live voters hold at least half of all votes. Each vote goes to a
+// candidate in a region that stays a minority with it, and balance stops when there is none.
 func (p *plan) balance() {
 	most := (p.remainingVoters() - 1) / 2
 	overLimit := func(q *Peer) bool { return q.Live && p.liveVotersIn(q.Region) > most }

@@ -2,9 +2,9 @@ package consensus
 
 import "slices"
 
-// PlanVote returns the changes that give a vote to the caught-up replica with the given ID, so that it can lead. The vote comes from a
-// dead voter, from a voter of the same region, or else from the region with the most votes. The leader keeps its vote, so a
-// single voter becomes two.
+// PlanVote returns the changes that give a vote to the caught-up replica with the given ID, so that it can lead, or nil if it votes already
+// or cannot be promoted. If that makes the number of voters even, another loses its vote: a dead voter, one of the same region, or else one
+// of the region with the most votes. The leader keeps its vote, so a single voter becomes two.
 func PlanVote(peers []Peer, leader, id string) []Change {
 	p := plan{leader: leader, spread: true, peers: slices.Clone(peers)}
 	if !p.promote(func(q *Peer) bool { return q.ID == id }) {
@@ -21,7 +21,7 @@ func PlanVote(peers []Peer, leader, id string) []Change {
 }
 
 // VotersUnder predicts the cluster's voters after the leadership has moved from leader to successor, and the votes have been
-// redistributed to prefer the successor's region.
+// redistributed to prefer the successor's region. If that leaves two voters, it returns only the successor.
 func VotersUnder(peers []Peer, leader string, successor Peer, maxVoters int) []Peer {
 	peers = slices.Clone(peers)
 	apply := func(steps []Change) {

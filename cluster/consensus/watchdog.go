@@ -76,7 +76,7 @@ func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) erro
 	}
 }
 
-// WaitsForDisk reports whether a write of this replica is taking unusually long.
+// WaitsForDisk reports whether a write of this replica has been waiting for the disk for over 500 ms.
 func (r *Replica) WaitsForDisk() bool { return r.disk.stallDuration() > slowWriteThreshold }
 
 type watchdog struct {
@@ -90,7 +90,8 @@ type watchdog struct {
 	waitingSince time.Time // since then, this follower has had a leader, an idle disk and no new entry
 }
 
-// detectPause restarts the stall timers after a pause of the process, so the pause does not count as a stall.
+// detectPause restarts the stall timers if more than pauseThreshold has passed since the last check. The process was then paused, which
+// must not count as a stall.
 func (w *watchdog) detectPause() {
 	if time.Since(w.lastCheck) > pauseThreshold {
 		w.replica.disk.restart()
@@ -115,7 +116,7 @@ func (w *watchdog) electionDelay() time.Duration {
 }
 
 // patience returns the extra time that the watchdog tolerates a stall: the estimated time that an election would wait for slow disks. It
-// is 0 if the local disk is always too slow to lead, because the other voters' disks may be fast.
+// is 0 if the local disk's usual sync exceeds half of stallLimit, because that disk is too slow to lead and the other voters' may be fast.
 func (w *watchdog) patience() time.Duration {
 	if time.Duration(w.replica.disk.usualSync.Load()) > stallLimit/2 {
 		return 0
@@ -186,9 +187,9 @@ func (w *watchdog) planStandingBack() {
 	}
 }
 
-// handOverIfStalled asks another voter to start an election if this leader's commits have stalled for too long. The election deposes this
-// leader, so it asks only if the other voters can win it alone. It sends the request directly through the transport, because raft's main
-// goroutine may be blocked.
+// handOverIfStalled asks a random responsive voter to start an election if this leader's commits have stalled for stallLimit plus its
+// patience, at most once per handOverBackoff. The election deposes this leader, so it asks only if the other voters can win it alone. It
+// sends the request directly through the transport, because raft's main goroutine may be blocked.
 func (w *watchdog) handOverIfStalled() {
 	r := w.replica
 	stall := r.progress.stallDuration()

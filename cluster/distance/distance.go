@@ -22,7 +22,8 @@ func PairOf(a, b string) Pair { return Pair{min(a, b), max(a, b)} }
 // Has reports whether region is one of the pair's two regions.
 func (p Pair) Has(region string) bool { return p[0] == region || p[1] == region }
 
-// Add stores a round trip between two different regions, unless the map has a shorter one, since queueing can only lengthen a measurement.
+// Add stores a round trip between two regions, unless the map has a shorter one, since queueing can only lengthen a measurement. It ignores
+// a round trip within one region.
 func (m Map) Add(a, b string, roundTrip time.Duration) {
 	known, ok := m[PairOf(a, b)]
 	if a != b && (!ok || roundTrip < known) {

@@ -20,9 +20,9 @@ const (
 // Clock is the result of comparing this node's wall clock with those of its live peers: its offset from their median, whether that is too
 // large, and whether this node's clock is the wrong one.
 type Clock struct {
-	// Offset is how far the clock is ahead of the peers' median. It is 0 if no peer has sent its time.
+	// Offset is this node's clock minus its peers' median, negative if it is behind. It is 0 if no peer has sent its time for 10 minutes.
 	Offset time.Duration
-	// Differs is set if Offset is too large for tokens.
+	// Differs is set once Offset exceeds 15 s in either direction, which is too large for tokens. It stays set until Offset is within 10 s.
 	Differs bool
 	// Wrong is set if the clock is also that far from a majority of all clocks, including its own. With two nodes, only Differs is set.
 	Wrong bool

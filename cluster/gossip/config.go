@@ -28,12 +28,12 @@ type Config struct {
 	// Advertise is the ip:port at which peers reach this node. It defaults to the listen address. Port 0 is replaced by the
 	// listen port.
 	Advertise string
-	// Seeds returns the ip:port addresses of the nodes that should be members.
+	// Seeds returns the ip:port addresses of the nodes that should be members. The node keeps trying to join those that are not live peers.
 	Seeds func() []string
 
-	// Loads is called every second. It returns the loads to send, and the name of their recipient or "" for all peers.
+	// Loads is called every second. It returns the backends' loads to send, and the name of their recipient or "" for all live peers.
 	Loads func() (loads []Load, to string)
-	// OnLoad receives the loads that a peer has sent. It must not block and must be safe for concurrent use.
+	// OnLoad is called with the backends' loads that a known peer has sent. It must not block and must be safe for concurrent use.
 	OnLoad func(loads []Load)
 
 	// Report returns the bytes that this node adds to its answer to a probe. The whole answer must fit in one packet.

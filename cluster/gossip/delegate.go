@@ -29,7 +29,8 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	return d.checkIncarnation(m)
 }
 
-// NotifyMerge rejects a join if the peer's member list includes a live node from another cluster.
+// NotifyMerge is called by memberlist with a peer's member list during a join. It returns an error, which rejects the join, if the list
+// includes a node from another cluster that has neither died nor left.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	for _, n := range nodes {
 		m, err := parseMember(n)

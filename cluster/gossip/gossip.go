@@ -40,7 +40,7 @@ const (
 var (
 	// ErrIncarnation is returned for an attempt to change the cluster incarnation without a restart.
 	ErrIncarnation = errors.New("node belongs to another cluster incarnation")
-	// ErrNotRunning is returned before Run starts and after it ends.
+	// ErrNotRunning is returned by Leave and AnnounceLeave before Run starts and after it ends.
 	ErrNotRunning = errors.New("gossip is not running")
 )
 

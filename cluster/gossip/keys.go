@@ -14,7 +14,8 @@ import (
 
 const keySize = 32
 
-// watchKeys installs the configured encryption keys at once and after each change, until ctx ends. If that fails, it logs a warning.
+// watchKeys installs the configured encryption keys at once and after each change, until ctx ends. If a key is invalid, it logs a warning
+// and keeps the previous keys.
 func (g *Gossip) watchKeys(ctx context.Context) {
 	for {
 		changed := g.cfg.KeysChanged()

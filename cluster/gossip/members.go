@@ -46,7 +46,7 @@ func (g *Gossip) Members() []Member {
 	return slices.SortedFunc(maps.Values(g.members.byName), func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// Member looks up a member by name.
+// Member returns the member with the given name, even one that has recently left or died, and reports whether it is known.
 func (g *Gossip) Member(name string) (Member, bool) {
 	g.members.mu.Lock()
 	defer g.members.mu.Unlock()
@@ -119,7 +119,7 @@ func (t *memberTable) markLeaving(name string) {
 	})
 }
 
-// The member list remembers at most maxGone members that left or died. Each is removed after goneRetention.
+// The member list keeps only the maxGone members that left or died most recently. Each is removed after goneRetention.
 const (
 	goneRetention = 10 * time.Minute
 	maxGone       = 256

@@ -138,7 +138,7 @@ func (t *transport) Shutdown() error {
 
 func (t *transport) isClosed() bool { return t.ctx.Err() != nil }
 
-// receiveLoop calls receive until Shutdown, with exponential backoff after errors.
+// receiveLoop calls receive again and again until Shutdown. After errors it pauses, with exponential backoff from 5 ms to 1 s.
 func (t *transport) receiveLoop(receive func() error) {
 	var pause time.Duration
 	for !t.isClosed() {
