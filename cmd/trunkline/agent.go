@@ -96,8 +96,8 @@ func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) er
 	return nil
 }
 
-// duplicateSignalWindow is the time within which a second signal is ignored, as in a node. One Ctrl-C arrives twice if a launcher also
-// passes it on.
+// duplicateSignalWindow is the time after the agent has begun to stop within which a second signal is ignored, as in a node. One Ctrl-C
+// arrives twice if a launcher also passes it on.
 const duplicateSignalWindow = 200 * time.Millisecond
 
 // awaitStop waits for an agent that has begun to stop, and returns its result. A second signal ends the wait with an error, unless it

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// appNames returns the label of an app in human-readable output: its name, or else the start of its ID. The flag --app accepts both.
+// appNames is a function that labels an app in text output: by its name, or else by the start of its ID. The flag --app accepts both.
 type appNames func(app appID) string
 
 // newAppNames returns a function that labels an app by its name, or by the start of its ID if the name is missing or not unique. The

@@ -237,7 +237,7 @@ type appKeyCommand struct {
 }
 
 // findSecret returns the secret that a file stands for: its cleaned text, or a raw form of its bytes if an existing app has that as its
-// secret. It asks a node only if the file has such a form.
+// secret. It asks a node only if the file has such a form, and then waits at most probeTimeout for the answer.
 func (c *appKeyCommand) findSecret(ctx context.Context, w *cli, file secretFile) (string, error) {
 	if len(file.rawForms()) == 0 {
 		return file.Text, nil

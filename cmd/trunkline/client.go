@@ -149,7 +149,7 @@ func loadCertPool(flag, path string) (*x509.CertPool, error) {
 }
 
 // findDevApp returns the ID of the dev app, which is derived from the secret of `trunkline dev`. If the node has no app with that ID but
-// one that is named "dev", it returns that app's ID.
+// one that is named "dev", it returns that app's ID. It ignores a failure to list the apps.
 func findDevApp(ctx context.Context, client *admin.Client) string {
 	id := wire.AppIDOf(server.DevSecret).String()
 	apps, _ := client.Apps(ctx) // the command's own request reports an unreachable node
@@ -233,7 +233,8 @@ func useAppSecret(ctx context.Context, w *cli, clients []*admin.Client, path str
 	return client, viewer.Apps[0].ID, nil
 }
 
-// nameUnknownFlag adds the name of the responsible flag to a node's error about an unknown request field.
+// nameUnknownFlag appends a flag's name to err if a node has refused an unknown request field, and a flag on the command line has that
+// field's name. Otherwise it returns err unchanged.
 func nameUnknownFlag(err error, k *kong.Context) error {
 	failure, ok := errors.AsType[*admin.Failure](err)
 	if !ok {

@@ -91,7 +91,7 @@ func (c *inviteCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		return err
 	}
 	if !c.JSON {
-		// Print the hint to stderr, so that stdout contains only the invite.
+		// Print how to use the invite, and when it expires, to stderr, so that stdout contains only the invite.
 		_, _ = fmt.Fprintf(w.stderr, "Pass this invite to one new node as --join or TRUNKLINE_JOIN. It expires at %s.\n", created.Expires.Format(time.RFC3339))
 	}
 	return c.print(w, created, func(t io.Writer) { writeRow(t, created.Invite) })

@@ -111,7 +111,7 @@ func dropTimeAndLevel(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// wrapClientError adds the room name to the client's final error. It returns nil if the client stopped because ctx was
+// wrapClientError adds the room name to the client's final error. It returns nil if err is nil, or if the client stopped because ctx was
 // canceled.
 func (c *connectCommand) wrapClientError(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled) {
@@ -120,7 +120,8 @@ func (c *connectCommand) wrapClientError(ctx context.Context, err error) error {
 	return fmt.Errorf("connect to room %s: %w", c.Room, err)
 }
 
-// sendLines sends each input line as one message. It then waits, at most for --timeout, until the backend has acknowledged all messages.
+// sendLines sends each input line as one message, and waits for acknowledgements whenever the client's buffer is full. A line above 1 MiB
+// is an error. After the last line, it fails unless the backend acknowledges all messages within --timeout.
 func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in io.Reader) error {
 	lines := bufio.NewScanner(usertext.NewReader(in))
 	lines.Buffer(make([]byte, 0, 4<<10), maxLineBytes)

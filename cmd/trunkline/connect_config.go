@@ -61,7 +61,8 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 	return cfg, err
 }
 
-// roomInCluster returns the room argument. If that is an existing room's ID in upper case, it returns the canonical ID instead.
+// roomInCluster returns the room that the argument names. That is the argument itself, unless it is a room ID in another spelling, such as
+// upper case, and the admin API finds that room. It then returns the canonical ID.
 func (c *connectCommand) roomInCluster(ctx context.Context, nodes []*admin.Client, app appID) string {
 	if id, err := wire.ParseRoomID(c.Room); err == nil && id.String() != c.Room {
 		if found, _ := firstReachable(ctx, nodes).FindRoom(ctx, app, c.Room); len(found) == 1 && found[0].Room.Room == id.String() {
@@ -95,8 +96,8 @@ func checkClientURL(text string) error {
 	return nil
 }
 
-// checkApp returns an error if --app is "dev" and the node does not serve the dev app. It prints a hint if the selected app
-// has no backend.
+// checkApp returns an error if the node's status cannot be read, or if --app is "dev" and the node does not serve the dev app. It prints a
+// hint if the selected app has no backend.
 func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Client, app appID) error {
 	status, err := node.Status(ctx)
 	if err != nil {
@@ -119,7 +120,8 @@ func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Clien
 	return nil
 }
 
-// discoverNodes returns the client URL and status of each reachable node. It returns an error if no node is reachable.
+// discoverNodes returns the client URL and status of each reachable node, and skips the others. It returns an error if no node is
+// reachable, or if a reachable one reports no valid client address.
 func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, statuses []admin.Status, err error) {
 	for _, node := range nodes {
 		var status admin.Status
@@ -166,8 +168,8 @@ func (m *tokenSource) token(ctx context.Context, renew bool) (string, error) {
 	return t.Token, nil
 }
 
-// sharedCertificateName returns a host name for which every node has a certificate, or "" if there is no such name. The client
-// verifies this name because it dials IP addresses, which certificates rarely cover.
+// sharedCertificateName returns a host name for which every node has a certificate, with "node" in place of a wildcard, or "" if there is
+// no such name. The client verifies this name because it dials IP addresses, which certificates rarely cover.
 func sharedCertificateName(nodes []admin.Status) string {
 	for _, first := range nodes[0].Certificates {
 		for _, name := range first.Names {

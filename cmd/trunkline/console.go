@@ -105,7 +105,8 @@ func isCharDevice(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// openBrowser opens a URL in the desktop's browser. It ignores failures, because the command also prints the link.
+// openBrowser opens a URL in the desktop's browser, without waiting. On systems other than macOS and Windows, it does nothing without an
+// X11 or Wayland display. It ignores failures, because the command also prints the link.
 func openBrowser(url string) {
 	switch {
 	case runtime.GOOS == "darwin":

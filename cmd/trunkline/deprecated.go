@@ -197,8 +197,8 @@ func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	return nil
 }
 
-// benchArgs translates the arguments of `trunkline bench` into those of trunkline-bench. It adds --binary after the benchmark's name, and
-// replaces --tls with --transport=legacy-tls.
+// benchArgs translates the arguments of `trunkline bench` into those of trunkline-bench. It adds --binary after the benchmark's name,
+// replaces --tls with --transport=legacy-tls, and drops --tls=false.
 func benchArgs(binary string, args []string) []string {
 	out := []string{args[0], "--binary", binary}
 	for _, arg := range args[1:] {

@@ -16,7 +16,8 @@ import (
 
 const envPrefix = "TRUNKLINE_"
 
-// declaredSecretName is the name that the flag for server.DeclareAppSecretVariable would have.
+// declaredSecretName is the name that a flag for server.DeclareAppSecretVariable would have. warnUnknownVariables adds it to the known
+// flags, so that this variable causes no warning.
 const declaredSecretName = "declare-app-secret"
 
 func envName(flag string) string {
@@ -64,7 +65,8 @@ func (s *flagResolver) fullFlagHelp(value *kong.Value) string {
 	return strings.TrimSpace(text)
 }
 
-// warnUnknownVariables prints a warning for each unknown TRUNKLINE_ variable and suggests the closest known name.
+// warnUnknownVariables prints a warning for each unknown TRUNKLINE_ variable and suggests the closest known name. It skips those that
+// Kubernetes seems to have injected.
 func (s *flagResolver) warnUnknownVariables(out io.Writer) {
 	flags := []string{declaredSecretName}
 	for flag := range s.variables {

@@ -86,7 +86,8 @@ func followEvents(ctx context.Context, f *eventFollower, q admin.EventQuery, out
 	return nil
 }
 
-// eventFollower fetches new events, and switches to another node when its node fails. Every node accepts the cursor.
+// eventFollower fetches new events for `events --follow`, and switches to another of the --admin nodes when a request fails. Every node
+// accepts the cursor from which the events continue.
 type eventFollower struct {
 	w        *cli
 	clients  []*admin.Client
@@ -106,9 +107,9 @@ func (f *eventFollower) fetch(ctx context.Context, q admin.EventQuery) (admin.Ev
 	return list, err
 }
 
-// canRetry reports whether a failed request for events is worth repeating, and switches to the next node unless a ready node has rejected
-// it. A starting node rejects an app's secret until it has the table, so a rejection is final only if the node was already ready before
-// the request.
+// canRetry reports whether a failed request for events is worth repeating. It returns false only for the second rejection in a row (a
+// status below 500) by a node that was ready after the first, because a starting node rejects an app's secret until it has the table.
+// Unless a ready node has rejected the request, it switches to the next node, and warns if this is the first failure in a row.
 func (f *eventFollower) canRetry(ctx context.Context, err error) bool {
 	failure, ok := errors.AsType[*admin.Failure](err)
 	rejected := ok && failure.Status < http.StatusInternalServerError

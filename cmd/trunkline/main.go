@@ -63,8 +63,8 @@ func main() {
 	}))
 }
 
-// installSignalHandlers routes the stop signals of a long-running command to signals. The SIGHUP of serve goes to hangups instead, and
-// demo, drill and rollout also ignore SIGPIPE. Other commands keep the default signal handling.
+// installSignalHandlers routes SIGINT, SIGTERM and SIGHUP to signals for the long-running commands, but leaves an ignored SIGHUP ignored.
+// The SIGHUP of serve goes to hangups instead, and demo, drill and rollout also ignore SIGPIPE. Other commands keep the default handling.
 func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
@@ -86,7 +86,8 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 // parsing, for example after --help.
 type exitPanic int
 
-// run parses a command line, warns of unknown and deprecated names, runs the command, prints any error, and returns the exit status.
+// run parses a command line, warns of unknown variables and deprecated names, and sets up the command's admin clients. It then runs the
+// command, prints any error, and returns the exit status.
 func run(ctx context.Context, args []string, w *cli) (status int) {
 	defer func() {
 		switch r := recover().(type) {
@@ -127,7 +128,8 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	return reportError(w, nameUnknownFlag(kctx.Run(), kctx))
 }
 
-// expandAliases translates "help", "-v", "--version" and an empty command line into arguments that the parser accepts.
+// expandAliases rewrites arguments for the parser: an empty command line becomes --help, "help COMMAND" becomes "COMMAND --help", and a
+// leading -v or --version becomes the command "version".
 func expandAliases(args []string) []string {
 	switch {
 	case len(args) == 0:

@@ -73,7 +73,7 @@ func (c *manCommand) Run(w *cli, k *kong.Kong) error {
 	return err
 }
 
-// commandFlags returns the flags of a top-level command, which must exist.
+// commandFlags returns the flags of the top-level command with the given name. It panics if there is no such command.
 func commandFlags(program *kong.Node, command string) []*kong.Flag {
 	i := slices.IndexFunc(program.Children, func(n *kong.Node) bool { return n.Name == command })
 	return program.Children[i].Flags

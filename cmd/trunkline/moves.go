@@ -123,8 +123,8 @@ func (f *planFlags) printPlan(w *cli, plan []plannedMove, names appNames) error 
 	})
 }
 
-// runPlan carries out the planned moves concurrently, starting at most f.Rate per second, and returns which have succeeded and which have
-// failed. It writes its progress to stderr, so that stdout holds only the report.
+// runPlan carries out the planned moves, up to maxConcurrentMoves at a time and starting at most f.Rate per second. It tries each once, and
+// returns which have succeeded and which have failed. It writes its progress to stderr, so that stdout holds only the report.
 func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, cause string, plan []plannedMove) moveReport {
 	report := moveReport{Moved: []admin.Move{}, Left: []plannedMove{}}
 	var mu sync.Mutex
@@ -158,7 +158,7 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, c
 	return report
 }
 
-// printReport prints the result of a drain or rebalance, and returns an error if any room has not moved.
+// printReport prints how many rooms a drain or rebalance has moved and left, or the whole report as JSON. It fails if any room is left.
 func (f *planFlags) printReport(w *cli, operation string, r moveReport) error {
 	err := f.print(w, r, func(t io.Writer) { writeRow(t, fmt.Sprintf("rooms moved: %d, left: %d", len(r.Moved), len(r.Left))) })
 	if len(r.Left) > 0 {
@@ -291,7 +291,8 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 }
 
 // planRebalance returns the moves of a rebalance, without making them. The first moves bring rooms back to their home regions. The others
-// even out the rooms among the native backends that share an app, a region and a version.
+// even out the rooms, relative to capacity, among the backends that share an app, a region and a version. Only reachable native backends
+// with the app's store take part, and only rooms that their backend has accepted move.
 func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []plannedMove {
 	var shares []*backendShare
 	var order [][3]string
@@ -333,7 +334,7 @@ type backendShare struct {
 	movable []admin.Room // rooms with the fewest sessions first
 }
 
-// utilization returns the backend's ratio of rooms to capacity, after it has gained the given number of rooms.
+// utilization returns the ratio of rooms to capacity that the backend would have with gained more rooms. Capacity 0 means defaultCapacity.
 func (s *backendShare) utilization(gained int) float64 {
 	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, defaultCapacity))
 }
@@ -342,8 +343,9 @@ func emptiestShare(shares []*backendShare) *backendShare {
 	return slices.MinFunc(shares, func(a, b *backendShare) int { return cmp.Compare(a.utilization(1), b.utilization(1)) })
 }
 
-// planGroup returns the moves that even out a group of backends, and updates their shares. It keeps planning a move from the fullest
-// backend to the emptiest, as long as the target stays less full than the source was.
+// planGroup returns the moves that even out a group of backends, and updates their shares. It keeps planning to move the room with the
+// fewest sessions from the fullest backend that has a movable room to the emptiest, as long as the target stays less full than the source
+// was.
 func planGroup(group []*backendShare) (plan []plannedMove) {
 	for {
 		var from *backendShare

@@ -19,15 +19,15 @@ const (
 )
 
 const (
-	// ownReturnWait is how long rebalance waits for a room that was already returning by itself.
+	// ownReturnWait is how long rebalance waits, after a failed move, for a room with a named home to return there by itself.
 	ownReturnWait = 3 * time.Second
 	ownReturnPoll = 500 * time.Millisecond
 )
 
 func isAway(r admin.Room) bool { return r.Home.Region != "" && r.Home.Region != r.Region }
 
-// planReturns plans moves that bring rooms back to backends in their home regions, as far as those backends have spare capacity. It
-// updates the shares, so that the balancing step does not move the same rooms again.
+// planReturns plans moves that bring rooms back to backends in their home regions, as far as those backends have spare capacity. Rooms with
+// a named home go first, and then those with more sessions. It updates the shares, so that the balancing step does not move them again.
 func planReturns(shares []*backendShare) (plan []plannedMove) {
 	type exile struct {
 		admin.Room

@@ -54,7 +54,8 @@ Then open the address that it prints in two windows. README.md says how to go on
 
 var plainPath = regexp.MustCompile(`^[\w./:-]+$`)
 
-// quotePath returns path as one word for the shells of the given system.
+// quotePath returns path as one word for the shells of the given system: unchanged if it has only plain characters, in double quotes on
+// Windows, and otherwise in single quotes.
 func quotePath(path, system string) string {
 	switch {
 	case plainPath.MatchString(path):

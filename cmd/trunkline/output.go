@@ -63,8 +63,8 @@ func (t terminalSafeJSON) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// writeRow writes the cells as one line, separated by tabs. It quotes cells that contain control characters, because names from backends
-// and clients are untrusted.
+// writeRow writes the cells as one line, separated by tabs. It quotes cells that contain tabs, unprintable characters or invalid UTF-8,
+// because names from backends and clients are untrusted.
 func writeRow(t io.Writer, cells ...any) {
 	for i, c := range cells {
 		if i > 0 {
@@ -134,8 +134,8 @@ type confirmFlag struct {
 	Yes bool `help:"Whether to skip the confirmation prompt."`
 }
 
-// confirm prints warning and returns an error unless the operator types word. The prompt describes word with the phrase in
-// what, such as "its name". The --yes flag skips the prompt.
+// confirm prints warning and returns an error unless the operator types word, in any letter case. The prompt describes word with the phrase
+// in what, such as "its name". The --yes flag skips the prompt.
 func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 	if s.Yes {
 		return nil

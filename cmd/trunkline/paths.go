@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-// cleanPath returns a path without surrounding white space and with its ~ expanded. If that changes a path that exists as written, it
-// warns and returns the written path instead.
+// cleanPath returns a path without surrounding white space and with its ~ expanded, and fails if expandPath refuses it. If a path that
+// would be changed or refused exists as written, it warns and returns the written path instead.
 func (s *flagResolver) cleanPath(written string) (string, error) {
 	path, err := expandPath(usertext.Trim(written))
 	if path == written {

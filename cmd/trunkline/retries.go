@@ -71,8 +71,8 @@ func countPosts(n int) string {
 	return fmt.Sprintf("%d posts", n)
 }
 
-// giveUpLine returns the command `trunkline rooms give-up` for a room and the target of its posts. The line is safe to paste into a shell,
-// although a player may have chosen both names.
+// giveUpLine returns the command `trunkline rooms give-up` for a room and the target of its posts. A player may have chosen both names, so
+// it quotes them for a shell, and writes ROOM or TARGET in place of a name that cannot be quoted safely.
 func giveUpLine(room, target string) string {
 	words := []string{"trunkline rooms give-up"}
 	if strings.HasPrefix(room, "-") || strings.HasPrefix(target, "-") {
@@ -86,7 +86,8 @@ var (
 	quotableRoomName = regexp.MustCompile(`^[\pL\pN\w.:/@+,#= -]+$`)
 )
 
-// quoteRoom quotes a room's name for a shell. It returns the placeholder instead if shells differ in how the name must be quoted.
+// quoteRoom returns a room's name for a shell: unchanged if it is plain, or else in double quotes. It returns the placeholder instead if
+// the name has characters that shells quote differently.
 func quoteRoom(name, placeholder string) string {
 	switch {
 	case plainRoomName.MatchString(name):

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// backendCommand is the hidden command that calls RunBackend.
+	// backendCommand is the name of the hidden subcommand of trunkline that runs a drill's backend, by calling RunBackend.
 	backendCommand = "drill-backend"
 	// backendVariable names the environment variable with a backendConfig in JSON. In an argument, other users could read the secret.
 	backendVariable = "DRILL_BACKEND"
@@ -26,10 +26,10 @@ type backendConfig struct {
 	Tunnels                []string
 }
 
-// span is a sequence of consecutive message numbers.
+// span is a range of consecutive message numbers, from First to Last inclusive.
 type span struct{ First, Last int }
 
-// handledSpans is the content of a room: for each user, the numbers of the messages in the order in which they were handled.
+// handledSpans is the state that a drill's room saves: for each user, ranges of message numbers, in the order in which they were handled.
 type handledSpans map[string][]span
 
 func appendNumber(spans []span, number int) []span {

@@ -36,9 +36,9 @@ type client struct {
 	strayReplies int // replies to a message that the client has not sent
 }
 
-// countReply classifies a backend's reply as out of order, repeated or new, and counts a move of the room if the epoch has changed. For a
-// new reply, it updates the client's longest wait and its count of lost replies. A room's next backend may repeat the replies to messages
-// that were not committed.
+// countReply classifies a backend's reply as out of order, repeated or new. Unless it is out of order, it becomes the latest reply, and a
+// changed epoch counts as a move of the room. For a new reply, it also updates the client's longest wait and its count of lost replies. A
+// room's next backend may repeat the replies to messages that were not committed.
 func (c *client) countReply(r reply, now time.Time) {
 	isStray := r.Number > c.Sent
 	isBehind := r.Epoch < c.latest.Epoch || r.Epoch == c.latest.Epoch && r.Number <= c.latest.Number
@@ -75,8 +75,9 @@ func (c *client) countDisconnect() {
 	c.nodeKilled = false
 }
 
-// finalCounts returns the client's totals. It counts the messages that were lost, handled twice or handled out of order from the room's
-// list of handled messages, which the newest reply carries.
+// finalCounts returns the client's totals, including its unanswered messages, its gaps without a move, and its replies lost without a gap.
+// It counts the messages that were lost, handled twice or handled out of order from the room's list of handled messages, which the newest
+// reply carries.
 func (c *client) finalCounts() Counts {
 	out := c.Counts
 	out.Acknowledged = c.completed - c.dropped

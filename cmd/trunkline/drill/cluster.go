@@ -50,8 +50,8 @@ type cluster struct {
 	killedAt time.Time // when the latest victim was killed
 }
 
-// withCluster starts three nodes, two backends and clients that send messages, lets them run for load.Before, and then calls f. It ends all
-// processes and deletes all files before it returns.
+// withCluster starts three nodes, two backends and clients that send messages, and lets them run for load.Before. It then waits until the
+// cluster is ready, and calls f. It ends all processes and deletes all files before it returns.
 func withCluster(ctx context.Context, load Load, progress io.Writer, f func(context.Context, *cluster) error) (err error) {
 	dir, err := os.MkdirTemp("", "trunkline-drill-")
 	if err != nil {
@@ -91,8 +91,8 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 	return f(ctx, cl)
 }
 
-// startBackends starts two backend processes that share a store, and waits until they have attached. Both try the second node first. The
-// first node leads, so each node has a different role.
+// startBackends starts two backend processes that share a store, and waits up to stepTimeout until they have attached. Both try the second
+// node first. The first node leads, so each node has a different role.
 func (cl *cluster) startBackends(ctx context.Context, group *subprocess.Group, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -120,7 +120,7 @@ func (cl *cluster) startBackends(ctx context.Context, group *subprocess.Group, d
 func (cl *cluster) appID() string { return wire.AppIDOf(cl.secret).String() }
 
 // finish stops the clients' sending, waits up to stepTimeout for the last replies and acknowledgements, and returns the totals of all
-// clients and their pauses.
+// clients and their pauses. A timeout is not an error, because the totals then show what is missing.
 func (cl *cluster) finish(ctx context.Context) (Result, error) {
 	cl.withLock(func() { cl.stopped = true })
 	err := cl.waitForClients(ctx, func(c *client) bool { return c.answered == c.Sent && c.completed == c.Sent })
@@ -162,7 +162,8 @@ func (cl *cluster) waitForClients(ctx context.Context, done func(*client) bool) 
 	}
 }
 
-// sleep waits for the given duration while printing periodic status lines. It returns early if ctx is canceled.
+// sleep waits for the given duration, and whenever a status line is due prints how many messages were sent and how many await a reply. If
+// ctx is canceled, it returns the cause at once.
 func (cl *cluster) sleep(ctx context.Context, duration time.Duration) error {
 	end := time.After(duration)
 	for {

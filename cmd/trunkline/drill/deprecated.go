@@ -128,7 +128,8 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 	return v, slices.Collect(maps.Values(watched)), err
 }
 
-// roomsOf returns, for each room of the victim's backends, the client that was the first to get a reply after the kill.
+// roomsOf returns, for each room of the victim's backends, the client that was the first to get a reply after the kill, or any of the
+// room's clients if none has got one.
 func roomsOf(v victim, clients []*watchedClient) map[string]*watchedClient {
 	rooms := map[string]*watchedClient{}
 	for _, c := range clients {

@@ -26,7 +26,7 @@ type Load struct {
 	After   time.Duration `default:"3s" placeholder:"TIME" help:"Duration of the load after each recovery."`
 }
 
-// Validate returns an error if a flag is out of range.
+// Validate returns an error if the number of clients or rooms or the rate is out of range, or if a duration is negative.
 func (l Load) Validate() error {
 	switch {
 	case l.Clients < nodeCount || l.Clients > maxClients: // every node needs a client, so that its death has an effect
@@ -48,7 +48,7 @@ type Options struct {
 	Load
 }
 
-// Validate returns an error if a flag is out of range.
+// Validate returns an error if there is no role to kill, if the number of runs is below 1, or if the load is invalid.
 func (o Options) Validate() error {
 	switch {
 	case len(o.Kill) == 0:
@@ -76,7 +76,8 @@ func Run(ctx context.Context, o Options, progress io.Writer) (report Report, err
 	return report, explainInterrupt(ctx, err)
 }
 
-// run kills the processes with the given roles in turn, stops the clients' sending, and adds their final counts to total.
+// run kills the processes with the given roles in turn, stops the clients' sending, waits for the last replies, and adds the clients'
+// final counts and pauses to total.
 func (cl *cluster) run(ctx context.Context, total *Result, victims ...string) error {
 	for _, victim := range victims {
 		if err := cl.kill(ctx, victim); err != nil {

@@ -122,7 +122,7 @@ type Report struct {
 	Results []Result `json:"results"`
 }
 
-// Err returns an error that lists the broken promises, or nil.
+// Err returns an error that lists each broken promise, such as lost messages, with the role that was killed, or nil if there is none.
 func (r Report) Err() error {
 	var broken []string
 	for _, result := range r.Results {

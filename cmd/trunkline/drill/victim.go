@@ -27,8 +27,8 @@ type victim struct {
 	backends    []string // the killed backend, or the backends with a tunnel on the killed node
 }
 
-// findVictim returns the process that has the given role, and asks the admin API if that is a node. The roles backend and owner-node refer
-// to the first client's room.
+// findVictim returns the process that has the given role, and asks the admin API if the role is a node's. The roles backend and owner-node
+// refer to the first client's room, and client-node is a node that neither leads nor has a backend. It fails if no node has the role.
 func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) {
 	var backend string
 	cl.withLock(func() { backend = cl.clients[0].latest.Backend })
@@ -67,9 +67,9 @@ func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) 
 
 var roleNames = map[string]string{killOwnerNode: "owner node", killLeader: "leader", killClientNode: "node with only clients"}
 
-// kill sends SIGKILL to the process with the given role, waits until every client has a reply to a later message, and then keeps watching
-// for the duration of Load.After. It records the longest wait of each client that the process has served, and the longest of all others.
-// It fails if the process serves no client.
+// kill sends SIGKILL to the process with the given role, waits up to stepTimeout until every client has a reply to a later message, and
+// then, even after a timeout, keeps watching for the duration of Load.After. It records the longest wait of each client that the process
+// has served, and the longest of all others. It fails without killing if the process serves no client.
 func (cl *cluster) kill(ctx context.Context, role string) error {
 	v, err := cl.findVictim(ctx, role)
 	if err != nil {

@@ -19,10 +19,12 @@ import (
 
 const (
 	sampleInterval = 500 * time.Millisecond
-	// A burst is over when calmIntervals consecutive intervals each allocate less than 1/calmDivisor of the busiest interval.
+	// A burst of allocations is over when calmIntervals consecutive sample intervals each allocate less than 1/calmDivisor of the bytes of
+	// the busiest interval since the last release.
 	calmIntervals = 2
 	calmDivisor   = 8
-	// A collection is worthwhile if memory has grown by at least minGrowth bytes, and by at least 1/growthDivisor of its former size.
+	// A collection is forced only if the memory held has grown, from its lowest level since the last release, by at least minGrowth bytes
+	// and by at least 1/growthDivisor of that level.
 	minGrowth     = 4 << 20
 	growthDivisor = 4
 	// Memory is released at most releasesInARow times in a row, and in the long run once per releaseInterval. That is as rare as the
@@ -31,8 +33,9 @@ const (
 	releasesInARow  = 3
 )
 
-// Run watches the process's allocations until ctx ends, and returns unused memory to the operating system after a burst. It returns at once
-// if GOGC is set, because the operator has then chosen between memory and processor time. A process needs only one call.
+// Run watches the process's allocations until ctx ends. If memory has grown in a burst that is now over, it forces a garbage collection and
+// returns unused memory to the operating system, at a limited rate. It returns at once if GOGC is set, because the operator has then chosen
+// between memory and processor time. A process needs only one call.
 func Run(ctx context.Context) {
 	if os.Getenv("GOGC") == "" {
 		watch(ctx, readUsage, debug.FreeOSMemory)

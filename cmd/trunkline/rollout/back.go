@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// stuckTime is how long a rollback keeps trying while no room leaves the new backends.
+// stuckTime is how long a rollback keeps trying while the number of rooms on the new backends does not fall. It then gives up.
 const stuckTime = 30 * time.Second
 
 // bringBack rolls back: it reopens the old backends, drains the new ones, and moves their rooms back until none remains. It gives up if no
@@ -52,8 +52,8 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 	}
 }
 
-// reopenOldBackends makes the old backends receive the new rooms again, and returns those backends. It drains the new backends, including
-// any that has restarted. If no old backend is left, it opens the new ones instead, and returns an error.
+// reopenOldBackends cancels the drain of the old backends that should serve and are still alive, and returns them. It drains the new
+// backends, including any that has restarted. If no such old backend is left, it opens the new ones instead, and returns an error.
 func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error) {
 	live, err := r.cluster.backends(ctx)
 	if err != nil {
@@ -75,7 +75,8 @@ func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error
 	return targets, r.cluster.setDraining(ctx, open, true)
 }
 
-// moveBack tries once to move each room to one of the targets, and returns the rooms whose move has failed.
+// moveBack tries once to move each room to one of the targets, preferably the backend from which it came, with up to maxConcurrentMoves at
+// a time. It returns the rooms whose move has failed, each with the reason.
 func (r *rollout) moveBack(ctx context.Context, rooms []admin.Room, targets []admin.Backend) []LeftRoom {
 	errs := make([]error, len(rooms))
 	var moves errgroup.Group
@@ -107,12 +108,13 @@ func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []a
 		return fmt.Errorf("its clients require version %q", room.RequiredVersion)
 	}
 
-	// Set DiscardState, because the new code may be unable to save the room. The room then continues from its last commit, and its clients
-	// resend the rest, as after a crash.
+	// Move the room with DiscardState, because the new code may be unable to save it. If the save fails, the room continues from its last
+	// commit, and its clients resend the rest, as after a crash.
 	return r.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), DiscardState: true})
 }
 
-// checkReturnedRooms fails if the old backends cannot load a room that has run on a new backend.
+// checkReturnedRooms checks, after a rollback, all rooms that have run on a new backend, several at a time. It fails if the old backends
+// cannot load one of them.
 func (r *rollout) checkReturnedRooms(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentChecks)

@@ -90,7 +90,7 @@ func (c *cluster) allRooms(ctx context.Context) ([]admin.Room, error) {
 	return append(rooms, resting...), err
 }
 
-// list reads all pages of a list of rooms.
+// list calls read for each page of a list of the app's rooms, retries pages that fail temporarily, and returns the rooms of all pages.
 func (c *cluster) list(ctx context.Context, read func(context.Context, string, string, int) (admin.RoomList, error)) (rooms []admin.Room, err error) {
 	for after := ""; ; {
 		page, err := retry(ctx, func(ctx context.Context) (admin.RoomList, error) {
@@ -109,7 +109,7 @@ func (c *cluster) list(ctx context.Context, read func(context.Context, string, s
 
 func isPlaced(room admin.Room) bool { return room.Backend != 0 && room.Status != "free" }
 
-// explain returns a room's state and history. The history is empty if the cluster does not know the room.
+// explain fetches a room's state and history, with retries. For a room that the cluster does not know, it returns just the ID and no error.
 func (c *cluster) explain(ctx context.Context, room string) (admin.RoomExplanation, error) {
 	why, err := retry(ctx, func(ctx context.Context) (admin.RoomExplanation, error) {
 		return c.api.ExplainRoom(ctx, admin.Filter{App: c.app, Room: room, Limit: 1})
@@ -129,8 +129,8 @@ func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveReque
 	return err
 }
 
-// setDraining starts or cancels the drain of each backend, and skips any that has ended. If ctx ends, it still completes a call that has
-// begun.
+// setDraining starts or cancels the drain of each backend in turn, with retries. It skips a backend that has ended, and stops at any other
+// error. If ctx ends, it still completes a call that has begun.
 func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, draining bool) error {
 	for _, b := range backends {
 		_, err := retry(ctx, func(context.Context) (admin.Backend, error) {

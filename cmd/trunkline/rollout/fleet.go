@@ -208,8 +208,9 @@ func withVersionFor(room admin.Room, backends []admin.Backend) []admin.Backend {
 	})
 }
 
-// choose returns the target for a room's move: the emptiest of the backends that have the version which the room requires, if any. It
-// prefers the room's home region, and then its present one. Each choice counts as one more room on that backend.
+// choose returns the target for a room's move. Among the backends with any version that the room requires, it prefers those in the room's
+// home region, and then in its present one, and picks the emptiest relative to capacity. Each choice counts as one more room on that
+// backend. found is false if no backend fits.
 func (f *fleet) choose(room admin.Room, backends []admin.Backend) (to admin.Backend, found bool) {
 	backends = withVersionFor(room, backends)
 	if len(backends) == 0 {

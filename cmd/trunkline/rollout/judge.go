@@ -190,7 +190,7 @@ func (j *judge) knownFailures(why admin.RoomExplanation, movedIn uint64) (handle
 }
 
 // weighHistory looks in a room's history for its first failure on a new backend from the given epoch on. It returns that failure as an
-// error if it must end the rollout.
+// error, unless weigh excuses or tolerates it.
 func (j *judge) weighHistory(ctx context.Context, why admin.RoomExplanation, from, movedIn uint64) error {
 	for _, a := range why.Assignments {
 		if a.Epoch >= from && a.FailedHandler != "" && hasID(j.fleet.new, a.Backend) {
@@ -219,8 +219,8 @@ func (j *judge) excuse(room, name string) {
 	j.excused[room] = true
 }
 
-// count adds a room that has failed only on the new backends to the tolerated rooms. If Config.Tolerate rooms are tolerated already, it
-// returns the failure instead, which ends the rollout.
+// count adds a room that has failed only on the new backends to the tolerated rooms, and reports that as progress. If Config.Tolerate other
+// rooms are tolerated already, it returns the failure instead, which ends the rollout. A room counts only once.
 func (j *judge) count(failure *Failure) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

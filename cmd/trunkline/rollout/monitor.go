@@ -109,7 +109,8 @@ func (m *monitor) describeEnd(b admin.Backend) *Failure {
 	return failure
 }
 
-// explainDeparture fetches the history of a room that has left a new backend, and returns a failure in it that must end the rollout.
+// explainDeparture fetches the history of a room that has left a new backend. If the room has failed there, it returns that failure as an
+// error, unless the judge excuses or tolerates it.
 func (m *monitor) explainDeparture(ctx context.Context, room admin.Room) error {
 	why, err := m.cluster.explain(ctx, room.Room)
 	if err != nil {

@@ -195,8 +195,8 @@ func (r *rollout) closeNewBackends(ctx context.Context) error {
 	return r.cluster.setDraining(ctx, r.fleet.new, true)
 }
 
-// moveRunningRooms moves a few running rooms at a time to the new backends, until one has run there without a failure. It then moves all
-// others. It also watches the rooms that were already on the new backends before the rollout.
+// moveRunningRooms moves firstRooms running rooms at a time to the new backends, until one has run there without a failure, and then moves
+// the rest. It skips rooms that are failing or require an old version. It also watches the rooms that were already on the new backends.
 func (r *rollout) moveRunningRooms(ctx context.Context) error {
 	rooms, err := r.cluster.rooms(ctx)
 	if err != nil {
