@@ -80,8 +80,9 @@ func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) err
 	return nil
 }
 
-// observePeers returns for each replica whether it is live and has caught up with the log, and records since when it has been reachable.
-// leaving is the ID of a departing node, or empty.
+// observePeers returns for each replica its vote and region, whether it is live, and whether it has caught up with the log and stayed
+// reachable for minStableTime. It records since when each has been reachable. leaving is the ID of a departing node, or empty. If it is
+// set, only replicas that have answered within contactTimeout count as live.
 func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	r := l.replica()
 	now := l.cfg.Now()
@@ -122,7 +123,7 @@ func (l *Leader) otherVoters() []consensus.Server {
 	return slices.DeleteFunc(l.replica().Servers(), func(s consensus.Server) bool { return !s.Voter || nodeOf(s.ID) == l.cfg.NodeID })
 }
 
-// probeVoters waits until each voter has responded or has been silent for contactTimeout. This detects a voter that has just failed.
+// probeVoters waits until each other voter has responded since the call or has been silent for contactTimeout, to detect a new failure.
 func (l *Leader) probeVoters(ctx context.Context) error {
 	r := l.replica()
 	start := l.cfg.Now()
@@ -161,7 +162,8 @@ func (l *Leader) transferLeadership(ctx context.Context) error {
 	return l.replica().TransferLeadership(ctx, to)
 }
 
-// promoteSuccessor makes another node a voter if this leader is the only one, so that this node can leave.
+// promoteSuccessor makes another node a voter if this leader is the only one, so that this node can leave. It also returns nil if no other
+// node is ready to vote.
 func (l *Leader) promoteSuccessor(ctx context.Context) error {
 	if !l.isLeader() || len(l.otherVoters()) > 0 {
 		return nil
@@ -227,8 +229,8 @@ func (l *Leader) removeNode(ctx context.Context, req removeRequest) error {
 }
 
 // unbindAfterLeases waits until a node's leases have expired, and then frees its name, unless the node has joined again. It also removes
-// the token keys of a revoked node. Until the expiry, the node may be cut off and still serve its rooms. The caller has removed the node's
-// replicas, so the node cannot renew.
+// the token keys of a revoked node, and fails if this node loses the leadership. Until the expiry, the node may be cut off and still serve
+// its rooms. The caller has removed the node's replicas, so the node cannot renew.
 func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 	for _, lease := range l.table.Leases() {
 		if lease.Node != node {
@@ -262,7 +264,8 @@ func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 	return err
 }
 
-// removeRevokedKeys removes the token keys of a revoked node. Once its name is free, nothing else would mark them as revoked.
+// removeRevokedKeys removes a node's token keys from the table if the node is revoked, and otherwise does nothing. Once its name is free,
+// nothing else would mark the keys as revoked.
 func (l *Leader) removeRevokedKeys(ctx context.Context, node string) error {
 	if info, _ := l.table.NodeInfo(node); !info.Revoked {
 		return nil
@@ -294,8 +297,8 @@ func (l *Leader) revoke(ctx context.Context, node string) error {
 	return l.invites.cancelAll(ctx) // the revoked node may know the invites' secrets
 }
 
-// removeReplicas removes a node's replicas. It adjusts the voters first, so that the cluster keeps an odd number of voters
-// and a live quorum.
+// removeReplicas removes a node's replicas, if it has any, from the Raft configuration. It first waits to see which voters still respond
+// and adjusts the voters, so that the cluster keeps an odd number of voters and a live quorum.
 func (l *Leader) removeReplicas(ctx context.Context, node string) error {
 	servers := slices.DeleteFunc(l.replica().Servers(), func(s consensus.Server) bool { return nodeOf(s.ID) != node })
 	if len(servers) == 0 {
