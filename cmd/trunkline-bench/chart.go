@@ -38,6 +38,7 @@ type chart struct {
 }
 
 // drawChart returns an SVG bar chart, grouped by metric. Each bar is Trunkline's figure in a contest, divided by the best other server's.
+// It omits the contests without a figure of another server.
 func drawChart(verdicts []verdict) []byte {
 	verdicts = slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return v.PeerValue.Median <= 0 })
 	c := &chart{y: 28, limit: 2}

@@ -136,7 +136,7 @@ type clusterMeasurement struct {
 	token    string
 }
 
-// idle waits for the cluster to settle, and then returns the CPU time and traffic that it uses during a period without requests.
+// idle sleeps for settle, and then returns the CPU time and traffic that the cluster uses during m.duration without requests.
 func (m *clusterMeasurement) idle(ctx context.Context, settle time.Duration) (counters, error) {
 	if !chans.Sleep(ctx, settle) {
 		return counters{}, context.Cause(ctx)
@@ -206,7 +206,7 @@ func (m *clusterMeasurement) create(ctx context.Context, i int) error {
 }
 
 // costOfOne sends requests at the given rate for half of m.duration, and returns the mean CPU time and traffic of one, above the idle cost.
-// That includes the request's replication in the seconds after the response.
+// It measures for another quarter of m.duration after the last response, to include the requests' replication.
 func (m *clusterMeasurement) costOfOne(ctx context.Context, idle counters, perSecond int, request func(context.Context, int) error) (counters, error) {
 	count := int(m.duration.Seconds() / 2 * float64(perSecond))
 	total, err := m.during(ctx, func() error {

@@ -56,8 +56,8 @@ func regionalFlags(i int) []string {
 	}
 }
 
-// attachBackends starts one native backend for each node in this process, and waits until each has attached. The backends ignore all
-// messages, and run until stop is called.
+// attachBackends starts in this process one native backend for each node, one after another, and fails if one does not attach within
+// setupTimeout. The backends ignore all messages, and run until stop is called, which the caller must do after an error too.
 func (c *servedCluster) attachBackends(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -158,7 +158,7 @@ func (c *servedCluster) during(ctx context.Context, work func() error) (counters
 	return after.minus(before, 1), err
 }
 
-// minus returns these counters after subtracting a multiple of another reading's duration, CPU times and traffic.
+// minus returns these counters after subtracting a multiple of another reading's duration, CPU times and traffic. It keeps c's memory.
 func (c counters) minus(other counters, times float64) counters {
 	c.seconds -= times * other.seconds
 	c.followerCPU -= times * other.followerCPU

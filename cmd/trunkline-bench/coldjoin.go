@@ -61,7 +61,7 @@ func (p roomProgram) measureJoins(ctx context.Context, e *environment, s *server
 		return sample{}, err
 	}
 
-	// Retry the join of a first room until the agent has attached. That join is not measured.
+	// Retry the join of a first room for up to setupTimeout, until the agent has attached. That join is not measured.
 	if err := retry(ctx, setupTimeout, func() error { return joinOwnRoom(ctx, s, secret, "first") }); err != nil {
 		return sample{}, err
 	}
@@ -82,8 +82,8 @@ func (p roomProgram) timeEach(start func(i int) error) (result sample, err error
 	return result, nil
 }
 
-// joinOwnRoom opens and closes a WebSocket to the room that has the user's name. It uses the path /room/, where the room's own server
-// answers the upgrade.
+// joinOwnRoom issues a token for the user, and then opens and closes a WebSocket to the room that has the user's name. It uses the path
+// /room/, where the room's own server answers the upgrade.
 func joinOwnRoom(ctx context.Context, s *server, secret sdk.Secret, user string) error {
 	token, err := sdk.IssueToken(secret, sdk.UserToken{User: user})
 	if err != nil {

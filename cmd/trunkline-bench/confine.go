@@ -18,7 +18,8 @@ const (
 	cgroupRoot = "/sys/fs/cgroup"
 )
 
-// reserveCPU moves this process and its later children off one CPU. It returns a launcher that confines a program to that CPU.
+// reserveCPU moves this process and its later children off the first CPU that they may use, and returns a command prefix that confines a
+// program to that CPU. It needs Linux, taskset and at least two CPUs.
 func reserveCPU(ctx context.Context) (launcher []string, err error) {
 	cpus := allowedCPUs()
 	if len(cpus) < 2 {

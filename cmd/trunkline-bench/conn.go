@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// A read buffer starts at minBuffer, which is large enough for any datagram. The buffer doubles whenever a read nearly
-	// fills it, but grows beyond maxBuffer only to fit a single large message.
+	// A read buffer starts at minBuffer bytes, which is large enough for any datagram. It doubles whenever a read fills over three quarters
+	// of it, but grows beyond maxBuffer only to fit a single large message.
 	minBuffer = 2 << 10
 	maxBuffer = 64 << 10
 	// maxMessage is a node's default limit on message size, in bytes.

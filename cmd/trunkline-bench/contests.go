@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 )
 
-// contest is one row of the benchmark `peers`: a load, the servers that run it, and the result that Trunkline aims for.
+// contest is one row of the benchmark `peers`: a load, the servers that run it, the metric, and the result that Trunkline aims for.
 type contest struct {
 	name, work string
 	metric     *metric
@@ -127,8 +127,8 @@ func (c *peersCommand) echoEntries(l contestLoad) []entry {
 }
 
 func (c *peersCommand) residentEntries(l contestLoad) []entry {
-	// Measure each server's resident memory after an idle time, by default 2 s as in the benchmark `idle`. The wait is needed because a node
-	// takes over a second to return the garbage of the logins.
+	// Measure each server's resident memory after an idle time of twice c.Duration, by default 2 s as in the benchmark `idle`. The wait is
+	// needed because a node takes over a second to return the garbage of the logins.
 	measure := c.idle(l, 2*c.Duration).measureResident
 	return c.webSocketEntries(l, backendCommand{}, measure, proxyRows(l.webSocket(hathoraClients), measure)...)
 }

@@ -19,8 +19,8 @@ func (c *createCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// measure has each client log in, create a room and join it, and returns the rate of these sequences and the median and 99th percentile of
-// their durations. All connections stay open until the last client has joined.
+// measure warms the target up, and then has each client log in, create a room and join it. It returns the rate of these sequences and the
+// median and 99th percentile of their durations. All connections stay open until the last client has joined.
 func (c *createCommand) measure(ctx context.Context, t *target) (sample, error) {
 	if err := t.warmUp(ctx, int(c.Conns)); err != nil {
 		return sample{}, err

@@ -19,12 +19,13 @@ import (
 const (
 	// crowdFill is the share of a process's file descriptors that the benchmark plans to use for clients.
 	crowdFill = 0.85
-	// sampledRooms is how many rooms have one client that uses the Go SDK. These clients measure the pauses, because their process
-	// is never busy with thousands of reconnects.
+	// sampledRooms is the most rooms that have one client that uses the Go SDK. These clients measure how long a room pauses after a fault,
+	// because their process is never busy with thousands of reconnects.
 	sampledRooms = 2000
 )
 
-// crowdCommand keeps a large number of clients playing while it kills a backend, and then a node.
+// crowdCommand keeps a large number of clients playing while it kills a backend, and then a node. It reports round trips, pauses, and the
+// use of CPU and memory. It fails if a message is lost or repeated, or if a disconnect, an election or the loss of a lease is unexpected.
 //
 // The backends tally the numbers of each user's messages, and every client gets its tally again after the last fault.
 type crowdCommand struct {
@@ -193,7 +194,8 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 	return nil
 }
 
-// play lets all clients send messages without any fault, and reports their round trips, their disconnects, and the CPU and memory in use.
+// play makes all clients start sending messages, and after 1.1 intervals without any fault reports their round trips, their disconnects,
+// and the CPU and memory in use. It also writes the nodes' CPU profiles if --profile is set. The clients keep sending afterwards.
 func (m *crowdMeasurement) play(ctx context.Context) error {
 	otherLoad := trackOtherLoad()
 	start := time.Now()
@@ -250,8 +252,8 @@ func (m *crowdMeasurement) recoverFrom(ctx context.Context, fault crowdFault) (c
 	return report, err
 }
 
-// killBackend kills a backend, waits for the clients to recover, and reports the pauses of its sampled rooms and any disconnects. The
-// backend is attached to a follower, so that the leader keeps its tunnels.
+// killBackend kills the second backend, waits for the clients to recover, and reports the pauses of its sampled rooms and any disconnects.
+// That backend is attached to a follower, so that the leader keeps its tunnels.
 func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	const victim = 1
 	report, err := m.recoverFrom(ctx, crowdFault{At: kill(m.backends[victim]), Backends: []uint32{victim}})

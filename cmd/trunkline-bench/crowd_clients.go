@@ -20,7 +20,7 @@ import (
 const (
 	// paceTick is the interval at which a process sends the messages that are due.
 	paceTick = 50 * time.Millisecond
-	// recoveryTimeout limits the wait for a reply.
+	// recoveryTimeout limits the wait for the clients' replies, after a fault and at the end of the run.
 	recoveryTimeout = 2 * time.Minute
 )
 
@@ -63,7 +63,7 @@ type crowdReport struct {
 	Sent, Lost, Repeated, Retried int
 }
 
-// crowdClientsCommand runs clients. It prints an address, at which it answers each crowdOrder with a crowdReport.
+// crowdClientsCommand runs clients. It prints a TCP address, accepts one connection there, and answers each crowdOrder with a crowdReport.
 type crowdClientsCommand struct{}
 
 func (*crowdClientsCommand) Run(ctx context.Context, out io.Writer) error {
@@ -157,9 +157,10 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	return r
 }
 
-// join starts a user's client, which records its replies and disconnects in c, and returns the player once it is in its room. All clients
-// have the same addresses, as the clients of a game do. Like clients behind a load balancer, they learn no further addresses: a process
-// with thousands of clients is slow to notice that a dial has succeeded, so each client would dial every learned node as well.
+// join starts a user's client, which records its replies and disconnects in c, and returns the player once it is in its room, or fails
+// after setupTimeout. All clients have the same addresses, as the clients of a game do. Like clients behind a load balancer, they learn no
+// further addresses: a process with thousands of clients is slow to notice that a dial has succeeded, so each client would dial every
+// learned node as well.
 func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player, error) {
 	token, err := sdk.IssueToken(sdk.Secret(share.Secret), sdk.UserToken{User: strconv.Itoa(user)})
 	if err != nil {
@@ -243,9 +244,9 @@ func (c *crowd) receive(p *player, data []byte) {
 	}
 }
 
-// awaitRecovery makes the affected clients send a message at once, waits for the replies, and adds to r the time from the fault to each.
-// Affected are the clients of a killed node, and the SDK clients whose room has lost its backend or tunnel. With the regular messages
-// alone, most would sleep through the pause.
+// awaitRecovery makes the affected clients send a message at once, and adds to r the time from the fault to each reply. It fails unless all
+// replies arrive within recoveryTimeout. Affected are the clients of a killed node, and the SDK clients whose room has lost its backend or
+// tunnel. With the regular messages alone, most would sleep through the pause.
 func (c *crowd) awaitRecovery(ctx context.Context, f *crowdFault, r *crowdReport) error {
 	c.deadNode = f.Node
 	var hit []*player
@@ -288,8 +289,8 @@ func (c *crowd) await(ctx context.Context, players []*player, done func(*player)
 	})
 }
 
-// count waits for the reply to each client's last message, and then adds to r the numbers of sent, lost, repeated and retried messages,
-// according to the tallies in those replies. A last message without a reply counts as lost too.
+// count waits for up to recoveryTimeout for the reply to each client's last message, and then adds to r the numbers of sent, lost, repeated
+// and retried messages, according to the tallies in the latest replies. A last message without a reply counts as lost too.
 func (c *crowd) count(ctx context.Context, r *crowdReport) {
 	_ = c.await(ctx, c.players, func(p *player) bool { return p.reply.Number == p.sent })
 	c.mu.Lock()

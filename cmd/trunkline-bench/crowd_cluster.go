@@ -187,7 +187,7 @@ func (r *crowdReport) add(other crowdReport) {
 	}
 }
 
-// kill sends SIGKILL, and waits until the process can answer no more messages. It returns the time of the signal.
+// kill sends SIGKILL, and waits until the process has exited and so can answer no more messages. It returns the time of the signal.
 func kill(p *subprocess.Process) time.Time {
 	at := time.Now()
 	p.Kill()

@@ -49,12 +49,12 @@ func (c *lightClient) Send(data []byte) error {
 	return nil
 }
 
-// Run keeps the client connected until ctx ends, with the Go SDK's delays between attempts. Unlike the SDK, it never gives up, and
-// treats GoAway as a broken connection.
+// Run keeps the client connected, with the Go SDK's delays between attempts, and returns nil at the first redial after ctx has ended.
+// Unlike the SDK, it never gives up, and treats GoAway as a broken connection.
 func (c *lightClient) Run(ctx context.Context) error { return c.run(ctx, false) }
 
-// run connects the client, serves the connection and redials after each failure, until ctx ends. resumed tells whether the client has a
-// session to resume already.
+// run connects the client, serves the connection, and redials after each failure unless ctx has ended. It calls OnConnected and
+// OnDisconnected for each connection. resumed tells whether the client has a session to resume already.
 func (c *lightClient) run(ctx context.Context, resumed bool) error {
 	retry := redial.New(c.cfg.Addrs, c.cfg.InOrder)
 	for {
