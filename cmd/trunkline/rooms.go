@@ -71,7 +71,8 @@ func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	})
 }
 
-// roomStatus translates the status of a room's row in the cluster's table into a word for users. JSON output keeps the original.
+// roomStatus translates the status of a room's row in the cluster's table into a word for users, such as "running", "starting" or
+// "stopped". A room that has a backend but is failing there gets "failing". JSON output keeps the original.
 func roomStatus(room admin.Room) string {
 	hasBackend := room.Status != "free" && room.Status != "resting"
 	if hasBackend && room.Failing != nil {

@@ -104,7 +104,7 @@ func (w *cli) readConfig(log *slog.Logger) (*server.Config, error) {
 	return &g.Serve.Config, nil
 }
 
-// shortenAppID is a slog ReplaceAttr function that abbreviates app IDs.
+// shortenAppID is a slog ReplaceAttr function that abbreviates the ID in the attribute "app", and leaves other attributes as they are.
 func shortenAppID(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == "app" {
 		a.Value = slog.StringValue(shortID(a.Value.String()))

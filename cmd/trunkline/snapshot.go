@@ -88,8 +88,8 @@ func describeLostRecords(r cluster.RecordsReport) string {
 	return ""
 }
 
-// describeKeyRisks returns a sentence about the records that a restored node may be unable to decrypt. If the node adopts the old key
-// file, it first warns that dropped secrets become valid again.
+// describeKeyRisks returns a warning about the records that a restored node may be unable to decrypt, or "" if there is no risk. If the
+// node adopts the old key file, the text begins with the warning that dropped secrets become valid again.
 func describeKeyRisks(r cluster.RecordsReport) string {
 	if !r.AdoptedOldKeyFile {
 		return describeLostRecords(r)
@@ -110,7 +110,7 @@ func (c *snapshotSaveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 		return fmt.Errorf("save snapshot: %s already exists; choose another file or pass --overwrite", c.File)
 	}
 
-	// Download to a temporary file and verify it first, so that a failed download cannot replace a good snapshot.
+	// Download the snapshot to a temporary file, and move it into place once it is verified, so that a failure cannot replace a good one.
 	var out snapshotOutput
 	err := osfile.Replace(c.File, func(f *os.File) (err error) {
 		if err = client.DownloadSnapshot(ctx, f); err == nil {

@@ -36,7 +36,7 @@ type flagResolver struct {
 func (s *flagResolver) Validate(*kong.Application) error { return nil }
 
 // Resolve implements [kong.Resolver]. It returns a flag's value from its environment variable, or else from the configuration file, or
-// nil. It records the value's source for error messages.
+// nil. It reads that file at the first need, and only for a command that has --config. It records the value's source for error messages.
 func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.Flag) (any, error) {
 	if variable := s.variables[flag]; usertext.Trim(s.env[variable]) != "" {
 		s.origin[flag.Name] = "environment variable " + variable
@@ -126,8 +126,8 @@ func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) (err erro
 	return nil
 }
 
-// parseConfig parses a YAML configuration file and returns its values by flag name, with lists joined by commas. It rejects
-// duplicate keys and keys that are not in known.
+// parseConfig parses a YAML configuration file and returns its values by flag name, with lists joined by commas. The file must be empty or
+// one mapping of at most maxConfigBytes. It translates former keys to their current names, and rejects duplicates and keys not in known.
 func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxConfigBytes+1))
 	if err != nil {
@@ -182,7 +182,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	return values, nil
 }
 
-// yamlToFlagValue converts a YAML scalar or list to a comma-separated flag value.
+// yamlToFlagValue returns a YAML scalar's text, or a list's items joined by commas. It rejects nulls, nesting and items with a comma.
 func yamlToFlagValue(node *yaml.Node) (string, error) {
 	if node.Kind == yaml.ScalarNode {
 		if node.Tag == "!!null" && node.Value == "~" {

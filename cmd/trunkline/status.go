@@ -182,8 +182,8 @@ func formatLevel(c *admin.ClusterStatus) string {
 	return fmt.Sprintf("level %d (%d waits for %s)", c.Level, next, strings.Join(behind, " "))
 }
 
-// formatTolerance describes how many more voters can fail before the cluster loses its quorum. It adds a note if the cluster
-// can survive the loss of any one region.
+// formatTolerance describes how many more of the responding voters can fail before the cluster loses its quorum, or says that too few
+// respond already. It adds a note if the cluster can survive the loss of any one region.
 func formatTolerance(c *admin.ClusterStatus) string {
 	responding, largest := 0, 0
 	regions := map[string]int{}

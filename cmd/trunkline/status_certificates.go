@@ -13,7 +13,7 @@ import (
 // writeCertificateRows prints a row for each certificate, with its expiry and the last failed order that any node reports. cluster may be
 // nil.
 func writeCertificateRows(t io.Writer, st admin.Status, cluster *admin.ClusterStatus) {
-	// Collect the failed orders of all nodes. Only the node that orders a certificate learns of a failure, and that can be any node.
+	// Gather the statuses of this node and all others for their failed orders, because only the node that orders learns of a failure.
 	nodes := []admin.NodeStatus{{NodeID: st.NodeID, FailedOrders: st.FailedOrders}}
 	if cluster != nil {
 		nodes = append(nodes, cluster.Nodes...)

@@ -114,7 +114,7 @@ func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room
 		return err
 	}
 
-	// Keep the room's post counter and its list of senders even if the room is discarded, so that no post is handled twice.
+	// Carry over the room's requests, post counter and senders, so that no post is handled twice. --discard deletes content and unsent posts.
 	remains := store.Remains{Requests: state.Requests, Outbox: state.Outbox, Senders: state.Senders}
 	if c.Discard {
 		remains.Outbox = store.Outbox{LastCounter: state.Outbox.LastCounter}

@@ -52,7 +52,7 @@ func liesInside(path, dir string) bool {
 }
 
 // returnToOwner gives the files that root has written into a store to the owner of the store's directory, because a backend could not
-// read them otherwise. It covers the files of an interrupted run too.
+// read them otherwise. It covers the files of an interrupted run too. It acts only on a directory, and only if this process runs as root.
 func returnToOwner(bucket store.Bucket) error {
 	dir, isDir := bucket.(store.Dir)
 	if !isDir || os.Geteuid() != 0 {
@@ -74,8 +74,8 @@ func returnToOwner(bucket store.Bucket) error {
 		return nil
 	}
 
-	// Change the owner of the rooms' folders and files. The walk reaches the folder "store" last, so no backend starts before it can read
-	// all rooms.
+	// Give the owner what belongs to root in the rooms' folders and in the folder "store", and skip all other folders. The walk reaches
+	// "store" last, so no backend starts before it can read all rooms.
 	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
 		folder, _, _ := strings.Cut(path, "/")
 		isOfStore := folder == "store" || strings.HasPrefix(folder, "room-")

@@ -125,7 +125,7 @@ func adviseOnLocation(ctx context.Context, bucket listableBucket, err error) err
 	return fmt.Errorf("%w; set --store and --prefix to the store of your backends", err)
 }
 
-// storesBelow returns the folders of a bucket that are stores themselves, such as those of several apps.
+// storesBelow returns those of a bucket's first maxProbedFolders folders that are stores themselves, such as the stores of several apps.
 func storesBelow(ctx context.Context, bucket listableBucket) (stores []string) {
 	folders, _ := bucket.Folders(ctx)
 	for _, folder := range folders[:min(len(folders), maxProbedFolders)] {

@@ -32,14 +32,14 @@ var (
 	// postgresAddress matches a URL, and libpq's other form, such as "host=db user=game".
 	postgresAddress = regexp.MustCompile(`^postgres(ql)?://|(^|\s)(host|hostaddr|dbname|user|password|service)\s*=`)
 	postgresURL     = regexp.MustCompile(`postgres(ql)?://`)
-	// errMisplacedURL replaces an error that would repeat the URL with its password.
+	// errMisplacedURL says where a database's URL belongs on the command line. It replaces an error that would repeat the URL's password.
 	errMisplacedURL = usageErrorf("unexpected URL of a database; pass it as --store to a command of 'trunkline store', or as --to to 'store copy'")
 
 	// nodeSSLMode matches sslmode=no-verify, a spelling of the JavaScript driver pg.
 	nodeSSLMode = regexp.MustCompile(`([?&]sslmode=)no-verify\b`)
 
-	// postgresSettings are the URL parameters that are passed to the server. They decide which table a statement finds, and who reads it.
-	// The server would refuse many other parameters, because they are meant for a driver, such as pgbouncer=true.
+	// postgresSettings are the only parameters of a URL that are passed to the server. They decide which table a statement finds, and who
+	// reads it. The server would refuse many other parameters, because they are meant for a driver, such as pgbouncer=true.
 	postgresSettings = []string{"options", "search_path", "role", "application_name"}
 )
 
@@ -111,7 +111,7 @@ func adviseOnPostgres(ctx context.Context, bucket store.Postgres, err error) err
 	return fmt.Errorf("%w; set --store, --table and --prefix to the store of your backends", err)
 }
 
-// prefixesIn returns some prefixes of the stores in a table, or nothing after an error.
+// prefixesIn queries a table for the sorted prefixes of its stores. It returns the first maxProbedFolders, or nothing after an error.
 func prefixesIn(ctx context.Context, bucket store.Postgres) (prefixes []string) {
 	ctx, cancel := context.WithTimeout(ctx, postgresTimeout)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 const ownerTimeout = 5 * time.Second
 
 // askOwnerNodes replaces each backend whose tunnel ends at another node with that node's report, because only the owner node knows the
-// tunnel's state. A backend stays as it is if its node does not answer.
+// tunnel's state. It asks the nodes in parallel, and a backend stays as it is if its node does not answer within ownerTimeout.
 func askOwnerNodes(ctx context.Context, client *admin.Client, app appID, backends []*admin.Backend) {
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()

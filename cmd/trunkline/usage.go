@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 )
 
-// timeFlag is a flag for a point in time: RFC 3339, a local time, or a date. A date means midnight UTC, where the usage data's days begin.
+// timeFlag is a flag for a point in time: RFC 3339, a local date and time, a local time of today, or a date. A date means midnight UTC,
+// where the usage data's days begin.
 type timeFlag struct{ time time.Time }
 
 func (f *timeFlag) UnmarshalText(text []byte) (err error) {
@@ -108,8 +109,8 @@ func (c *usageCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	return err
 }
 
-// summaryQuery returns a usage query with all metrics that its step and its grouping label allow. If the query has no step, it defaults
-// to the last summaryDays days, and gets daily steps if it spans more than two days.
+// summaryQuery returns a usage query with all metrics that its step and its grouping label allow. A query with neither a step nor a start
+// covers the last summaryDays days. A query without a step gets daily steps if it spans more than two days.
 func summaryQuery(q admin.UsageQuery) admin.UsageQuery {
 	const day = 24 * time.Hour
 	end := cmp.Or(q.To, time.Now())
@@ -129,7 +130,8 @@ func summaryQuery(q admin.UsageQuery) admin.UsageQuery {
 	return q
 }
 
-// writeUsageSummary writes a table with one row per series: its value in each step, and its total. A long range gets only the totals.
+// writeUsageSummary writes a table with one row per series: its value in each step, and its total. A range of more than maxSummarySteps
+// steps gets only the totals.
 func writeUsageSummary(t io.Writer, u admin.Usage) {
 	steps := len(u.Times)
 	if steps > maxSummarySteps {

@@ -39,7 +39,7 @@ func isAddress(v *kong.Value) bool {
 // isApp reports whether the value names an app. findApp needs that value exactly as it was given.
 func isApp(v *kong.Value) bool { return v.Name == "app" }
 
-// isExact reports whether the value must equal a text that clients choose, which may have white space around it.
+// isExact reports whether the value is a room, a user or a backend's version. Others choose those texts, so their white space must stay.
 func isExact(v *kong.Value) bool {
 	return v.Target.Kind() == reflect.String && slices.Contains([]string{"room", "default-room", "user", "backend-version"}, v.Name)
 }

@@ -91,7 +91,8 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	}
 }
 
-// writeHealth prints why a room does not run: its backend is gone, or the room is failing. It does not cover a room that only waits.
+// writeHealth prints that a room's backend is gone or has shut down in order, and that the room is failing, with the step and the time,
+// as far as these apply. It prints nothing for a room that runs or only waits.
 func writeHealth(t io.Writer, room admin.Room) {
 	switch {
 	case room.Status != "free":

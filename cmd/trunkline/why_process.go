@@ -45,7 +45,7 @@ func describeProcessEnd(subject string, end *admin.ProcessEnd) string {
 	return fmt.Sprintf("%s ended at %s: it %s.", subject, formatTime(end.Time), end.Text)
 }
 
-// writeProcesses lists the processes that have ended or are lost, and the output of the last one that has failed.
+// writeProcesses prints a table of a room's processes that have ended or are lost, if any, and the output of the last one that has failed.
 func writeProcesses(t io.Writer, all []admin.RoomProcess) {
 	former := slices.DeleteFunc(slices.Clone(all), func(p admin.RoomProcess) bool { return p.End == nil && p.State != admin.ProcessUnknown })
 	if len(former) == 0 {

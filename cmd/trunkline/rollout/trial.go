@@ -143,7 +143,8 @@ func (t *trials) noteMove(room admin.Room, err error) {
 }
 
 // inspect makes a room save and commit on its new backend, and reports whether it still runs there without a failure. It waits for a slow
-// load. If a handler or the load has failed, it returns the judge's verdict as its error.
+// load. If a handler or the load has failed, it returns the judge's verdict as its error. A room that has merely left, or whose checks
+// stay inconclusive for retryTime, gives false without an error.
 func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 	var result admin.CheckResult
 	for deadline := time.Now().Add(retryTime); ; {

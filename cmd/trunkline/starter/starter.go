@@ -17,8 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/js"
 )
 
-// bystanders are the files, in lower case, that version control, file managers and editors put into a folder that is
-// otherwise empty.
+// bystanders are the files, in lower case, that version control, file managers and editors put into a folder that is otherwise empty. A
+// folder that has only these still counts as empty for a new project.
 var bystanders = []string{
 	".git", ".gitattributes", ".gitignore", ".gitkeep", ".github", ".hg", ".jj", ".svn", "license", "license.md", "license.txt",
 	".ds_store", ".localized", ".directory", "desktop.ini", "thumbs.db", "lost+found",
@@ -63,7 +63,7 @@ func addPackages(dir string, manager Manager) error {
 	return dependOnRegistry(dir, manager)
 }
 
-// secretsFile is where Compose looks for the variables of compose.yaml.
+// secretsFile is the project's file for its random secrets. Compose looks there for the variables of compose.yaml.
 const secretsFile = ".env"
 
 // writeSecrets writes a random app secret and Postgres password to the project's .env, so that no known secret can reach a public host.
@@ -109,8 +109,8 @@ func appendGitignore(dir string, template fs.FS) error {
 	return errors.Join(err, file.Close())
 }
 
-// CopyProgram copies the running program into the project in dir, where git ignores it. Recording the program's path would not be
-// enough, because `go run` deletes its program.
+// CopyProgram copies the running program into the folder .trunkline of the project in dir, where git ignores it. It fails if a copy is
+// there already. Recording the program's path would not be enough, because `go run` deletes its program.
 func CopyProgram(dir string) error {
 	path, err := os.Executable()
 	if err != nil {

@@ -28,7 +28,8 @@ func isBucketError(err error) bool {
 	return is
 }
 
-// call runs one bucket operation with a timeout. It wraps every error in a bucketError, except for the expected error answer.
+// call runs one bucket operation within callTimeout. It wraps a failure in a bucketError that names the operation and the place. The
+// argument answer is an error that the caller expects, such as fs.ErrNotExist, and that one is returned as it is.
 func (p *place) call(ctx context.Context, verb string, answer error, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

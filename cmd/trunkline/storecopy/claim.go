@@ -11,7 +11,7 @@ import (
 
 const useEmptyTarget = "copy to an empty directory, table or prefix"
 
-// prepare sets the target's bucket up as a backend would, and reads the files that record how far an earlier copy has got.
+// prepare calls the Prepare method of the target's bucket, if it has one, and then reads the store's ID and the marks of an earlier copy.
 func (p *place) prepare(ctx context.Context) error {
 	if database, ok := p.Bucket.(interface{ Prepare(context.Context) error }); ok {
 		if err := database.Prepare(ctx); err != nil {

@@ -40,7 +40,8 @@ func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
 // freezeAll closes the source and freezes its rooms, so that no backend can commit there any more. It returns the rooms' IDs.
 //
 // A running backend accepts a changed store/id while it finds one of its rooms intact, and may then store new rooms. So freezeAll
-// repeats until it has changed that file at a time when all rooms were already frozen, which the listing after the change proves.
+// repeats until it has changed that file at a time when all rooms were already frozen, which the listing after the change proves. It fails
+// after maxClosingRounds rounds.
 func freezeAll(ctx context.Context, source *place, passes passes) ([]wire.RoomID, error) {
 	var frozen []wire.RoomID
 	for range maxClosingRounds {

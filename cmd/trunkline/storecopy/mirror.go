@@ -46,7 +46,7 @@ func newMirror(source, target *place, passes passes) *mirror {
 }
 
 // update makes one pass that copies the source's rooms, whose sorted IDs it gets, to the target. It first removes the target's folders
-// that have no room in the source, and fails if the target does not list all copied rooms afterwards.
+// that have no room in the source, but fails if one of them has content. It also fails if the target does not list all copied rooms.
 func (m *mirror) update(ctx context.Context, name Pass, ids []wire.RoomID) error {
 	present, err := m.target.rooms(ctx)
 	if err != nil {

@@ -28,8 +28,8 @@ const (
 	openingFile  = "copy-opening"  // in a target whose rooms are final: the mode, the ID of the original, and its own ID
 	movedFile    = "moved"         // in the source of a move: its ID, and the target's ticket
 
-	// closedPrefix begins the content of a closed store/id, and one of the two reasons below follows. That content is no valid ID, so no
-	// backend of any release starts on it.
+	// closedPrefix begins the content of a closed store/id, and closedCopy or closedSource follows as the reason. That content is no valid
+	// ID, so no backend of any release starts on it.
 	closedPrefix = "not for backends: "
 	closedCopy   = "this is a backup or an unfinished copy; finish it with 'trunkline store copy --move', or restore it with --restore"
 	closedSource = "'trunkline store copy --move' has moved this store; use the copy, or repeat the move if it was interrupted"
@@ -158,7 +158,8 @@ func (p *place) close(ctx context.Context, reason string) error {
 	return p.replaceID(ctx, fmt.Sprintf("%s%s (%s)", closedPrefix, reason, rand.Text()[:8]))
 }
 
-// replaceID replaces the content of store/id. It retries, because a backend may create the file between the deletion and the write.
+// replaceID deletes store/id and creates it again with the given text. A backend may create the file in between, so replaceID tries up to
+// maxReplaceAttempts times, and then fails.
 func (p *place) replaceID(ctx context.Context, text string) error {
 	for range maxReplaceAttempts {
 		if err := p.unmark(ctx, idFile); err != nil {

@@ -75,8 +75,9 @@ type SourceError struct{ error }
 
 func (e SourceError) Unwrap() error { return e.error }
 
-// Run checks the source, claims the target, and copies the rooms. A move then closes the source, and a move or a restore opens the target
-// to backends. After an error, another Run continues the copy.
+// Run checks the source, claims the target, and copies the rooms. A move then closes the source and copies the last changes, and a move or
+// a restore opens the target to backends. After an error, another Run continues the copy. If an earlier run has got as far as opening the
+// target, Run only completes that step, and sets WasDone.
 func (c Copy) Run(ctx context.Context) (Result, error) {
 	source := &place{Bucket: c.Source, role: "source"}
 	target := &place{Bucket: c.Target, role: "target"}

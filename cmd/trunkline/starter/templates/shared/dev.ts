@@ -77,7 +77,10 @@ async function startVite() {
   return server.listen();
 }
 
-/** Starts the backend, and restarts it after each exit and each edit in the folder `server`. After a failed start, it awaits an edit. */
+/**
+ * Starts the backend, and restarts it after each edit in the folder `server`, and a second after each exit. If it fails within 3 s of its
+ * start, only an edit restarts it.
+ */
 async function keepBackendRunning() {
   const args = [...inspect ? ["--inspect"] : [], "--import", "tsx", "server/main.ts"];
   let onEdit = () => {};

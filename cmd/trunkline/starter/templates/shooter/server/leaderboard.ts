@@ -19,8 +19,8 @@ export const leaderboard: Handlers<Row[]> = {
   reconnect: (room, session) => session.send(top(room)),
 
   /**
-   * Adds a match's results to its players' totals, ranks all players by wins and then kills, and broadcasts the top rows. Only rooms can
-   * post, and each post is handled exactly once, so no result is forged or counts twice.
+   * Adds a match's results to its players' totals, ranks the players by wins and then kills, keeps the best `KEPT_ROWS`, and broadcasts
+   * the top rows. Only rooms can post, and each post is handled exactly once, so no result is forged or counts twice.
    */
   post(room, message) {
     const results: Result[] = JSON.parse(String(message));

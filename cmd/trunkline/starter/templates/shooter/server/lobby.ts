@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { CloseError, type Handlers } from "@trunkline/backend";
 import { SEATS, regionOf } from "./state.ts";
 
-/** What a match posts to the lobby: whether it takes more players, and all that it has. Posts arrive in order, so the last one is true. */
+/** What a match posts to the lobby: whether it takes more players, and all its players. Posts arrive in order, so the last one is true. */
 export type Report = { open: boolean; users: string[] };
 
 /** A hold keeps a seat for a player who is on her way to a match. */

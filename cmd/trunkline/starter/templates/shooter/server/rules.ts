@@ -35,7 +35,7 @@ function newShip(game: Game, id: string, name: string, seat: number): Ship {
   return { id, name, seat, bot: true, kills: 0, killer: "", aim: 0, reload: 0, lastInput: 0, ...spawn(game) };
 }
 
-/** Returns the fields of a ship that appears with full health, as far as possible from all ships. */
+/** Returns the fields of a ship that appears now, at rest and with full health, at the one of `SPAWNS` that is farthest from any ship. */
 function spawn(game: Game) {
   const clearance = (point: Point) => Math.min(...game.ships.map((other) => distance(point, other)));
   const safest = SPAWNS.reduce((best, point) => clearance(point) > clearance(best) ? point : best);
@@ -59,7 +59,7 @@ export function step(game: Game, inputs: Map<string, Input[]>, history: History)
   game.bullets = game.bullets.filter((bullet) => {
     const fliesOn = moveBullet(bullet);
 
-    // Lag compensation: a bullet meets the ships where its shooter has seen them.
+    // Keep the bullet unless it ends or hits. For lag compensation, it meets the ships where its shooter has seen them.
     const positions = history[bullet.lag] ?? history[0];
     return fliesOn && !hit(game, bullet, positions);
   });

@@ -20,7 +20,7 @@ function Logo() {
   </svg>;
 }
 
-/** Shows the start screen or a match. The address names the match, so it is also the invitation. */
+/** Shows the start screen, or the match that the address names once this tab has entered it. That address is also the invitation. */
 export function App() {
   const hash = useSyncExternalStore(onHashChange, () => location.hash.slice(1));
   const match = regionOf(hash) === undefined ? "" : hash;

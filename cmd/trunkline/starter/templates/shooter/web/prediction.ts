@@ -14,7 +14,7 @@ export class Prediction {
     this.#ship = { ...ship };
   }
 
-  /** Moves the player's ship and bullets by one tick, and returns the message with the unconfirmed inputs for the backend. */
+  /** Moves the player's ship and bullets by one tick, and returns a message to send, with the last `MAX_BURST` unconfirmed inputs. */
   step(controls: Omit<Input, "number" | "seenTick">, seen: Game) {
     // Record the input, move the ship and fire, unless a second's inputs are unconfirmed. The ship then rests until the backend answers.
     if (this.#pending.length < TICK_RATE) {
