@@ -35,7 +35,10 @@ function tickFigures(activity) {
   ];
 }
 
-/** Returns the errors that have interrupted the room, newest first. @param {Assignment[]} assignments @returns {RoomError[]} */
+/**
+ * Returns the handler, time, backend and outcome of each error that has unloaded the room or kept it from starting, newest first.
+ * @param {Assignment[]} assignments @returns {RoomError[]}
+ */
 function interruptions(assignments) {
   return assignments.filter(({ failedHandler }) => failedHandler).toReversed().map(({ failedHandler, failedAt, end, backendName }) => {
     const outcome = failedHandler === "load" || failedHandler === "create" ? "The room did not start." : "The room was unloaded.";

@@ -9,7 +9,10 @@ import { form } from "./widgets.js";
 /** @param {Network} network */
 const isBad = (network) => Object.values(network).some((value) => value > 0);
 
-/** @param {Partial<Network>} wanted An omitted value becomes 0. The live stream then reports the result. */
+/**
+ * Asks the node to simulate this lag, jitter and loss. The live stream then reports the result.
+ * @param {Partial<Network>} wanted An omitted value becomes 0.
+ */
 const change = (wanted) => runAction(() => request("POST", "dev/network", wanted));
 
 /** @param {Record<keyof Network, string>} fields */

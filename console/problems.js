@@ -14,7 +14,7 @@ const MAX_NAMED = 5;
 /** @param {{ appId: string, room: string, name?: string }} room */
 const link = (room) => h("a", { href: roomHref(room) }, room.name || room.room);
 
-/** Returns links to the first MAX_NAMED rooms, followed by the number of the others. @param {Parameters<typeof link>[0][]} rooms */
+/** Returns links to the first MAX_NAMED rooms after sorting, and the number of the others. @param {Parameters<typeof link>[0][]} rooms */
 function nameRooms(rooms) {
   const named = sortRooms(rooms).slice(0, MAX_NAMED).map((/** @type {Room} */ room, /** @type {number} */ i) => [i > 0 && ", ", link(room)]);
   return [rooms.length === 1 ? "Room " : "Rooms ", named, rooms.length > MAX_NAMED && ` and ${count(rooms.length - MAX_NAMED, "other")}`];
