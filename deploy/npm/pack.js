@@ -25,8 +25,8 @@ if (platforms.length === 0) {
 const staging = mkdtempSync(join(tmpdir(), "trunkline-npm-"));
 
 /**
- * Writes a package's package.json and LICENSE into its folder, and gives all files fixed modes. npm accepts provenance only if
- * `repository` names the workflow's repository.
+ * Writes a package's package.json and LICENSE into its folder, and gives all files fixed modes. It adds the version, the licence, public
+ * access and `repository` to the manifest. npm accepts provenance only if `repository` names the workflow's repository.
  * @param {string} folder @param {Manifest} manifest @param {string} directory the package's source in the repository
  */
 function complete(folder, manifest, directory) {

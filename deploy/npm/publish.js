@@ -1,5 +1,5 @@
 // Publishes the tarballs of pack.js to the registry that npm is configured with. After a failure, run it again: it skips what the
-// registry has.
+// registry has, but fails if the registry has other content under the same version.
 //
 //   node publish.js FOLDER
 

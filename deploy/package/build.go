@@ -26,15 +26,15 @@ const (
 	nfpmConfig = "deploy/package/nfpm.yaml"
 )
 
-// A build turns the clone in the working directory into packages.
+// A build turns the clone in the working directory into packages. It holds the version, the commit and the date that they all get.
 type build struct {
 	version  string
 	revision string    // empty without git
 	date     time.Time // of all packed files
 }
 
-// newBuild returns a build with the version from the file VERSION, and the hash and date of the clone's last commit. A clone without git,
-// such as an unpacked archive, gets today's date.
+// newBuild returns a build with the version from the file VERSION, and the hash and date of the clone's last commit. The hash ends in
+// "-dirty" if files are modified. A clone without git, such as an unpacked archive, gets no hash, and the current time.
 func newBuild() (*build, error) {
 	version, err := os.ReadFile("VERSION")
 	if err != nil {
