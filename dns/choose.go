@@ -170,7 +170,7 @@ func (s *Server) distance(n *Node) time.Duration {
 }
 
 // choice is the result of routing a client: a region, the nodes that the answer may contain, the size of the network to which it applies,
-// and the rule that has chosen it.
+// the rule that has chosen it, and on request an explanation of each step.
 type choice struct {
 	region    string
 	nodes     []*Node

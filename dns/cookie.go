@@ -33,8 +33,8 @@ func newCookieSigner(secret [32]byte) cookieSigner {
 	return cookieSigner{key}
 }
 
-// verifyAndRenew checks a query's cookie and returns a fresh one for the response. verified reports whether the cluster
-// recently issued the cookie to this source address. ok is false if the cookie is malformed.
+// verifyAndRenew checks a query's cookie and returns a fresh one for the response, even if the check fails. verified reports whether the
+// cluster has issued the cookie to this source address within maxCookieAge. ok is false, with no new cookie, only for a malformed one.
 func (c cookieSigner) verifyAndRenew(received string, from netip.Addr, now time.Time) (cookie string, verified, ok bool) {
 	b, err := hex.DecodeString(received)
 	hasValidSize := len(b) == clientCookieSize || len(b) >= 2*clientCookieSize && len(b) <= 40

@@ -79,7 +79,7 @@ func (p *Peers) store(node string, r peerReport) {
 	p.reports[node] = r
 }
 
-// RecordResponse marks a peer as responsive and stores its client URL.
+// RecordResponse stores the client URL with which a peer has answered a probe, and the run of its process. The peer then owes no answer.
 func (p *Peers) RecordResponse(peer Peer, url string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +94,7 @@ func (p *Peers) IsUnresponsive(node string) bool {
 	return r.start != 0 && !r.owedSince.IsZero() && time.Since(r.owedSince) > probeTimeout
 }
 
-// RegionURLs returns the client URL of one random ready peer per region.
+// RegionURLs returns, by region, the client URL of one random node among those given that are ready and have ever answered a probe.
 func (p *Peers) RegionURLs(nodes []Node) map[string]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

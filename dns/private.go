@@ -9,7 +9,7 @@ import (
 // sharedSpace holds the addresses behind carrier-grade NAT (RFC 6598), which clouds and VPNs also use.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// IsPrivate reports whether addr is valid, and unreachable from the Internet.
+// IsPrivate reports whether addr is valid but unreachable from the Internet, such as a private, loopback or carrier-grade NAT address.
 func IsPrivate(addr netip.Addr) bool {
 	return addr.IsValid() && (!addr.IsGlobalUnicast() || addr.IsPrivate() || sharedSpace.Contains(addr))
 }

@@ -36,7 +36,7 @@ type Node struct {
 	// Live is set if the node is up. Ready is set if it also responds to probes and is not draining. Answers fall back to
 	// live nodes if none is ready.
 	Ready, Live bool
-	// WrongClock is set if the node is not ready because of its clock. It still appears in A answers if no other node can.
+	// WrongClock is set if the node is not ready because of its clock. If live, it still appears in A answers when no other node can.
 	WrongClock bool
 	// ServesDNS is set if the node is a name server of the zone.
 	ServesDNS bool
@@ -92,7 +92,7 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// CheckZone returns an error if zone is not a valid zone name.
+// CheckZone returns an error unless zone is a domain name of at least two labels and at most 180 bytes, without \, *, / or a space.
 func CheckZone(zone string) error {
 	labels, ok := dns.IsDomainName(zone)
 	if !ok || labels < 2 || len(zone) > 180 || strings.ContainsAny(zone, `\*/ `) {
@@ -106,7 +106,7 @@ func (s *Server) ServePackets(ctx context.Context, conn net.PacketConn) error {
 	return s.serve(ctx, &dns.Server{PacketConn: conn})
 }
 
-// ServeStreams answers queries over TCP until ctx is done.
+// ServeStreams answers queries over TCP, on up to maxConns connections at a time, until ctx is done.
 func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
 	return s.serve(ctx, &dns.Server{Listener: connlimit.Listener(ln, maxConns)})
 }
@@ -139,8 +139,8 @@ func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	return <-ended
 }
 
-// filterMessage ignores DNS responses, and rejects any other message that is not a standard query with one question. It needs only the
-// header, so rejected messages are never parsed.
+// filterMessage ignores DNS responses, and rejects any other message unless it is a standard query with one question and no records but
+// up to two additional ones. It needs only the header, so rejected messages are never parsed.
 func filterMessage(h dns.Header) dns.MsgAcceptAction {
 	const response = 1 << 15
 	switch {

@@ -164,8 +164,9 @@ func (s *Server) answerApex(q *query, v *view) {
 	}
 }
 
-// answerWithNode answers an A or AAAA query with the address of a random ready node in region. If region is empty or has no ready node,
-// chooseRegion picks one for the client, and the answer says for which subnet that holds. It has one address, as resolvers reorder lists.
+// answerWithNode answers an A or AAAA query with the address of a random ready node in region, or of a live one if no node is ready at all.
+// If region is empty or has no such node, chooseRegion picks one for the client, and the answer says for which subnet that holds. The
+// answer has one address, as resolvers reorder lists, or none if the query is for AAAA and the node has no IPv6 address.
 func (s *Server) answerWithNode(q *query, v *view, region string) {
 	p := v.all
 	switch q.question.Qtype {

@@ -86,7 +86,7 @@ func (m *Map) Merge(node string, response []byte) error {
 	return nil
 }
 
-// nodeRetention is how long the Map keeps the measurements of a departed node.
+// nodeRetention is how long the Map keeps the measurements of a node that SetNodes no longer lists.
 const nodeRetention = 24 * time.Hour
 
 // SetNodes updates the list of nodes, their round-trip times, and which regions are ready and how far apart. It deletes the measurements of
@@ -118,7 +118,8 @@ func (m *Map) SetNodes(nodes []Node) {
 }
 
 // recordRegionRTTs stores the round trips to the nodes of other regions as measurements. Only the smallest one to a region is used, so it
-// skips any that is not clearly smaller than the known one. Otherwise an idle cluster's jitter would keep producing news for the peers.
+// skips any that is not 5% and a millisecond below the region's recent best. Otherwise an idle cluster's jitter would keep producing news
+// for the peers.
 func (m *Map) recordRegionRTTs(nodes []Node) {
 	own := m.samples[m.node]
 	hour := m.currentHour()

@@ -110,8 +110,8 @@ func New(node string, now func() time.Time) *Map {
 	return &Map{node: node, now: now, origin: rand.Uint64() | 1, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, nextSeq: first, firstSeq: first}
 }
 
-// Record stores the round-trip time between this node and a client's network, and keeps it for the peers to fetch. It ignores private
-// addresses, an rtt of 0, and one that is no faster than a recent measurement of that network.
+// Record stores the round-trip time between this node and a client's network, and keeps it for the peers to fetch. It ignores addresses
+// that are not public, an rtt of 0 or above about 6.5 s, and one that is no faster than this node's recent measurement of that network.
 func (m *Map) Record(client netip.Addr, rtt time.Duration) {
 	if client = client.Unmap(); !client.IsGlobalUnicast() || client.IsPrivate() {
 		return

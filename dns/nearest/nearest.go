@@ -24,7 +24,7 @@ type region struct {
 	rtts    []uint16 // round trips to the other regions, indexed like Map.regions
 }
 
-// setRegions groups the measurements by region and computes the round trips between regions.
+// setRegions rebuilds m.regions, sorted by name: each region's measurements, its readiness, and its smallest round trip to each other one.
 func (m *Map) setRegions(ready map[string]bool) {
 	var regions []region
 	nodes := map[string][]network{}
