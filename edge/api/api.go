@@ -155,7 +155,7 @@ func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID)
 }
 
 // authenticateUser verifies the request's token for the app, and returns its claims. If the token is refused for any reason, it returns
-// the error response that the caller has passed as refused.
+// the error response that the caller has passed as refused. A token for only one room is refused too, with a message that says so.
 func (a *API) authenticateUser(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	claims, err := a.deps.Admitter.VerifyForApp([]byte(requestCredential(r)), app)
 	if errors.Is(err, entrance.ErrOneRoom) {
@@ -192,8 +192,8 @@ func (a *API) wrapHandler(name string, handle func(http.ResponseWriter, *http.Re
 	})
 }
 
-// handlePanic counts and logs a handler's panic, and responds with status 500 unless the response has already begun. It panics again with
-// http.ErrAbortHandler.
+// handlePanic counts and logs a handler's panic, and responds with status 500 unless the response has already begun. If the panic's value
+// is http.ErrAbortHandler, it does none of that, and only panics again.
 func (a *API) handlePanic(w *statusRecorder, name string, v any) {
 	if v == http.ErrAbortHandler {
 		panic(v)

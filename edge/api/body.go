@@ -41,8 +41,8 @@ func reserveBody(budget *memory.Budget, w http.ResponseWriter, r *http.Request, 
 	return m
 }
 
-// growTo grows the body's reservation in the memory budget to size bytes, and reports whether that succeeded. A small buffer always
-// succeeds, because it does not count against the budget, as on any connection.
+// growTo grows the body's reservation in the memory budget to size bytes, and reports whether that succeeded. It always succeeds if m is
+// nil, and for a size of up to initialBodyBuffer, because a small buffer does not count against the budget, as on any connection.
 func (m *bodyMemory) growTo(size int) bool {
 	if m == nil || size <= initialBodyBuffer {
 		return true

@@ -47,8 +47,8 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	return nil
 }
 
-// authenticateCreator returns the claims of a request that creates a room. It accepts the app's secret or a user's token, and refuses a
-// user whom no room would admit.
+// authenticateCreator returns the claims of a request that creates a room. It accepts the app's secret, which acts as serverUser, or a
+// user's token. It returns refused for an invalid token, and problemForbidden for a user whom no room would admit.
 func (a *API) authenticateCreator(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	if given := requestCredential(r); given != "" && a.deps.Apps.HasSecret(app, wire.Secret(given)) {
 		return entrance.Claims{App: app, User: serverUser, Server: true}, nil
@@ -83,8 +83,8 @@ func homeOf(r *http.Request) (string, error) {
 }
 
 // createOnce adds the caller, and the backend version and home region that r asks for, to q. It then creates the room, or returns that of
-// an earlier request with the same Idempotency-Key. With a key, creation continues after the client disconnects, because a retry may be
-// waiting for the result. Any creation is canceled if the memory budget evicts its body.
+// an earlier request with the same Idempotency-Key. With a key, creation continues for up to createTimeout even if the client disconnects,
+// because a retry may be waiting for the result. Any creation is canceled if the memory budget evicts its body.
 func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {
@@ -236,7 +236,7 @@ func validRegion(s string) bool {
 	return len(s) <= maxRegion && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// handleListLobbies responds with an app's newest public lobbies, of one region if the query names one. It requires no token.
+// handleListLobbies responds with an app's newest public lobbies, up to maxLobbies, of one region if the query names one. Anyone may ask.
 func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	region := r.URL.Query().Get("region")
 	if !validRegion(region) {

@@ -112,7 +112,8 @@ type Rooms interface {
 // Region has a region's name and the URL of one of its nodes. An empty URL means this node.
 type Region struct{ Name, URL string }
 
-// Deps has the dependencies of the API. Only IsListed, Memory, WebTransport, Slots and Load are optional.
+// Deps has what the API needs from the rest of the node, such as tokens, logins, apps, rooms, readiness and the log. Only IsListed, Memory,
+// WebTransport, Slots and Load are optional.
 type Deps struct {
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
 	IsListed func(wire.AppID) bool

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-// handleJWKS serves the public keys that verify tokens.
+// handleJWKS serves the public keys that verify tokens, as a JSON Web Key Set that may be cached for a minute.
 func (a *API) handleJWKS(w http.ResponseWriter, _ *http.Request) error {
 	w.Header().Set("Cache-Control", "public, max-age=60")
 	writeRaw(w, http.StatusOK, auth.JWKS(a.deps.Keys()))

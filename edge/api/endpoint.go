@@ -50,7 +50,7 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 		return nil, badForwardedHeader("X-Forwarded-Host or Forwarded", "a host with an optional port")
 	}
 
-	// Use X-Forwarded-Port only if the forwarded host has no port, because that header often just names the proxy's listener.
+	// Take the port from X-Forwarded-Port, but only if the forwarded host has none, because that header often names the proxy's listener.
 	if _, _, err := net.SplitHostPort(origin.Host); err != nil && origin.Port != "" {
 		e.port, ok = parsePort(origin.Port)
 		if !ok {
