@@ -47,8 +47,9 @@ type newRoom struct {
 	app wire.AppID
 }
 
-// Create creates a room and returns its ID. It offers the room to the app's backends until one accepts it. While the app has no usable
-// backend, it waits up to Config.BackendWait for one, and then fails.
+// Create creates a room and returns its ID. It offers the room to the app's backends until one accepts it, and fails once createFailures
+// has counted too many refusals. While the app has no usable backend, it waits up to Config.BackendWait for one, and then fails. It fails
+// at once if the node is draining, the app is at its room limit, or the cluster is too old for a required backend version.
 func (c *roomCreator) Create(ctx context.Context, q *api.CreateRequest) (wire.RoomID, error) {
 	if q.BackendVersion != "" && c.env.Table.Level() < placement.VersionsLevel {
 		return 0, api.ErrVersionsDisabled
@@ -72,7 +73,7 @@ func (c *roomCreator) Create(ctx context.Context, q *api.CreateRequest) (wire.Ro
 			return 0, err
 		}
 
-		// After the first failed round, start the timeout and subscribe to changes of the app's backends.
+		// After the first failed round, start the timeout, subscribe to changes of the app's backends, and try again at once.
 		if timeout == nil {
 			timeout = time.After(c.env.Config.BackendWait)
 			c.rooms.Waiters.Subscribe(q.App, changed)
@@ -214,8 +215,9 @@ func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n new
 	}
 }
 
-// rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. It keeps
-// retrying temporary failures in the background, because the leader never cleans up the pending rows of a live node.
+// rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. It keeps retrying in the
+// background after a timeout or an unknown outcome, because the leader never cleans up the pending rows of a live node. Any other error
+// is only logged.
 func (c *roomCreator) rollBack(n newRoom) {
 	done := make(chan struct{})
 	c.env.Go(func(ctx context.Context) {
@@ -264,7 +266,8 @@ func (c *roomCreator) confirmPending(ctx context.Context, n newRoom, version str
 }
 
 // removePending removes the row and reminder of a room whose create has failed, in a cluster that is too old for Placer.Abandon. It uses
-// Rest or Release, which unlike Remove also delete a confirmed row, because a confirmation can commit even if it returns an error.
+// Rest if the room has a reminder, and Release if it has none or Rest is stale. Unlike Remove, both also delete a confirmed row, which is
+// needed because a confirmation can commit even if it returns an error.
 func (c *roomCreator) removePending(ctx context.Context, n newRoom) error {
 	_, reminded := c.env.Table.Reminder(n.app, n.Room)
 	if b, known := c.env.Table.Backend(n.Backend); known && reminded {

@@ -69,7 +69,8 @@ func (f *createFailures) beginRound() {
 }
 
 // add records that a backend has failed to create the room. It returns nil if the create should try again at once, and otherwise the
-// error that ends this round of tries. After errNoTunnel the caller begins another round, and any other error ends the create.
+// error that ends this round of tries: after triesPerRound tries, maxUnanswered unanswered ones, too many refusals of agents, or if the
+// same backend is chosen again and has no tunnel. After errNoTunnel the caller begins another round, and any other error ends the create.
 func (f *createFailures) add(backend wire.BackendID, err error) error {
 	if !errors.Is(err, errNoTunnel) {
 		f.noteAnswer(err)

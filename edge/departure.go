@@ -14,8 +14,8 @@ var refusalDroppedOut = &entrance.Refusal{Code: wire.CodeRestart, Reason: "The n
 type Gate = env.Gate
 
 // TakesClientsOf reports whether the node accepts and keeps the clients of a room. Usually the Gate decides, which turns clients away from
-// a node that has dropped out of its cluster. If the app serves without a quorum and the room's backend has a responsive tunnel to this
-// node, the answer is yes, because that backend may be unable to reach another node.
+// a node that has dropped out of its cluster. If the app serves without a quorum, the node holds its permit, and the room's backend has a
+// responsive tunnel to this node, the answer is yes, because that backend may be unable to reach another node.
 func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	t := r.owner.Tunnel(row.Backend)

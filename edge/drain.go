@@ -39,8 +39,8 @@ func (r *Router) RedirectTunnel(ctx context.Context, id wire.BackendID, how owne
 	}
 }
 
-// Drain is the last step of a shutdown. It rejects new clients and tunnels, and sends all remaining clients and native
-// backends elsewhere at once.
+// Drain is the last step of a shutdown. It rejects new clients and tunnels, sends GoAway to the remaining native backends, and closes all
+// remaining sessions at once with CodeRestart, so that they connect elsewhere. It does not wait for them.
 func (r *Router) Drain() {
 	r.env.Draining.Store(true)
 	r.env.Stopping.Store(true)

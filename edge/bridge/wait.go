@@ -31,7 +31,8 @@ const (
 	stallSize    = 20
 	// waitLevel is the feature level from which all nodes know the notice "wait".
 	waitLevel = 3
-	// waitTTL ends a wait whose last notice was lost. The owner node repeats the notice several times per second.
+	// waitTTL is how long a wait lasts after its latest notice, in case the notice of its end was lost. The owner node repeats the notice
+	// several times per second.
 	waitTTL = 3 * time.Second
 )
 
@@ -55,7 +56,7 @@ func (b *Bridge) AnnounceWait(id wire.BackendID, reason wire.WaitReason) {
 }
 
 // AnnounceStalls tells each peer which of its clients' rooms are stalled, and which have recovered since the last call. One goroutine
-// must call it several times within waitTTL.
+// must call it several times within waitTTL, because peers forget a stall that is not repeated.
 func (b *Bridge) AnnounceStalls() {
 	for _, in := range b.Inbound() {
 		backend := in.target.Backend

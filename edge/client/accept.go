@@ -24,7 +24,7 @@ const (
 	// maxKernelWait is the time in the kernel's accept queue after which the server takes the newest connections first. In order of
 	// arrival, each client might get its turn just as it gives up, and so would a health check.
 	maxKernelWait = 500 * time.Millisecond
-	// maxOverdue is the maximum number of overdue connections that wait in the server. It equals the kernel's default backlog.
+	// maxOverdue is how many accepted connections may queue in overdueConns before the oldest is closed. It is the kernel's default backlog.
 	maxOverdue = 4096
 	// giveUpAfter is the waiting time after which a client that has closed its end is assumed to have left.
 	giveUpAfter = 3 * time.Second
@@ -127,8 +127,9 @@ func (s *Server) newPrelude(nc net.Conn) *prelude {
 	return p
 }
 
-// addPrelude registers a connection that awaits its handshake, and returns false during shutdown. Above MaxHalfOpen such connections, it
-// closes a random one, so that idle ones cannot lock out new clients.
+// addPrelude registers a connection that awaits its handshake, and returns false during shutdown. If old is not nil, p replaces that
+// prelude of the same connection. Above MaxHalfOpen such connections, it closes a random one, so that idle ones cannot lock out new
+// clients.
 func (s *Server) addPrelude(p, old *prelude) bool {
 	added := s.conns.add(p, old)
 	if !added {

@@ -29,7 +29,7 @@ type agentOut struct {
 var _ Ender = agentOut{}
 
 // Close closes the connection with code and reason. If the client has already sent its close frame, Close uses the client's code instead,
-// and records the client as the cause. Kick does the same.
+// and records the client as the cause. Kick has the same exception.
 func (o agentOut) Close(code wire.Code, reason string) {
 	if o.t.awaitsClose.Load() {
 		o.finishLeaving()
@@ -186,8 +186,9 @@ func (t *agentWS) appendMessage(b, payload []byte, m *memory.Shared, unreliable 
 // closeWait is how long the server behind an agent has to answer a client's close frame.
 const closeWait = 5 * time.Second
 
-// passClose marks the client as leaving, and passes its valid close frame on to the agent. It reports whether the node's reply is
-// postponed until the server has closed, for at most closeWait, so that the server's last messages reach the client first.
+// passClose marks the client as leaving, and passes its valid close frame on to the agent. It returns false if there is no session, or the
+// session cannot pass the frame. Otherwise it returns true, and the node's reply is postponed until the server has closed, for at most
+// closeWait, so that the server's last messages reach the client first.
 func (t *agentWS) passClose(payload []byte) bool {
 	c := t.c
 	c.leaveCode = closeReplyCode(payload)

@@ -91,8 +91,8 @@ func (c *client) Kick(code wire.Code, reason string) {
 // highestMessageLimit is the largest value of --max-message.
 const highestMessageLimit = 15 << 20
 
-// rejectMessage closes the connection with code after an invalid message. For an oversized message, the reason names limit and advises
-// what to change.
+// rejectMessage closes the connection with code after an invalid message. For CodeTooBig, the reason names limit and advises what to
+// change: to shorten the token before the login, and otherwise to send smaller messages or, if possible, to raise --max-message.
 func (c *client) rejectMessage(code wire.Code, limit int) {
 	if code != wire.CodeTooBig {
 		c.Close(code, "")
@@ -178,8 +178,9 @@ func (c *client) leaveSession() {
 	c.session.Leave(c.mayResume())
 }
 
-// mayResume reports whether an SDK client would reconnect after this connection has ended. A client's own close counts too if it follows
-// a GoAway, because that close can reach the backend before the client's new session, or if the client gave up a silent connection.
+// mayResume reports whether an SDK client would reconnect after this connection has ended: the connection was lost, or the server's close
+// code allows it. After a client's own close, it is true only if that followed a GoAway, because the close can reach the backend before the
+// client's new session, or if the client gave up a silent connection.
 func (c *client) mayResume() bool {
 	closed := c.closed.Load()
 	if closed != nil && closed.label == labelClient {
@@ -189,7 +190,8 @@ func (c *client) mayResume() bool {
 }
 
 // teardown reports the disconnect to the recorder, closes the connection, and releases its buffers and its places in the limits. If the
-// server sent a close frame, teardown first waits for the client to close its end.
+// server has begun to close, teardown first flushes and discards input until the connection ends, or until Config.Linger has passed while
+// the server is stopping. It also logs a warning if the server has refused an oversized message.
 func (c *client) teardown() {
 	c.ahead.close()
 	c.recordDisconnect()
@@ -228,7 +230,8 @@ func discardInput(rd *pipe.Reader) error {
 	}
 }
 
-// closeReasonLabel returns the metric label that describes why the connection ended.
+// closeReasonLabel returns the metric label that describes why the connection ended: labelSlow or labelMemory if the connection failed for
+// that reason, or else the label of the recorded close, or else labelGone.
 func (c *client) closeReasonLabel() string {
 	switch err := c.pc.Err(); {
 	case errors.Is(err, pipe.ErrSlow):

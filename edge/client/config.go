@@ -111,7 +111,7 @@ type Config struct {
 	MessagesPerSecond, BytesPerSecond int
 	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
 	ExemptLoopback bool
-	// Ping is how often the server pings an idle client. It disconnects the client after two unanswered pings.
+	// Ping is how often the server pings an idle client. It disconnects the client after two unanswered pings in a row.
 	Ping time.Duration
 	// WriteTimeout is how long the server waits for a client that has stopped reading, before disconnecting the client.
 	WriteTimeout time.Duration

@@ -68,7 +68,7 @@ func (s *connSet) closed() {
 }
 
 // stop refuses new connections and handlers from now on. It closes the connections without a session, except those that use HTTP/2, on
-// which it sends GOAWAY instead.
+// which it sends GOAWAY instead. It does not touch the clients that have joined, and does not wait.
 func (s *connSet) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

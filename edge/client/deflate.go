@@ -44,8 +44,8 @@ func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte,
 	return s.appendDeflated(b, deflate.Frame{Op: ws.OpBinary, Prefix: header, Content: payload}, m)
 }
 
-// appendDeflated compresses a message and appends it to b as one WebSocket message. A large message in the shared buffer m is only queued,
-// and is compressed when it is sent.
+// appendDeflated compresses a message and appends it to b as one WebSocket message. If the shared buffer m holds at least minSharedSize
+// bytes, the message is only queued, and is compressed when it is sent.
 func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *memory.Shared) []byte {
 	frame.Cache = &s.c.srv.deflated
 	frame.App = s.c.app
@@ -110,8 +110,8 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 	return ok && c.closed.Load() == nil
 }
 
-// inflated is an io.Writer that collects a message while it is decompressed. Once its buffer exceeds sessionBufferSize, it counts the
-// buffer against the memory budget.
+// inflated is an io.Writer that collects a message while it is decompressed. Once its buffer exceeds sessionBufferSize, it takes the
+// client out of its event loop, and counts the buffer against the memory budget. Write fails if the budget has closed the connection.
 type inflated struct {
 	conn    *pipe.Conn // content is charged to this connection
 	content []byte     // pooled

@@ -20,8 +20,8 @@ const (
 	drainPoll        = 10 * time.Millisecond
 )
 
-// leavesSafely reports whether a client keeps its connection after GoAway until another node has accepted it. The SDKs that offer
-// FeatureWaiting do. Other clients disconnect at once, and would be left without a node if the quorum is lost.
+// leavesSafely reports whether a client has FeatureWaiting, and so keeps its connection after GoAway until another node has accepted it.
+// Other clients disconnect at once, and would be left without a node if the quorum is lost.
 func leavesSafely(c *client) bool { return c.transport.hasFeature(wire.FeatureWaiting) }
 
 // AskToLeave sends GoAway to those clients of the matching rooms that leave safely (see leavesSafely), unless they have already got one.
@@ -34,8 +34,8 @@ func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	}
 }
 
-// SendAway ends the matching rooms' streams, and sends away those of their clients that AskToLeave skips: a native client gets GoAway, and
-// any other is closed with CodeGoingAway.
+// SendAway ends the matching rooms' streams, and sends away those of their clients that do not leave safely (see leavesSafely) and have got
+// no GoAway yet: a native client gets GoAway, and any other is closed with CodeGoingAway.
 func (s *Server) SendAway(matches func(wire.AppID, wire.RoomID) bool) {
 	for _, c := range s.wheel.all() {
 		switch {
@@ -66,9 +66,10 @@ func (s *Server) Clients() (withSDK, withoutSDK int) {
 	return withSDK, withoutSDK + s.requests.CountLong()
 }
 
-// Redirect sends up to limit clients to other nodes, in equal batches over the duration spread. A native client gets GoAway.
-// If force is set, Redirect closes the other clients and endless streams in their batch, and the remaining native clients
-// after a grace period. Uploads and downloads get Config.FinishWithin.
+// Redirect sends up to limit clients, chosen at random, to other nodes, in equal batches over the duration spread. A native client gets
+// GoAway, and without force no other client is chosen. If force is set, Redirect closes the other clients and endless streams in their
+// batch, and the chosen native clients that remain after half of spread, or at most maxRedirectGrace. Uploads and downloads then get
+// Config.FinishWithin. Redirect returns the context's error if ctx ends first.
 func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, force bool) error {
 	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.transport.isNative() })
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
@@ -121,8 +122,8 @@ func batch[T any](all []T, i int) []T {
 	return all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches]
 }
 
-// Drain redirects all clients by force, and then refuses new requests. It returns when all sessions and requests have ended or
-// ctx is done.
+// Drain redirects all clients by force over the duration spread, and then refuses new requests. It keeps sending away the remaining clients
+// and requests, and returns nil once all have ended and their responses have been delivered, or the context's error if ctx ends first.
 func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	if err := s.Redirect(ctx, math.MaxInt, spread, true); err != nil {
 		return err

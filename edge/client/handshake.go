@@ -17,7 +17,7 @@ import (
 )
 
 // handshake takes a client from the choice of its protocol to its session: it gets the client admitted, and joins its room. The
-// goroutine of its prelude owns it. The session continues in a new goroutine, which frees the large stack that TLS needed.
+// goroutine of its prelude owns it. The session continues in a new goroutine, so that the large stack that TLS needed is freed.
 type handshake struct {
 	*prelude
 	c         *client              // nil until newClient
@@ -53,8 +53,8 @@ func (hs *handshake) newAgentClient() *agentWS {
 	return t
 }
 
-// join reads the client's input until it has asked to join a room, and then starts its session. On failure it counts the failure, closes
-// and releases the connection, and returns false.
+// join reads the client's input until it has asked to join a room, and then starts its session. If the read deadline passes, the input
+// ends or the client is refused, it counts the failure, closes and releases the connection, and returns false.
 func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c := hs.c
 	need := 1

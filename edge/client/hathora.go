@@ -19,11 +19,11 @@ var revisionDJoinAck = websocket.AppendHeader(nil, ws.OpBinary, 0)
 // joiner performs the steps that a Hathora client's first messages request: to authenticate, to create a room and to ask to join one. It
 // can also refuse the client. A method that fails has already closed the client.
 type joiner interface {
-	// authenticate verifies a token, and admits its client.
+	// authenticate verifies a token, admits its client under the app's policy, and returns the admission.
 	authenticate(token []byte) (_ entrance.Admission, ok bool)
 	// createRoom creates a room with the given initial data, and returns its ID. data is valid during the call only.
 	createRoom(ctx context.Context, admitted entrance.Admission, data []byte) (_ wire.RoomID, ok bool)
-	// requestRoom records that the client wants to join room.
+	// requestRoom records that the client wants to join room, or closes a client whose token is for another room. revision is a metric label.
 	requestRoom(admitted entrance.Admission, room entrance.Room, revision string)
 	// refuse closes the client with the refusal's code and reason.
 	refuse(why *entrance.Refusal)
@@ -106,8 +106,8 @@ func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
 	return false
 }
 
-// rejectMalformed closes the connection with CodeProtocol after an invalid first message. For hathora.ErrTooBig it uses CodeBadToken
-// instead, because only an oversized token causes that error.
+// rejectMalformed closes the connection with CodeProtocol after an invalid first message. For hathora.ErrTooBig it refuses the token with
+// CodeBadToken instead, because only an oversized token causes that error.
 func (j *hathoraJoin) rejectMalformed(err error) {
 	if errors.Is(err, hathora.ErrTooBig) {
 		j.joiner.refuse(entrance.RefuseToken(entrance.ErrTokenSize))

@@ -28,7 +28,7 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 	}
 
 	// Count the connection against ConnsPerIP, unless it comes from an HTTP proxy, which serves many clients. A proxy's WebSocket clients
-	// are counted later, by their forwarded addresses.
+	// are counted later, by their forwarded addresses. Above the limit, give up the connection, after a 429 if plaintext is allowed.
 	withinLimit := p.srv.addresses.IsProxy(p.sourceAddr)
 	if !withinLimit {
 		withinLimit = p.countAddr(p.sourceAddr)

@@ -32,8 +32,8 @@ type lateAck struct {
 	queued  atomic.Bool   // the client is in the ackQueue
 }
 
-// noteMessage records the size of the largest message whose acknowledgement is unsent, from which mayWait estimates their total. The
-// reader calls it before it forwards message seq.
+// noteMessage keeps the size of the largest message whose acknowledgement is unsent, from which mayWait estimates their total. It starts
+// over with size if all earlier acknowledgements have been sent. The reader calls it before it forwards message seq.
 func (a *lateAck) noteMessage(seq uint64, size int) {
 	if seq == a.written.Load()+1 || uint32(size) > a.largest.Load() {
 		a.largest.Store(uint32(size))
@@ -50,8 +50,8 @@ func (a *lateAck) noteFlush(acked uint64) {
 	}
 }
 
-// mayWait reports whether the acknowledgement of message seq may be delayed: the client awaits none, and the unacknowledged messages stay
-// below ackBytes. It can overestimate those bytes, because it counts each message with the size of the largest.
+// mayWait reports whether the acknowledgement of message seq may be delayed: the client has asked for no unsent one in a heartbeat, and the
+// unacknowledged messages stay below ackBytes. It can overestimate those bytes, as it counts each message with the size of the largest.
 func (a *lateAck) mayWait(seq uint64) bool {
 	written := a.written.Load()
 	return written >= a.awaited.Load() && seq-written < ackBytes/uint64(a.largest.Load()+ackOverhead)
@@ -116,7 +116,8 @@ func (q *ackQueue) advance(clients []*native) (waiting []*native) {
 	return slices.DeleteFunc(clients, func(n *native) bool { return !n.flushAckIfDue(step) })
 }
 
-// flushAckIfDue flushes the client if its acknowledgement is due at step. It reports whether the client stays in the queue.
+// flushAckIfDue flushes the client if its acknowledgement is due at step. It reports whether the client stays in the queue, which it does
+// if its acknowledgement is not due yet, or if a new one has been delayed meanwhile.
 func (n *native) flushAckIfDue(step uint32) (stays bool) {
 	defer n.c.closeOnPanic()
 	a := &n.lateAck

@@ -104,7 +104,7 @@ func (t *legacyTCP) appendJoined(b []byte) []byte {
 	return b
 }
 
-// startTimer schedules a call of f, followed by a flush of the connection.
+// startTimer sets t.timer to call f after wait, and then to flush the connection. A panic in f closes the connection.
 func (t *legacyTCP) startTimer(wait time.Duration, f func()) {
 	t.timer = time.AfterFunc(wait, func() {
 		defer t.c.closeOnPanic()

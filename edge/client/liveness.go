@@ -120,8 +120,9 @@ func (l *liveness) notePing(now time.Duration) {
 	l.pingedAt.CompareAndSwap(0, int64(now))
 }
 
-// notePong measures the round trip from the answer to a ping, and passes a notable change to the observer. It reports whether the round
-// trip has risen so much that the next ping should follow soon, even if the client is idle by then.
+// notePong measures the round trip from the answer to the oldest unanswered ping, if any, and passes a notable change to the observer. It
+// reports whether the sample is over twice the sum of the previous round trip and minChangeMicros. The next ping should then follow soon,
+// even if the client is idle by then.
 func (l *liveness) notePong(now time.Duration, to roundTripObserver) (measureAgain bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

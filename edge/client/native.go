@@ -183,8 +183,8 @@ func (n *native) release() {
 	}
 }
 
-// answerHeartbeat returns the reply to a native client's heartbeat. If the client asks, the reply says whether its session could change
-// nodes without loss. A draining node always says no, so that no client moves to that node.
+// answerHeartbeat returns the reply to a native client's heartbeat, a HeartbeatAck with the same number. If the client asks, the reply says
+// whether its session could change nodes without loss. A draining node always says no, so that no client moves to that node.
 func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
 	reply := wire.Frame{Type: wire.HeartbeatAck, Seq: heartbeat.Seq}
 	if heartbeat.Size != wire.Movable || n.c.srv.isDraining() {
@@ -196,8 +196,8 @@ func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
 	return reply
 }
 
-// refreshToken extends the session until the new token expires. The token must be valid for the session's app, user and
-// room. Otherwise refreshToken closes the connection and returns false.
+// refreshToken takes the client out of its event loop, verifies a new token, and replaces the session's expiry with that token's. The token
+// must be valid for the session's app, user and room. Otherwise refreshToken closes the connection and returns false.
 func (n *native) refreshToken(token []byte) bool {
 	c := n.c
 	c.pc.LeaveLoop()

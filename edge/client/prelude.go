@@ -144,7 +144,8 @@ func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive fun
 func (p *prelude) peerAddr() netip.Addr { return ratelimit.Addr(p.pc.RemoteAddr()) }
 
 // resolveAddr sets p.sourceAddr to the peer's address, and must run before any other read. If expectProxyHeader is true and the peer is a
-// trusted proxy, it takes the address from a PROXY header instead. It returns false if that header is missing or malformed.
+// trusted proxy, it reads a PROXY header, and takes the address from there if it has one. If that header is missing or malformed, it counts
+// a failure and returns false.
 func (p *prelude) resolveAddr(expectProxyHeader bool) bool {
 	p.sourceAddr = p.peerAddr()
 	if !expectProxyHeader || !p.srv.addresses.IsProxy(p.sourceAddr) {
@@ -177,7 +178,8 @@ func (p *prelude) countAddr(addr netip.Addr) bool {
 }
 
 // negotiateTLS performs a TLS handshake if cfg is set and the client's first byte starts a TLS record, and then creates the Reader p.rd. It
-// reports whether the connection may go on, which one without TLS may only if allowPlain is true.
+// counts a failure and returns false if the connection has no TLS and allowPlain is false, or, leaving p.rd nil, if the first byte does not
+// arrive or the handshake fails.
 func (p *prelude) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 	ok = allowPlain
 	if cfg != nil {
@@ -204,8 +206,9 @@ func (p *prelude) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 	return ok
 }
 
-// enterLastMile puts the connection behind the simulated network of 'trunkline dev', in which package pipe delays the stream. It is called
-// once the connection is known to belong to a client, and so after the TLS handshake. It reports whether this call made the change.
+// enterLastMile puts the connection behind the simulated network of 'trunkline dev', in which package pipe delays the stream, and returns
+// true. It returns false if there is no such network, or the connection is already behind it. It is called once the connection is known to
+// belong to a client, and so after the TLS handshake.
 func (p *prelude) enterLastMile() bool {
 	network := p.srv.deps.LastMile
 	if network == nil || p.pc.Simulated() != nil {
@@ -216,8 +219,9 @@ func (p *prelude) enterLastMile() bool {
 	return true
 }
 
-// enterLastMileWithRequest puts the connection behind the simulated network of 'trunkline dev', and waits out the simulated delay of its
-// first request. That request's head has been read without a delay, because it was needed to tell a client from a tunnel.
+// enterLastMileWithRequest puts the connection behind the simulated network of 'trunkline dev', if there is one, and waits out the
+// simulated delay of its first request, without holding a handshake slot. That request's head has been read without a delay, because it was
+// needed to tell a client from a tunnel.
 func (p *prelude) enterLastMileWithRequest() {
 	entered := p.enterLastMile()
 	if !entered || !p.pc.Simulated().IsActive() {
@@ -248,7 +252,7 @@ func (p *prelude) recordRejection(code wire.Code, reason string) {
 	p.srv.deps.Recorder.Disconnected(Disconnect{Cause: Cause{code, reason, FaultClient, code.Advice()}, Time: time.Now(), Rejected: true})
 }
 
-// reportRTT passes the connection's round-trip time to Deps.OnRTT, unless the peer is a proxy.
+// reportRTT passes the client's address and round-trip time to Deps.OnRTT, if that is set, unless rtt is unknown or the peer is a proxy.
 func (p *prelude) reportRTT(rtt time.Duration) {
 	if f := p.srv.deps.OnRTT; f != nil && rtt > 0 && p.sourceAddr == p.peerAddr() && !p.srv.addresses.IsProxy(p.sourceAddr) {
 		f(p.sourceAddr, rtt)

@@ -50,7 +50,8 @@ func (q *probeQueue) add(c *client) {
 	q.length.Add(1)
 }
 
-// advance ends a step. It removes the clients whose turn has come, and appends the open ones to due until due has limit elements.
+// advance counts one period of probeStep. It then removes the clients whose turn has come, oldest first, appends the open ones to due, and
+// returns due. Once due has limit elements, the other clients stay queued.
 func (q *probeQueue) advance(due []*client, limit int) []*client {
 	q.mu.Lock()
 	defer q.mu.Unlock()

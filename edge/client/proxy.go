@@ -56,7 +56,7 @@ func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	return addr.Unmap().WithZone(""), nil
 }
 
-// beginsWithProxyHeader reports whether the first four bytes of b match the signature of a PROXY header.
+// beginsWithProxyHeader reports whether b has at least four bytes, and they begin the signature of a PROXY header of version 1 or 2.
 func beginsWithProxyHeader(b []byte) bool {
 	return len(b) >= 4 && (string(b[:4]) == proxySignature1[:4] || string(b[:4]) == proxySignature2[:4])
 }

@@ -221,7 +221,8 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	return in, n, 0, code
 }
 
-// opAllowed reports whether a frame follows the rules of RFC 6455 for fragment order and control frames.
+// opAllowed reports whether a frame follows the rules of RFC 6455: its opcode is known, a continuation comes only within a fragmented
+// message and a new message only outside one, and a control frame is unfragmented and has at most maxControl bytes.
 func (f *wsDecoder) opAllowed(op ws.OpCode, fin bool, size int) bool {
 	switch op {
 	case ws.OpText, ws.OpBinary:
@@ -316,8 +317,9 @@ func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 	}
 }
 
-// handleFrame acts on one frame of a native client that has joined: it forwards data, answers a heartbeat, takes a heartbeat's answer, or
-// handles GoAway, Nodes, Token or Close. It closes the connection after an unexpected frame, and returns false if the session has ended.
+// handleFrame acts on one frame of a native client that has joined: it forwards data, answers a heartbeat, takes a heartbeat's answer as a
+// pong or an acknowledgement, or handles GoAway, Nodes, Token or Close. It ignores Ack and Repeat, closes the connection after any other
+// frame or a channel other than 0, and returns false if the session has ended.
 func (n *native) handleFrame(f *wire.Frame) bool {
 	c := n.c
 	c.throttle.Frames++
@@ -490,7 +492,8 @@ func (c *client) flushAfterRead(size int) {
 	}
 }
 
-// flushAfterTurn flushes toBackend after the loop's turn, so that all clients of that turn share one write. toBackend may be nil.
+// flushAfterTurn flushes toBackend after the event loop's turn, so that the clients of a turn share one write, or at once outside a loop.
+// size is the number of bytes that the client has queued. If toBackend is nil, it does nothing.
 func (c *client) flushAfterTurn(toBackend entrance.Flusher, size int) {
 	if toBackend != nil {
 		c.pc.FlushAfterTurn(toBackend, size)
@@ -509,8 +512,9 @@ func (c *client) chargePartial() {
 	}
 }
 
-// pauseReading blocks the reader for the given time, so that TCP flow control slows the client down. The client gets
-// heartbeats and pongs in the meantime, because it would otherwise time out.
+// pauseReading counts the client as throttled, and blocks its reader for the given time or until the client is closed, so that TCP flow
+// control slows the client down. Meanwhile the client holds no handshake slot, and gets heartbeats and pongs, because it would otherwise
+// time out.
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.Throttled.Add(1)
 	hadSlot := c.pc.ReleaseSlot()

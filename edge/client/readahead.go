@@ -85,7 +85,8 @@ func newReadAhead(c *client) *readAhead {
 }
 
 // run reads input into the queue and answers the pings in it, until the queue is full. From then on it sends a WebSocket an unsolicited
-// pong in each pongInterval. A native client gets signs of life throughout. run ends when the reader calls stop, or the connection fails.
+// pong in each pongInterval, or returns if TCP's keepalive replaces the client's pings. A native client gets signs of life throughout. run
+// ends when the reader calls stop, or the connection fails.
 func (a *readAhead) run() {
 	defer close(a.end)
 	defer a.c.closeOnPanic()
@@ -112,8 +113,8 @@ func (a *readAhead) run() {
 	}
 }
 
-// isFull reports whether the queue has reached its size limit, so that reading must stop. The queue must not cause evictions, so the limit
-// is only sessionBufferSize once half of the memory budget is used.
+// isFull reports whether reading must stop, because the queue has readAheadLimit bytes, or the largest frame plus readAheadMargin if that
+// is more. The queue must not cause evictions, so the limit is only sessionBufferSize once half of the memory budget is used.
 func (a *readAhead) isFull() bool {
 	size := len(a.queue.Buffered())
 	return size >= max(readAheadLimit, a.largest+readAheadMargin) ||
@@ -214,7 +215,8 @@ func (a *readAhead) stop() {
 }
 
 // resume stops reading ahead, and passes queued input to the client's reader, which needs need bytes to continue. It passes about one
-// read's worth at a time, so that the rate limits keep their effect. Once no whole frame is left, the reader returns to the socket.
+// read's worth at a time, so that the rate limits keep their effect. Once no whole frame is left, it passes the rest and closes the
+// readAhead, so that the reader returns to the socket.
 func (a *readAhead) resume(need int) {
 	a.stop()
 	rd := a.c.rd

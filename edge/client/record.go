@@ -34,7 +34,8 @@ type Measurement struct {
 	RTTChanged bool // whether the round trip differs much from the last one that was reported as changed, or from the join's
 }
 
-// minRTTChange is the smallest change of a round trip that sets Measurement.RTTChanged, so the jitter of fast connections does not.
+// minRTTChange is the smallest change of a round trip that sets Measurement.RTTChanged, so the jitter of fast connections does not. The
+// change must also be at least half of the lower round trip.
 const minRTTChange = 20 * time.Millisecond
 
 // measured has the traffic totals that have already been passed to the recorder. The sweep and the reader share it.
@@ -111,7 +112,9 @@ const (
 	FaultOperator Fault = "operator"
 )
 
-// faultOf returns the party at fault when the node itself closes a connection with code.
+// faultOf returns the party at fault when the node itself closes a connection with code: the node for its own errors, restarts and limits,
+// the backend for a missing room or backend or an undelivered message, the operator for a ban, disconnect or closed room, and otherwise
+// the client.
 func faultOf(code wire.Code) Fault {
 	switch code {
 	case wire.CodeGoingAway, wire.CodeInternal, wire.CodeRestart, wire.CodeTryLater:
@@ -150,8 +153,8 @@ const (
 	adviceBackend = "Check the backend's log."
 )
 
-// leftAsAsked reports whether the connection ended because the client followed a GoAway. An SDK may drop its old connection
-// without a close frame, or the owner node ends that connection first, when the new one replaces it.
+// leftAsAsked reports whether the connection ended because the client followed a GoAway. After a GoAway, that includes the client's own
+// close, a connection dropped without a close frame, and the owner node's kick with CodeGoingAway when the new connection replaces it.
 func (c *client) leftAsAsked() bool {
 	label := c.closeReasonLabel()
 	replaced := label == wire.CodeGoingAway.String() && c.closed.Load().kicked

@@ -68,7 +68,8 @@ func New(cfg Config, d Deps) (*Server, error) {
 	s.shedWarning = loglimit.New(s.deps.Log, loglimit.Interval)
 
 	if d.TLS != nil {
-		// Disable TLS's dynamic record sizing, which would split the first flushes into many system calls.
+		// Copy the TLS configuration for each port, and offer HTTP/2 on the HTTP port. Disable TLS's dynamic record sizing, which would
+		// split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()
 		s.tcpTLS.DynamicRecordSizingDisabled = true
 		s.httpTLS = s.tcpTLS.Clone()
@@ -153,7 +154,8 @@ func (s *Server) LogPanic(r any) {
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
 
-// settingsOf returns an app's settings. Without Deps.Settings, the app's message size limit also applies to bodies and agent messages.
+// settingsOf returns an app's size limits and choice of compression from Deps.Settings. Without that function, compression is off, and the
+// app's message size limit also applies to bodies and agent messages.
 func (s *Server) settingsOf(app wire.AppID) entrance.AppSettings {
 	if s.deps.Settings != nil {
 		return s.deps.Settings(app)

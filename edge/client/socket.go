@@ -125,8 +125,9 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 	})
 }
 
-// watchClient reads from the connection in the background while an upgrade waits, and calls cancel if the client leaves. The caller must
-// call the returned function, which ends that reading, before it reads itself.
+// watchClient reads from the connection in the background, from readAheadDelay on, while an upgrade waits, and calls cancel if the client
+// leaves. It stops watching once sessionBufferSize bytes are buffered. The caller must call the returned function, which ends that reading,
+// before it reads itself.
 func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 	c := p.t.c
 	ended := make(chan struct{})
@@ -188,7 +189,8 @@ func (a *upgradeAnswer) end(why *entrance.Refusal) (accepted bool) {
 }
 
 // read parses the backend's first message as the response to a WebSocket upgrade. Status 101 completes the upgrade at once, because the
-// next message is for the WebSocket. Any other response is recorded as a refusal.
+// next message is for the WebSocket. Any other response is recorded as a refusal and, except at /agent/, kept to be sent to the client. A
+// malformed or interim response is recorded as RefusalBadResponse.
 func (a *upgradeAnswer) read(message []byte) {
 	p := a.socket
 	header := http.Header{}
@@ -276,7 +278,8 @@ func (o *socketOut) Kick(code wire.Code, reason string) {
 	}
 }
 
-// endPending fails an attempt at an upgrade that the backend has not answered yet. It returns true if the WebSocket is already open.
+// endPending fails an attempt at an upgrade with why, unless the backend has answered it. It returns true if the backend has accepted the
+// upgrade, so that the WebSocket is already open.
 func (o *socketOut) endPending(why entrance.Refusal) (isOpen bool) {
 	a := o.pending.Load()
 	if a == nil {

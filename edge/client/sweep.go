@@ -14,8 +14,8 @@ import (
 // wheelSlots is the number of sweep steps per ping interval.
 const wheelSlots = 16
 
-// timingWheel spreads the joined clients over slots. One goroutine checks one slot per tick, which avoids a timer per
-// client.
+// timingWheel spreads the joined clients over wheelSlots slots, round robin. One goroutine checks one slot per tick, and so each client
+// once per ping interval, which avoids a timer per client.
 type timingWheel struct {
 	mu     sync.Mutex            // guards all fields, and the clients' wheelIndex
 	slots  [wheelSlots][]*client // each client is at the position that its wheelIndex names
@@ -108,8 +108,8 @@ func (t *tokenExpiry) set(expires time.Time) {
 }
 
 // check runs for each client once per ping interval. It pings a silent client, and disconnects one that has missed its pings, reads too
-// slowly, or has an expired token. It also sends a changed list of nodes and, unless the node is busy, sweeps the session and measures its
-// traffic.
+// slowly, or has an expired token. It also sends a changed list of nodes, and a heartbeat to a client that is in the middle of a large
+// message. Unless the node is busy, it sweeps the session and measures its traffic.
 func (c *client) check(now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
@@ -182,8 +182,9 @@ func (c *client) measureIfCheap() {
 	}
 }
 
-// checkExpiry warns the client once when its token has less than a minute left, and closes the connection when the token has expired. For
-// a browser at a room's host, it only closes the connection when the login has ended.
+// checkExpiry warns the client once when its token has less than a minute left, and closes the connection when the token has expired: with
+// CodeTokenExpired, or with CodeTryLater if its reader was blocked and may have missed a new token. For a browser at a room's host, it only
+// closes the connection when the login has ended.
 func (c *client) checkExpiry(now time.Time) {
 	if c.expiry == nil {
 		return

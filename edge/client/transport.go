@@ -45,18 +45,19 @@ type transport interface {
 type nativeControl interface {
 	// isNative reports whether the client speaks the native protocol.
 	isNative() bool
-	// hasFeature reports whether both ends have offered a feature.
+	// hasFeature reports whether both the client and the node have offered a feature in their hellos.
 	hasFeature(wire.Features) bool
-	// queueControl queues a control frame.
+	// queueControl queues a control frame for the client, unless the client is closed. It does not flush.
 	queueControl(wire.Frame)
 	// acknowledge queues the acknowledgement that the backend has handled the client's messages up to seq. It reports whether the caller
 	// must flush, which it need not if the acknowledgement may wait for the next message.
 	acknowledge(seq uint64) (mustFlush bool)
-	// requestRepeat asks the client to resend its messages, starting at next.
+	// requestRepeat queues a request that the client resend its messages from number next on, and makes the reader expect that number.
 	requestRepeat(next uint64)
 	// repeatPending reports whether the client has yet to act on a request to resend.
 	repeatPending() bool
-	// reportWait queues the reason why the room waits, and reports whether the caller must flush. See entrance.Out.ReportWait.
+	// reportWait queues a heartbeat with the reason why the room waits, if the client has wire.FeatureWaiting, and reports whether it has
+	// done so, in which case the caller must flush. See entrance.Out.ReportWait.
 	reportWait(wire.WaitReason) (queued bool)
 	// announceNodes sends the addresses of the cluster's nodes, if the client has asked for them and they have changed.
 	announceNodes()

@@ -75,8 +75,8 @@ func (u *upgradeRouter) passToTunnels(remote net.Addr) {
 	u.srv.connClosed(u.addr)
 }
 
-// protectsSecret reports whether the app's secret is safe on this connection: each hop that the node knows of must use TLS, or come from
-// Config.PlainFrom.
+// protectsSecret reports whether the app's secret is safe on this connection. The peer must use TLS, or come from Config.PlainFrom. If the
+// peer is a trusted proxy that reports a plaintext scheme, the backend behind it must come from Config.PlainFrom too.
 func (u *upgradeRouter) protectsSecret() bool {
 	plainFrom := u.srv.cfg.PlainFrom
 	scheme := forwardedScheme(&u.head)

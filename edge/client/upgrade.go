@@ -104,8 +104,8 @@ func (u *upgradeRouter) discardHead() { u.rd.Discard(len(u.raw)) }
 func (u *upgradeRouter) serveConnect(ctx context.Context, app wire.AppID) {
 	isBrowser := u.head.Get("Origin") != nil
 	u.serveWebSocket(ctx, app, subprotocol, func(hs *handshake, t *legacyWS) {
-		// Only browsers, which send an Origin header, are pinged. The WebSocket libraries of old game engines would pass
-		// pings to the application.
+		// Ping only browsers, which send an Origin header, and use TCP's keepalive for other clients. The WebSocket libraries of old game
+		// engines would pass pings to the application.
 		hs.c.live.keepAliveOnly = !isBrowser
 		t.joinAck = revisionDJoinAck
 		join := &hathoraJoin{joiner: hs, ctx: ctx, transport: t, awaits: connectMessage}
@@ -203,8 +203,8 @@ func (u *upgradeRouter) rejectURLToken(message string) {
 }
 
 // serveAgent serves a plain WebSocket client at /agent/{room}?token=: it verifies the token, and joins the client to the room. If the
-// client offers subprotocols, the upgrade waits for the backend's choice. It upgrades even if the URL is invalid, and then closes the
-// WebSocket, because browsers expose a close reason but hide an HTTP error.
+// client offers subprotocols, the upgrade waits for the backend's choice. It upgrades even if the token, room, backend version or region is
+// invalid, and then closes the WebSocket, because browsers expose a close reason but hide an HTTP error.
 func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 	params, _ := url.ParseQuery(string(u.head.Query)) // malformed parameters are skipped
 	token := params.Get("token")
@@ -309,8 +309,8 @@ func (u *upgradeRouter) serveRoom(ctx context.Context, site gateway.Site) {
 	hs.join(ctx)
 }
 
-// newPendingSocket parses and checks an upgrade request, and returns the pendingSocket that will wait for the backend's answer. net/http
-// parses the head, so that an upgrade reaches a backend by the same rules as a request.
+// newPendingSocket parses and checks an upgrade request, and returns the pendingSocket that will wait for the backend's answer, or the
+// error response for an invalid one. net/http parses the head, so that an upgrade reaches a backend by the same rules as a request.
 func (u *upgradeRouter) newPendingSocket(ctx context.Context) (*pendingSocket, *gateway.Problem) {
 	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(u.raw), len(u.raw)))
 	if err != nil {
@@ -324,7 +324,8 @@ func (u *upgradeRouter) newPendingSocket(ctx context.Context) (*pendingSocket, *
 	return p, nil
 }
 
-// acceptDeflate negotiates compression for an upgrade that no backend sees. It returns the accepted extension, or "" for none.
+// acceptDeflate negotiates compression for an upgrade that no backend sees. It returns the accepted extension, or "" if the app's settings
+// disable compression or the client has made no acceptable offer.
 func (u *upgradeRouter) acceptDeflate(settings entrance.AppSettings) string {
 	if !settings.Compression {
 		return ""

@@ -61,7 +61,7 @@ func closeReplyCode(payload []byte) wire.Code {
 	return code
 }
 
-// appendMessage appends a complete WebSocket frame.
+// appendMessage appends payload to dst as one complete, unmasked and uncompressed WebSocket frame with the opcode op.
 func appendMessage[P ~string | ~[]byte](dst []byte, op ws.OpCode, payload P) []byte {
 	dst = memory.Grow(dst, maxWSHeader+len(payload))
 	return append(websocket.AppendHeader(dst, op, len(payload)), payload...)
@@ -105,8 +105,8 @@ func (s *webSocket) handleClose(payload []byte) {
 	s.c.closeWithLabel(code, "", labelClient)
 }
 
-// reject closes the connection after an invalid WebSocket message. If a native client's message is too large, the reason names a fixed
-// size limit, because the app's limit applies to the frames inside it.
+// reject closes the connection with code after an invalid WebSocket message. For CodeTooBig, the reason names limit. A native client is
+// told that this limit is fixed, because the app's limit applies to the frames inside its message.
 func (s *webSocket) reject(code wire.Code, limit int) {
 	if s.c.transport.isNative() && code == wire.CodeTooBig {
 		s.c.Close(code, fmt.Sprintf("WebSocket message exceeds the fixed limit of %d bytes; put fewer frames in each", limit))

@@ -49,7 +49,8 @@ func (c *client) deliver(payload []byte, m *memory.Shared, unreliable bool) {
 }
 
 // offerUnreliable sends an unreliable message as a datagram if it can. Otherwise it returns true, so that the message goes on the stream,
-// or drops the message if the client lags behind. queued is the size of the Writer's buffer. The caller holds the Writer's lock.
+// unless it drops the message: if a simulated network loses it, if more than unreliableDropThreshold bytes are unsent, or if it would wait
+// too long in the kernel. queued is the size of the Writer's buffer. The caller holds the Writer's lock.
 func (c *client) offerUnreliable(payload []byte, queued int) (usesStream bool) {
 	sent := c.transport.sendDatagram(payload)
 	if sent {
@@ -243,7 +244,8 @@ func (n *native) reportWait(reason wire.WaitReason) (queued bool) {
 }
 
 // appendControl appends a control frame to a write buffer, and updates the sequence numbers that an Ack, Lost or Gap frame changes.
-// It fills in a Heartbeat's sequence number and wait reason, and puts any update of the list of nodes before a GoAway.
+// It fills in a Heartbeat's sequence number and wait reason. For a GoAway, it sets sentGoAway, and first appends any update of the list of
+// nodes.
 func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 	switch f.Type {
 	case wire.Ack:

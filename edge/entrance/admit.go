@@ -157,7 +157,8 @@ type validToken struct {
 }
 
 // VerifyCached returns the claims of a valid token as Verify does, and keeps them in a connection's cache, to reuse them if the next
-// request has the same token. After a second it verifies the token again, in case its key was removed.
+// request has the same token. After a second it verifies the token again, in case its key was removed. It does not cache a token that
+// expires within that second.
 func (a *Admitter) VerifyCached(cache *TokenCache, token string) (Claims, error) {
 	now := time.Now()
 	if last := cache.last.Load(); last != nil && now.Before(last.until) && subtle.ConstantTimeCompare([]byte(token), last.token) == 1 {
@@ -214,7 +215,7 @@ func RefuseToken(err error) *Refusal {
 	return &Refusal{Code: wire.CodeBadToken, Reason: string(reason)}
 }
 
-// CheckSharedPath refuses a client at /room/ or /agent/ if its app has closed these paths.
+// CheckSharedPath refuses a client at /room/ or /agent/ with CodePolicy if its app has closed these paths. The app's own servers pass.
 func (a *Admitter) CheckSharedPath(claims *Claims) *Refusal {
 	if a.routesFor(claims).Exclusive {
 		return &Refusal{Code: wire.CodePolicy, Reason: "The app has closed /room/ and /agent/; use its own host"}
@@ -297,7 +298,8 @@ func (a *Admission) CheckCreate() *Refusal {
 	return nil
 }
 
-// Join builds an admitted client's JoinRequest, or refuses a token for another room. The entrance then adds the connection's details.
+// Join builds an admitted client's JoinRequest, or refuses a token for another room. If the token is for one room, the request also gets
+// the room rules of the app's routes. The entrance then adds the connection's details.
 func (a *Admission) Join(room Room, from netip.Addr, transport string) (JoinRequest, *Refusal) {
 	if !a.allowsRoom(room.id) {
 		return JoinRequest{}, &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}

@@ -19,7 +19,7 @@ type Router interface {
 	// Request opens a channel for an HTTP request to its room's backend, and returns it as an Attempt, or a refusal. It may wait for a
 	// backend. The response goes to the Responder. On success the caller must eventually call Attempt.Cancel.
 	Request(ctx context.Context, r *JoinRequest, to Responder) (Attempt, *Refusal)
-	// Create creates a room and returns its ID.
+	// Create creates a room on one of the app's backends, for which it may wait, and returns the room's ID or a refusal.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
 }
 
@@ -88,7 +88,7 @@ type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
 	// closes the connection.
 	Down(payload []byte) error
-	// Flush writes the messages passed to Down.
+	// Flush writes the messages that Down has queued to the connection that leads to the backend.
 	Flush()
 	// TakeUnflushed returns the connection on which the messages passed to Down are queued, or nil. The caller must flush that connection.
 	// The server calls it instead of Flush once it has handled all buffered input.
@@ -171,9 +171,9 @@ type Out interface {
 	Kick(code wire.Code, reason string)
 	// Charge counts n more bytes against the memory budget, on behalf of the client. A negative n releases bytes.
 	Charge(n int)
-	// Info describes the client, with its current round-trip time.
+	// Info returns the client's session ID, app, room, user, transport and join time, and its current round-trip time.
 	Info() SessionInfo
-	// Queued returns the number of unsent bytes.
+	// Queued returns the number of bytes that are queued for the client and not yet sent.
 	Queued() int
 }
 
@@ -196,9 +196,9 @@ type SessionInfo struct {
 type Attempt interface {
 	// Send queues the next message of the body, and may block. It returns false if ctx or the attempt has ended first.
 	Send(ctx context.Context, message []byte) bool
-	// Flush writes the messages passed to Send.
+	// Flush writes the messages that Send has queued to the connection that leads to the backend.
 	Flush()
-	// Received confirms that the client has the response's messages up to seq, counting from 1.
+	// Received confirms to the backend that the client has the response's messages up to seq, counting from 1.
 	Received(seq uint64)
 	// Cancel ends the attempt, unless it has ended. The backend learns code and reason.
 	Cancel(code wire.Code, reason string)

@@ -30,8 +30,8 @@ func takeTokens(empty *int64, now int64, n, perSecond int) time.Duration {
 	return time.Duration(*empty - now)
 }
 
-// AllowDatagram reports whether the client is within its rate limits. If so, AllowDatagram consumes the tokens for one
-// datagram.
+// AllowDatagram reports whether neither of the client's buckets is overdrawn. If so, it takes the tokens for one message and for the given
+// bytes, even if that overdraws a bucket. A refused datagram costs nothing.
 func (t *Throttle) AllowDatagram(rates Rates, now time.Time, bytes int) bool {
 	if max(t.messages, t.size) > now.UnixNano() {
 		return false

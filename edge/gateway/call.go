@@ -38,7 +38,7 @@ type Site struct {
 	Route *hostroute.Route // nil on the shared host
 }
 
-// Target returns the path and the query of a request as the client has spelled them.
+// Target returns the path and the query of a request as the client has spelled them, without the scheme and host of an absolute URL.
 func Target(r *http.Request) (path, query string) {
 	path, query, _ = strings.Cut(r.RequestURI, "?")
 	if _, rest, isURL := strings.Cut(path, "://"); isURL && r.URL.IsAbs() {
@@ -106,7 +106,8 @@ type Call struct {
 }
 
 // Parse validates the method and the target of a request, and returns a Call with its room, token, required backend version and home
-// region. For a request that it refuses, it returns the error response.
+// region. At a room's own host, the token may also come from the login cookie. If the app's server checks logins itself, Parse takes no
+// token. For a request that it refuses, it returns the error response.
 func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	c := Call{Site: site, From: from, request: r, sites: s, hasQuery: strings.Contains(r.RequestURI, "?")}
 	c.path, c.query = Target(r)
@@ -203,7 +204,7 @@ func (c *Call) takeToken() {
 	}
 }
 
-// takeURLToken removes the query parameters "token" that isForNode accepts, and stores the first of them in c.Token.
+// takeURLToken removes the query parameters "token" that isForNode accepts. It stores the first of them in c.Token, and sets c.TokenInURL.
 func (c *Call) takeURLToken(isForNode func(token string) bool) {
 	if !strings.Contains(c.query, "token=") {
 		return

@@ -77,7 +77,7 @@ func CheckSize(r *http.Request) *Problem {
 	return nil
 }
 
-// checkTarget returns a 400 response for an invalid method, host or target, which two servers could read differently.
+// checkTarget returns a 400 response for an invalid method, host or target, which two servers could read differently, and otherwise nil.
 func checkTarget(r *http.Request, path string) *Problem {
 	switch {
 	case !wire.IsHTTPToken([]byte(r.Method)): // net/http checks that only in HTTP/1.1

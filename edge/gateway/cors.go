@@ -41,7 +41,8 @@ func AnswersPreflight(head *wire.ResponseHead) bool {
 	return head.Status < http.StatusMultipleChoices && head.Headers.Get(allowOrigin) != nil && isSpecific
 }
 
-// HasCookies reports whether a cookie can identify the caller to the backend: on an app's own host, or through a trusted proxy's login.
+// HasCookies reports whether a cookie can identify the caller to the backend, which is so on an app's own host, and behind a trusted proxy,
+// which may have its own login. It does not look at the request's cookies.
 func (s Site) HasCookies(from Peer) bool { return s.Route != nil || from.ViaProxy }
 
 // AllowPreflight sets the headers of the node's own answer to a CORS preflight. They allow the method and headers that it asks for, to the
