@@ -66,7 +66,7 @@ type Remote interface {
 	IsOnlyNode() bool
 	// Probe reports whether the tunnel of a backend on another node is alive.
 	Probe(ctx context.Context, entry *placement.Backend) bool
-	// MayRespond is like Probe, but also returns true if the probe gets no answer while messages reach the backend's node.
+	// MayRespond reports whether a backend on another node answers a probe, or no answer comes although messages reach that node.
 	MayRespond(ctx context.Context, entry *placement.Backend) bool
 	// Reachable reports whether SendLeaves can currently reach a backend.
 	Reachable(entry *placement.Backend) bool

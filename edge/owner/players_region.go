@@ -15,7 +15,7 @@ type playerRegions struct {
 	env      *env.Env    // constant
 	backends *backendSet // constant
 
-	isOn      atomic.Bool // at the last sweep, the cluster had several regions, and placement.HomesLevel
+	isOn      atomic.Bool // at the last sweep, the cluster had several regions and had reached placement.HomesLevel
 	proposing atomic.Bool // a proposal is being committed; only sweep sets it
 
 	mu      sync.Mutex

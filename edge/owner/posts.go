@@ -14,7 +14,7 @@ import (
 const (
 	// postTimeout limits the delivery of one batch of posts. It ends before the sender's SDK repeats the batch.
 	postTimeout = 30 * time.Second
-	// maxOpenPosts limits the bytes of one tunnel's open batches. Each counts its size, and postCost for its goroutine.
+	// maxOpenPosts limits the bytes of one tunnel's unanswered batches of posts. Each counts its size, and postCost for its goroutine.
 	maxOpenPosts = 32 << 20
 	postCost     = 8 << 10
 )

@@ -31,7 +31,7 @@ func (p *probation) start(tryAt time.Time, update func(func()), end func()) {
 	p.timer = timer
 }
 
-// stop cancels the timer that delays a suspect handler call. It must be called when the hosted room leaves its tunnel.
+// stop cancels the timer that delays a suspect handler call, if one is set. It must be called when the hosted room leaves its tunnel.
 func (p *probation) stop() {
 	if p.timer != nil {
 		p.timer.Stop()

@@ -41,7 +41,7 @@ func (t *Tunnel) confirmIfReady(n tunnel.ProcessReport) {
 	}
 }
 
-// StopProcess tells a room's backend to stop the room's process, if that backend is attached to this node and may have one.
+// StopProcess tells a room's backend to stop the room's process. It does nothing unless that backend is attached here and runs processes.
 func (o *Owner) StopProcess(key room.Key) {
 	row := o.rooms.Row(key)
 	if t := o.Tunnel(row.Backend); t != nil && tunnel.SupportsProcesses(t.Conn) {

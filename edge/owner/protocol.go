@@ -29,7 +29,7 @@ type Protocol interface {
 type Traits struct {
 	// Acks means that the backend confirms rooms, sessions and messages, and may number its own messages.
 	Acks bool
-	// Sessions means that the backend tells a user's sessions apart, and ends them itself if they lose their tunnel.
+	// Sessions means that the backend can tell several sessions of one user apart, and itself ends the sessions that lose their tunnel.
 	Sessions bool
 	// Epochs means that the backend's frames name the room's epoch.
 	Epochs bool
@@ -78,9 +78,9 @@ type Driver interface {
 type RoomDriver interface {
 	// Start opens the sessions that have waited for a tunnel.
 	Start()
-	// Join opens a new session. first reports whether it is the room's only one.
+	// Join opens a new session on the room's tunnel. first reports whether it is the room's only session.
 	Join(s *HostedSession, first bool)
-	// Sending is called before each frame of a session.
+	// Sending is called before the node sends the backend any frame of one of the room's sessions.
 	Sending()
 	// Heard is called for each message of the backend to a user. found reports whether the user has a session.
 	Heard(found bool)
@@ -92,8 +92,8 @@ type RoomDriver interface {
 
 // A Filter drops the messages of one session that its backend already has. Callers hold the room's lock.
 type Filter interface {
-	// IsDuplicate records message seq, and reports whether it was forwarded before.
+	// IsDuplicate reports whether the session's message number seq was forwarded to the backend before, and remembers it as forwarded.
 	IsDuplicate(seq uint64) bool
-	// Release is called once, when the session closes.
+	// Release frees the filter's state. It is called once, when the session closes.
 	Release()
 }

@@ -90,8 +90,8 @@ func (r *registrar) authenticate(reg *tunnel.Registration) (app wire.AppID, refu
 	app = wire.AppIDOf(secret)
 
 	if reg.AppID != (wire.AppID{}) && reg.AppID != app {
-		// Only an app's first secret hashes to the app's ID, so look for this secret among the additional secrets of
-		// reg.AppID.
+		// Only an app's first secret hashes to the app's ID. Accept another secret if it is an additional secret of the app that reg.AppID
+		// names, and otherwise refuse it as a mismatch.
 		if entry, ok := table.App(reg.AppID); ok && entry.HasSecret(hash) {
 			return reg.AppID, ""
 		}
@@ -210,8 +210,8 @@ func (r *registrar) logFailure(p Process, err error) {
 	}
 }
 
-// commitRegistration proposes a registration. While the call runs, an expiring grace period does not mark the backend as
-// gone.
+// commitRegistration proposes a backend's registration to the leader, and waits for the result. Meanwhile the process counts as
+// registering, so that an expiring grace period does not mark the backend as gone.
 func (r *registrar) commitRegistration(ctx context.Context, p Process, q placement.RegisterRequest) (placement.Attached, error) {
 	r.registering.Acquire(p, 0)
 	defer r.registering.Release(p)

@@ -125,7 +125,8 @@ func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.Rest
 	})
 }
 
-// commit proposes the removal of an unloaded room's row, with retries, and sends the result to the backend. The room must be frozen.
+// commit proposes the removal of an unloaded room's row, with retries. It then confirms the release to the backend, or after a failure
+// tells it to drop the room. The room must be frozen.
 func (rl *releaser) commit(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	c := rl.conn
 	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.ReleaseAttached(ctx, c.process.App, id, epoch, c.Gen) })
@@ -140,10 +141,11 @@ func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoc
 	rl.answer(id, epoch, err)
 }
 
-// settle repeats the proposal of a room's release until it succeeds, or until no earlier one can remove the row any more. A failed proposal
-// may still commit. If the backend had loaded the room again by then, that commit would give the room to a second backend.
+// settle calls propose for a room's release every releasePause until it succeeds, and returns its last error. It gives up when ctx ends, or
+// when the epoch or the tunnel is stale, so that no earlier proposal can remove the row any more. A failed proposal may still commit. If
+// the backend had loaded the room again by then, that commit would give the room to a second backend.
 //
-// An app that serves without a quorum accepts this risk, so its room does not wait.
+// An app that serves without a quorum accepts this risk, so its release is tried only once.
 func (rl *releaser) settle(ctx context.Context, id wire.RoomID, epoch wire.Epoch, propose func() error) error {
 	c := rl.conn
 	for {
@@ -193,7 +195,7 @@ func (rl *releaser) reserveVersion(ctx context.Context, id wire.RoomID, epoch wi
 	}
 }
 
-// RoomDeleted records that the backend has deleted the room, so that the release which follows also clears the room's home.
+// RoomDeleted marks a room as deleted if it is assigned to this backend, so that the release which follows also clears the room's home.
 func (rl *releaser) RoomDeleted(id wire.RoomID, epoch wire.Epoch) {
 	if rl.conn.isAssigned(id, epoch) {
 		rl.deleted.update(id, epoch, func(*struct{}) {})

@@ -61,8 +61,8 @@ func (h *HostedRoom) openWaitingRequests() {
 	}
 }
 
-// AwaitBody reports whether s is a request that has yet to be opened. If so, it marks the request, so that Open sends its empty body. The
-// body thus stays out of the room's backlog, where it would delay a move.
+// AwaitBody reports whether s is a request that has yet to be opened on the tunnel. If so, it sets bodyPending, so that Open sends the
+// request's empty body itself. The body thus stays out of the room's backlog, where it would delay a move.
 func (s *HostedSession) AwaitBody() bool {
 	s.bodyPending = s.info.Kind.IsRequest() && s.state == sessionWaiting
 	return s.bodyPending

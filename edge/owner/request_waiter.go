@@ -122,7 +122,8 @@ func isLongPoll(join []byte) bool {
 	return body.Decode(join) == nil && head.Decode(body.Request) == nil && wire.IsLongPoll(string(head.Target))
 }
 
-// hasSlowRequest reports whether h has an open request with a serial up to newest that may take the whole stop time.
+// hasSlowRequest reports whether h has an open request with a serial up to newest for which a stop may wait its whole time. Endless streams
+// and wake-up requests do not count.
 func (w requestWaiter) hasSlowRequest(h *HostedRoom, newest uint64) bool {
 	return slices.ContainsFunc(h.findSessions((*HostedSession).isFiniteRequest), func(s *HostedSession) bool {
 		r := openRequest{kind: w.kindOf(s), isEarly: s.serial <= w.lastSerial}

@@ -82,8 +82,8 @@ func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, denial *room.Denia
 	})
 }
 
-// removeUnknownRoom removes the tentative row of a room that its backend did not find, unless the room still has sessions. The
-// clients who come next get the denial.
+// removeUnknownRoom removes the tentative row of a room that its backend did not find, and gives the denial to the clients who come next.
+// It does nothing if the room still has sessions, is frozen or has another epoch.
 func (k *rowKeeper) removeUnknownRoom(key room.Key, epoch wire.Epoch, denial room.Denial) {
 	k.rooms.Update(key, func(r *room.Room) {
 		h := hostedRoomOf(r)
@@ -134,8 +134,8 @@ func (k *rowKeeper) takeExpired(now time.Time) (expired []room.Key) {
 	return expired
 }
 
-// fillStore proposes to add a backend's store to its entry in the table. The entry lacks it if the backend has attached before the
-// cluster reached placement.MemosLevel.
+// fillStore proposes to add a backend's store to its entry in the table, if the entry lacks it and the cluster has reached
+// placement.MemosLevel. The entry lacks it if the backend has attached before that level.
 func (k *rowKeeper) fillStore(c *backendConn) {
 	entry, live := k.env.LiveBackend(c.Backend)
 	if !live || entry.Store != 0 || !c.HasStore() || k.env.Table.Level() < placement.MemosLevel {

@@ -22,7 +22,7 @@ import (
 const (
 	// replacementPoll is the time between two searches for a backend that can replace a silent one.
 	replacementPoll = 100 * time.Millisecond
-	// maxProbes limits the backends that one search probes, and replacementTimeout limits the wait for one on this node.
+	// maxProbes limits the backends that one search probes. replacementTimeout limits each probe of a backend that is attached to this node.
 	maxProbes          = 3
 	replacementTimeout = time.Second
 )
@@ -113,8 +113,8 @@ func (r *replacementSearch) requiredVersion(b *backend) (version string) {
 	return version
 }
 
-// responds reports whether a backend answers a heartbeat. The probe is needed because backends on one machine often pause together. For a
-// backend without heartbeats, a live entry in the table suffices.
+// responds probes a backend, and reports whether it answers. The probe is needed because backends on one machine often pause together. For
+// a backend without heartbeats, a live entry in the table suffices, and for one on a peer, Remote.MayRespond decides.
 func (r *replacementSearch) responds(ctx context.Context, id wire.BackendID) bool {
 	entry, live := r.env.LiveBackend(id)
 	if !live || !r.traitsOf(&entry).Heartbeats {

@@ -63,5 +63,5 @@ func (r *startReports) askForMove(n tunnel.Unstarted) {
 	r.mover.ask(q)
 }
 
-// endMove returns a moving room's note to the tunnel's budget of maxNoteBytes. It must follow each call of unstartedMover.ask.
+// endMove subtracts a moved room's note and its noteOverhead from the tunnel's noteBytes. It must follow each call of unstartedMover.ask.
 func (r *startReports) endMove(note []byte) { r.noteBytes.Add(-int64(len(note) + noteOverhead)) }

@@ -9,7 +9,7 @@ import (
 // This file decides how long a planned stop waits for requests. A requestWaiter acts on the decision.
 
 const (
-	// quickRequests is the age from which a request counts as slow. New requests wait only for quick ones, until time runs short.
+	// quickRequests is the age from which a request counts as slow. A stop pauses new requests for a slow one only when time runs short.
 	quickRequests = time.Second
 	// longPause and shortPause limit how long new requests wait for requests that are not quick, regardless of the stop time.
 	longPause  = 10 * time.Second
@@ -46,8 +46,8 @@ type openRequest struct {
 	seen    time.Time // when the stop first saw the request
 }
 
-// hasWholeTime reports whether the stop may wait the whole stop time for the request. It does not for a GET without a response that began
-// after the stop, because that may be a long poll, and each long poll is followed by another.
+// hasWholeTime reports whether the stop may wait the whole stop time for the request: it cannot be repeated, or it began before the stop
+// and is no known long poll. A later GET without a response may be a long poll too, and each long poll is followed by another.
 func (r openRequest) hasWholeTime() bool {
 	return r.kind == unrepeatable || r.isEarly && r.kind != longPoll
 }

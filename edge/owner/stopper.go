@@ -88,7 +88,7 @@ func (s *stopper) PrepareStop(done func()) {
 }
 
 // awaitStop waits until a stopping backend's requests have finished or their time is up, and moves its idle rooms to other backends
-// meanwhile. It then waits for the ends of responses to leave for other nodes.
+// meanwhile. It then waits up to tailWait for the ends of responses to leave for other nodes.
 func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 	waiting, finished := context.WithCancel(ctx)
 	defer finished()
@@ -112,8 +112,8 @@ func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 }
 
 // moveIdleRooms moves a stopping backend's rooms to healthy backends if they have no slow request with a serial up to newest, so that they
-// need not wait for other rooms. It tries each room once, records that in tried, and waits for the moves. A room that is not moved here
-// leaves when the backend exits.
+// need not wait for other rooms. It tries each room once, records that in tried, and waits for the moves. It skips unconfirmed rooms, and
+// moves none without a leader or if the app's rooms end with their backend. A room that is not moved here leaves when the backend exits.
 func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, newest uint64, tried map[*HostedRoom]bool) {
 	c := s.conn
 	if s.deps.RoomsEnd(c.process.App) || c.env.Table.Level() < placement.TransferLevel {
@@ -243,8 +243,8 @@ func (s *stopper) Redirect(ctx context.Context, how Redirection) {
 	}
 }
 
-// FinishRequests lets the tunnel's requests finish. New ones then wait for a short time, in which the tunnel should end.
-// It returns false if ctx has ended. Requests may then still be open, and new ones do not wait.
+// FinishRequests waits until the tunnel's requests have finished or their stop time is up. New ones then wait for goAwayPause, in which the
+// tunnel should end. It returns false if ctx has ended. Requests may then still be open, and new ones do not wait.
 func (s *stopper) FinishRequests(ctx context.Context, stop StopTime) bool {
 	requests := s.requests()
 	requests.finish(ctx, stop)

@@ -118,7 +118,7 @@ func (t *Tunnel) IsCurrent() bool { return t.owner.Tunnel(t.Backend) == t }
 // DeferLeaves sets whether the backend's leave notifications wait in Leaves, instead of being sent on this tunnel.
 func (t *Tunnel) DeferLeaves(defers bool) { t.defersLeaves.Store(defers) }
 
-// Isolation returns the semaphore that serializes retries after a crash of the backend.
+// Isolation returns the tunnel's semaphore that lets sessions retry their messages one at a time after a crash of a backend.
 func (t *Tunnel) Isolation() chan struct{} { return t.byAcks.isolator.Turn }
 
 func (t *Tunnel) closeSuperseded() {
@@ -184,12 +184,12 @@ func (t *Tunnel) SessionAccepted(channel uint32) {
 	})
 }
 
-// Mute excludes a session from the room's broadcasts.
+// Mute handles the backend's request to exclude a channel's session from the room's broadcasts, by passing it to the client's node.
 func (t *Tunnel) Mute(channel uint32) {
 	t.updateSession(channel, func(s *HostedSession) { s.client.Mute() })
 }
 
-// Gap notifies a client that it may have missed messages.
+// Gap passes on to a channel's client the backend's notice that the client may have missed messages.
 func (t *Tunnel) Gap(channel uint32) {
 	t.updateSession(channel, func(s *HostedSession) { s.client.Gap() })
 }
@@ -208,7 +208,8 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 	})
 }
 
-// CloseSession disconnects one client at the backend's request.
+// CloseSession disconnects one client with the backend's code and reason. If a join fails on a rollout's new backend, the room returns
+// to its previous backend instead, and the client stays connected.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateSession(channel, func(s *HostedSession) {
 		isLeaving := t.owner.mover.joinFailed(s, code)
@@ -222,8 +223,8 @@ func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	})
 }
 
-// CloseUser disconnects all sessions of a user from a room. If the room's row is still tentative, the call means that the backend did not
-// find the room, so CloseUser also removes the row, unless the room still has sessions.
+// CloseUser disconnects all sessions of a user from a room with wire.CodeRoomNotFound, at the backend's request. If the room's row is still
+// tentative, the backend did not find the room, so CloseUser also removes the row, unless the room still has sessions.
 func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	h := t.backend.hostedRoom(id)
 	if h == nil {
@@ -316,7 +317,7 @@ func (t *Tunnel) warnOfOtherStore() {
 	}
 }
 
-// GraceAsked changes the tunnel's grace period. As in a registration, a backend gets at most the node's own period.
+// GraceAsked sets the tunnel's grace period to the one that the backend asks for, but at most to the node's own period.
 func (t *Tunnel) GraceAsked(asked time.Duration) { t.grace.Store(int64(t.backend.graceFor(asked))) }
 
 // CurrentGrace returns how long the backend keeps its rooms after this tunnel has ended. It is safe for concurrent use.
@@ -390,8 +391,8 @@ func (t *Tunnel) commitsRejected(id wire.RoomID, epoch wire.Epoch) {
 	t.owner.mover.commitsFailed(t, id, epoch)
 }
 
-// watchSilence keeps the tunnel of a silent native backend open while its app serves without a quorum, or for Config.WaitForDebugger.
-// It must precede Conn.Run.
+// watchSilence installs the check that keeps the tunnel of a silent native backend open: while its app serves without a quorum, or, with
+// Config.WaitForDebugger, until a newer backend could take its rooms. It must precede Conn.Run.
 func (t *Tunnel) watchSilence() {
 	if t.Conn.Kind() != tunnel.Native {
 		return
@@ -420,7 +421,7 @@ func (t *Tunnel) watchSilence() {
 	})
 }
 
-// Stalled records that a room has stalled or recovered, and tells its clients if that is a change.
+// Stalled stores the backend's report that one of its rooms has stalled or recovered, and tells the room's clients if that is a change.
 func (t *Tunnel) Stalled(id wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string) {
 	changed := t.stalls.set(id, room.Stall{Epoch: epoch, Reason: reason, Detail: detail, At: time.Now()})
 	if !changed {

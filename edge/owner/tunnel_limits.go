@@ -26,8 +26,9 @@ func newTunnelLimits(cfg *env.Config) *tunnelLimits {
 	return &tunnelLimits{config: cfg, rate: ratelimit.NewBuckets[wire.AppID](registerRate, 2*max(cfg.TunnelsPerApp, 2*registerRate))}
 }
 
-// within counts a tunnel against the limits of its app, its address and the unlisted apps while serve runs, and returns serve's result.
-// Above one of these limits or the app's rate of registrations, it returns the reason for the refusal without calling serve.
+// within counts a tunnel against its app's limit while serve runs, and returns serve's result. A tunnel of an unlisted app also counts
+// against the limits of its address and of all unlisted apps. Above one of these limits or the app's rate of registrations, within returns
+// the reason for the refusal without calling serve.
 func (l *tunnelLimits) within(app wire.AppID, isListed bool, addr netip.Addr, serve func() (refusal string)) (refusal string) {
 	cfg := l.config
 	ok := l.perApp.Acquire(app, cfg.TunnelsPerApp)

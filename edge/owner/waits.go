@@ -14,8 +14,8 @@ type waitReporter struct {
 	backends *backendSet
 }
 
-// ReportWaits checks for each backend why all its rooms wait. If the reason has changed, it updates the backend's rooms on this node. It
-// calls announce, which tells the other nodes, after each change and for as long as the backend waits.
+// ReportWaits checks for each backend why all its rooms wait, and drops the stalls of its former rooms. If the reason has changed, it
+// updates the backend's rooms on this node. It calls announce, which tells the other nodes, after each change and while the backend waits.
 func (w *waitReporter) ReportWaits(announce func(wire.BackendID, wire.WaitReason)) {
 	for _, b := range w.backends.all() {
 		if t := b.tunnel.Load(); t != nil {
