@@ -27,14 +27,14 @@ type handshakeLimiter struct {
 // could forge a client's address and exhaust that client's limit.
 var unvalidatedAddr = netip.IPv4Unspecified()
 
-// limitPrefixes returns the prefix that identifies one host, and a wider prefix that contains the host. The port counts
+// limitPrefixes returns the prefix that identifies one host, and its network: a /24 in IPv4 or a /48 in IPv6. The port counts
 // handshakes under both prefixes, because a single IPv6 subscriber often controls hundreds of /64 networks.
 func limitPrefixes(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
 
-// atLimit reports whether an address has used its share of the handshake slots. The share shrinks with the number of free
-// slots, so one address or network can never use them all.
+// atLimit reports whether an address has used its share of the handshake slots: the handshakes of its host plus those of its network reach
+// the number of free slots. One address or network can therefore never use them all.
 func (h *handshakeLimiter) atLimit(from netip.Addr, limit int) bool {
 	narrow, wide := limitPrefixes(from)
 	h.mu.Lock()
@@ -42,7 +42,7 @@ func (h *handshakeLimiter) atLimit(from netip.Addr, limit int) bool {
 	return h.byPrefix[narrow]+h.byPrefix[wide] >= limit-h.total
 }
 
-// tryAcquire reserves a handshake slot for an address and reports whether it succeeded. Concurrent calls may exceed the
+// tryAcquire reserves a handshake slot for an address, or returns false if the address has used its share. Concurrent calls may exceed the
 // limit slightly.
 func (h *handshakeLimiter) tryAcquire(from netip.Addr, limit int) bool {
 	if h.atLimit(from, limit) {

@@ -101,7 +101,7 @@ func New(cfg Config, d Deps) (*Port, error) {
 		return nil, errors.New("quicport: Config.Handshake, MaxHalfOpen and Window must be positive")
 	}
 
-	// Double the rate, because the limiter counts packets and a post-quantum ClientHello spans two packets.
+	// Build the port, with a limiter of twice UnvalidatedPerSecond, because it counts packets and a post-quantum ClientHello spans two.
 	p := &Port{cfg: cfg, deps: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.UnvalidatedPerSecond), 2*cfg.UnvalidatedPerSecond)}
 	p.handshakes.byPrefix = make(map[netip.Prefix]int)
 	p.tls.MinVersion = tls.VersionTLS13

@@ -96,7 +96,7 @@ func (s *Stream) ReceiveDatagram(ctx context.Context) ([]byte, error) {
 	return s.datagrams.ReceiveDatagram(ctx)
 }
 
-// SendDatagram queues a copy of b for the client and does not block. If too many datagrams are waiting, the oldest is dropped.
+// SendDatagram queues a copy of b, which a goroutine sends to the client. If sendQueueSize datagrams are waiting, the oldest is dropped.
 func (s *Stream) SendDatagram(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -47,8 +47,8 @@ func (l *windowLimiter) remove(conn *quic.Conn) {
 	delete(l.conns, conn)
 }
 
-// allowIncrease reports whether conn may grow its receive window, and if so counts it against grownWindowsPerAddr. As quic-go's callback
-// AllowConnectionWindowIncrease, it must not call the methods of conn.
+// allowIncrease reports whether conn may grow its receive window: it has grown before, or it gets one of the grownWindowsPerAddr places of
+// its address. As quic-go's callback AllowConnectionWindowIncrease, it must not call the methods of conn.
 func (l *windowLimiter) allowIncrease(conn *quic.Conn, _ uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
