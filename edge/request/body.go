@@ -29,7 +29,7 @@ const (
 	smallBody = 4 << 10
 	// maxBodyRead is the size to which the buffer of a fast upload grows.
 	maxBodyRead = 64 << 10
-	// gatherTime is how long the node collects a body of unknown length, to pass it on whole. Many servers accept no chunked bodies.
+	// gatherTime is the longest that the node collects a body of unknown length, to pass it on whole. Many servers accept no chunked body.
 	gatherTime = 3 * time.Second
 	// gatherPause is the pause in such a body after which the node starts streaming early, because the client may be awaiting a response.
 	gatherPause = time.Second
@@ -97,9 +97,9 @@ func (b *body) awaitPace(isWanted bool) {
 	chans.Sleep(r.ctx, wait)
 }
 
-// begin reads the whole body if its announced length fits into one message. If the length is unknown, it reads what arrives within
-// gatherTime, up to about one message. Whatever remains is streamed later. It returns the error response if the body exceeds the app's
-// limit or cannot be read.
+// begin reads the whole body if its announced length fits into one message. If the length is unknown, it reads up to about one message,
+// for at most gatherTime or until a pause of gatherPause. Whatever remains is streamed later. If the app's limit fits into one message, it
+// reads such a body whole too. It returns the error response if the body exceeds the app's limit or cannot be read.
 func (b *body) begin() *gateway.Problem {
 	r := b.request
 	length := b.request.http.ContentLength
@@ -148,8 +148,8 @@ func (b *body) framing(streams bool) (lines wire.Headers) {
 	return nil
 }
 
-// invite sends status 100 if the client waits for it. net/http would send it on the first read, but that could collide with an interim
-// response.
+// invite sends status 100, at most once, if the client waits for it before sending its body. net/http would send it on the first read, but
+// that could collide with an interim response.
 func (b *body) invite() {
 	r := b.request
 	mayInvite := !b.invited && !b.done.Load()
@@ -159,8 +159,8 @@ func (b *body) invite() {
 	b.invited = true
 }
 
-// maxPause returns how long a body that is read whole may lag behind minBodyRate before it times out. If memory is short, the memory budget
-// evicts a large body sooner.
+// maxPause returns how long a body that is read whole may lag behind minBodyRate before it times out: Config.RequestTimeout, but at least
+// entrance.HandshakeTimeout. If memory is short, the memory budget evicts a large body sooner.
 func (b *body) maxPause() time.Duration {
 	return max(b.request.srv.cfg.RequestTimeout, entrance.HandshakeTimeout)
 }

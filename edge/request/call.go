@@ -181,7 +181,7 @@ func problemOfAdmission(why *entrance.Refusal) *gateway.Problem {
 	return gateway.Forbidden(why.Reason)
 }
 
-// encodeHead returns the wire.RequestHead for the backend, with further flags and headers.
+// encodeHead returns the encoded wire.RequestHead for the backend: the call's method, target, flags and headers, plus flags and framing.
 func (c *call) encodeHead(flags wire.RequestFlags, framing wire.Headers) []byte {
 	buf := memory.TakeBuffer(HeadSpace)
 	defer memory.ReturnBuffer(buf)
@@ -305,7 +305,7 @@ func (c *call) explain(verdict delivery.Verdict, why *entrance.Refusal) *Failure
 	return f
 }
 
-// stop ends the call on the node's initiative, with p as the response. Any goroutine may call it.
+// stop ends the call on the node's initiative by canceling its context. The first call's p becomes the response. Any goroutine may call it.
 func (c *call) stop(p *gateway.Problem) {
 	c.stopped.CompareAndSwap(nil, p)
 	c.cancel()

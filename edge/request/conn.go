@@ -175,13 +175,13 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 	return n, pc.Err()
 }
 
-// writeDeadline returns the deadline for the next write to an HTTP/2 stream. It grows with the number of open requests, because the
-// streams share the connection, and on a slow connection each stream waits for all the others.
+// writeDeadline returns the deadline for the next write to an HTTP/2 stream: Config.RequestTimeout from now for each open request of the
+// connection. On a slow connection, each stream waits for all the others.
 func (c *Conn) writeDeadline() time.Time {
 	return time.Now().Add(c.srv.cfg.RequestTimeout * time.Duration(max(c.requests.Load(), 1)))
 }
 
-// RemoteAddr returns the address from the PROXY header, or else the peer's address.
+// RemoteAddr returns the IP address from the PROXY header, or else that of the peer. The port is always 0.
 func (c *Conn) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.source, 0))
 }
@@ -267,8 +267,8 @@ type addrPlace struct {
 	addr netip.Addr // invalid if the request uses the place of its connection
 }
 
-// acquireAddr counts a request against the limit of its client's address, and refuses it at that limit. A direct connection already counts
-// once, which covers one request at a time.
+// acquireAddr counts a request against the limit of its client's address unless that is exempt, and refuses it with status 429 at the
+// limit. A direct connection already counts once, which covers one request at a time.
 func (c *Conn) acquireAddr(client netip.Addr) (addrPlace, *gateway.Problem) {
 	s := c.srv
 	if s.deps.Addresses.IsExempt(client) {

@@ -100,7 +100,7 @@ func (c *Conn) isMisdirected(r *http.Request) bool {
 	return isFromBrowser && !isForwarded && hostroute.HostOf(r.Host) != hostroute.HostOf(c.tlsState.ServerName) && mayBeOtherSite(r.Host)
 }
 
-// HasHTTP2Holes reports whether a build with this runtime.Version serves HTTP/2 with code that lets a client crash the node or exhaust it
+// HasHTTP2Holes reports whether a runtime.Version is Go 1.27 before 1.27.2, whose HTTP/2 code lets a client crash the node or exhaust it
 // (GO-2026-6603, GO-2026-6611 and GO-2026-6617). Go 1.26 has those holes until 1.26.9, but there the node runs the code of x/net.
 func HasHTTP2Holes(goVersion string) bool {
 	goVersion, _, _ = strings.Cut(goVersion, " ") // experiments may follow

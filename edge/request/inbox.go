@@ -103,7 +103,7 @@ func (in *inbox) recycle(queue messageQueue) {
 	memory.ReturnBuffer(queue)
 }
 
-// close drops the queued messages and all later ones.
+// close ends the inbox and frees its queued messages. Later messages are dropped.
 func (in *inbox) close() {
 	in.End(refusalGone)
 	queue, _ := in.take()

@@ -16,7 +16,8 @@ type Login struct {
 	expires  time.Time
 }
 
-// HasEnded reports whether the token has expired or its signing key was removed. It ignores bans, which the room enforces.
+// HasEnded reports whether the login's token has expired or no longer verifies, as after its signing key was removed. Outdated keys on this
+// node end no login. It ignores bans, which the room enforces.
 func (l *Login) HasEnded(now time.Time) bool {
 	if !now.Before(l.expires) {
 		return true

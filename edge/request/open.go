@@ -17,7 +17,7 @@ type appRoom struct {
 	room wire.RoomID
 }
 
-// openRequests counts the requests whose response has not ended, and the upgrades that await theirs.
+// openRequests counts the open requests and unanswered upgrades of each room, lists the long requests, and can refuse new calls.
 type openRequests struct {
 	perRoom  ratelimit.Places[appRoom] // each call has a place, from its admission until release
 	refusing atomic.Bool               // the node is about to stop

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// resetDelay is the pause between a response and the reset of its stream. See request.delayReset.
+// resetDelay is the pause between a response and the reset of its HTTP/2 stream, if the upload is unfinished. See request.delayReset.
 const resetDelay = 20 * time.Millisecond
 
 // request is an HTTP request for a room. Its handler's goroutine owns it, and lends the body to an upload.
@@ -105,8 +105,8 @@ func (r *request) prepare(site gateway.Site) *gateway.Problem {
 		r.reportToAgent(p.Message)
 	}
 
-	// A preflight is marked as streamed, because only an agent gets streamed requests. That keeps it from an SDK's handler, where it could
-	// be mistaken for the request itself.
+	// Stream the request if its body is not whole, or if it is a preflight that the node can answer itself. Only an agent gets streamed
+	// requests, so this keeps a preflight from an SDK's handler, where it could be mistaken for the request itself.
 	r.streams = !r.body.isWhole() || r.hasDefaultCORS
 	if r.http.Method == http.MethodGet && wire.IsLongPoll(r.http.RequestURI) {
 		r.endless.Store(true)
@@ -257,7 +257,7 @@ func (r *request) reportToAgent(reason string) {
 }
 
 // fail releases the request's share of the limits, counts the failure, and answers with the node's error p. A preflight gets the node's
-// own permission instead. For a temporary error, an EventSource is aborted without a status, so that it reconnects.
+// own permission instead. For status 429, or 502 and above, an EventSource is aborted without a status, so that it reconnects.
 func (r *request) fail(p *gateway.Problem) {
 	r.release()
 	if r.hasDefaultCORS {

@@ -34,7 +34,7 @@ type Config struct {
 	FinishWithin time.Duration
 	// KeepAlive is the interval of TCP's probes during an upload, a download or a stream.
 	KeepAlive time.Duration
-	// Linger is how long the server waits for a client to close its end.
+	// Linger is how long the server waits for a silent client to close its end, and for the rest of a response after a broken upload.
 	Linger time.Duration
 }
 
@@ -111,7 +111,7 @@ func (s *Server) Run() {
 // Close ends Run, and closes the connections in HTTP/1.1.
 func (s *Server) Close() { _ = s.http1.Close() }
 
-// Serve hands c to net/http, which will close it. It returns as soon as net/http has taken the connection.
+// Serve hands c to net/http, which will close it, and returns once net/http has taken it. After Close, it closes an HTTP/1.1 c itself.
 func (s *Server) Serve(c *Conn) {
 	if c.http2 != nil {
 		_ = c.http2.server.Serve(&singleListener{c})
@@ -262,7 +262,8 @@ func (s *Server) serveAPI(c *Conn, w http.ResponseWriter, r *http.Request) {
 	s.deps.Handler.ServeHTTP(w, r)
 }
 
-// limitAnswerTime sets deadlines for the node's own response, so a client that neither ends its request nor reads cannot hold a handler.
+// limitAnswerTime sets the deadlines for the node's own response: entrance.HandshakeTimeout to read, and IdleTimeout to write. A client
+// that neither ends its request nor reads thus cannot hold a handler.
 func limitAnswerTime(w http.ResponseWriter) {
 	controller := http.NewResponseController(w)
 	_ = controller.SetReadDeadline(time.Now().Add(entrance.HandshakeTimeout))

@@ -31,7 +31,7 @@ type upload struct {
 }
 
 // startUpload sends the first, empty message, and then uploads the body in a new goroutine. It asks the client for the body only after
-// that message, so that no client sends a body which its backend cannot take. stop waits for the goroutine.
+// that message, so that no client sends a body which its backend cannot take. stop cancels the upload, and waits for the goroutine.
 func startUpload(r *request, channel entrance.Attempt, in *inbox) (stop func()) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	u := &upload{request: r, body: &r.body, channel: channel, in: in, ctx: ctx}
