@@ -145,8 +145,8 @@ type previousBackend struct {
 }
 
 // forbidsResend reports whether a plain WebSocket client's unacknowledged messages must not be resent, because the previous agent's server
-// may have received them. That is so if the agent was unreachable, or has neither released the room nor shut down gracefully. In those
-// last two cases, an agent acknowledges every message that it took.
+// may have received them. That is so if the backend was unreachable, or unless it has released the room or is an agent that has shut down
+// gracefully. After a release or such a shutdown, an agent has acknowledged every message that it took.
 func (p *agentPeer) forbidsResend(previous previousBackend) bool {
 	leftCleanly := previous.live || previous.stoppedInOrder && p.knownMode() != 0
 	return p != nil && (previous.wasUnreachable || !leftCleanly)
@@ -187,8 +187,8 @@ func (p *agentPeer) kickReason(code wire.Code, reason string) string {
 	return reason
 }
 
-// endingOfUpgraded returns the close reason for an upgraded WebSocket. If a later backend refuses the request head of a WebSocket that is
-// already open, the client gets wire.CodeRestart instead of that backend's code.
+// endingOfUpgraded returns the close reason for a plain WebSocket, which is normally why. If the WebSocket is already open and a later
+// backend refuses its request head with wire.CodeUnhandled or wire.CodeNoRequests, the code becomes wire.CodeRestart.
 func (p *agentPeer) endingOfUpgraded(why *entrance.Refusal) *entrance.Refusal {
 	if !p.isUpgrading() && (why.Code == wire.CodeUnhandled || why.Code == wire.CodeNoRequests) {
 		return &entrance.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
@@ -196,7 +196,7 @@ func (p *agentPeer) endingOfUpgraded(why *entrance.Refusal) *entrance.Refusal {
 	return why
 }
 
-// ending returns how the client's connection has ended, for the session's Close frame, or nil if the backend need not know.
+// ending returns the code and reason with which a plain WebSocket client has closed, for the session's Close frame. Other clients get nil.
 func (p *agentPeer) ending(out entrance.Out) *tunnel.Ending {
 	ender, ok := out.(client.Ender)
 	if p == nil || !ok {
@@ -253,8 +253,8 @@ const (
 	agentModeTTL  = 24 * time.Hour
 )
 
-// agentModes remembers the mode of each agent, for sessions that end before they have received the agent's hello. It is safe for
-// concurrent use.
+// agentModes remembers the modes of up to maxAgentModes agents for agentModeTTL, for sessions that end before they have received the
+// agent's hello. It is safe for concurrent use.
 type agentModes struct {
 	known env.Expiring[agentKey, wire.AgentMode]
 }
@@ -279,8 +279,8 @@ func (m *agentModes) get(key agentKey) wire.AgentMode {
 	return mode
 }
 
-// mayBeReconnecting reports whether q may come from a client that had to reconnect because the given agent has ended. Such a
-// client may return with HTTP requests, as Socket.IO does.
+// mayBeReconnecting reports whether q is a plain WebSocket or an HTTP request, and the given agent's mode is wire.AgentReconnects. The
+// client may then have had to reconnect because that agent has ended, and may return with HTTP requests, as Socket.IO does.
 func (m *agentModes) mayBeReconnecting(q *entrance.JoinRequest, backend wire.BackendID) bool {
 	isPlain := q.Transport == wire.AgentTransport || q.Transport == wire.HTTPTransport
 	return isPlain && m.get(agentKey{q.App, backend, cameToRoom(q)}) == wire.AgentReconnects

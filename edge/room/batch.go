@@ -18,7 +18,7 @@ const (
 	longBatchMessages = 32
 	longBatchBytes    = 32 << 10
 	frameOverhead     = 48
-	// maxTotalReadAhead is like MaxReadAhead, for the messages to all clients together. A broadcast counts once per
+	// maxTotalReadAhead limits the bytes that a batch queues for all clients together during background flushes. A broadcast counts once per
 	// recipient, up to maxCountedCopies times, so large broadcasts share one MaxReadAhead however many rooms they go to.
 	maxTotalReadAhead = maxCountedCopies * MaxReadAhead
 	maxCountedCopies  = 8
@@ -119,7 +119,8 @@ func (b *Batch) TryFlush() bool {
 }
 
 // splitOutputs divides the batch's outputs into those that the reader of the tunnel or flow flushes itself, and those that are left to a
-// background goroutine during a large broadcast. An output that can throttle the reader is always among the former.
+// background goroutine. The reader normally flushes all, but only InlineFlushes during a large broadcast, and none if spreadsOverClients
+// holds. It always flushes an output that can throttle it.
 func (b *Batch) splitOutputs() (inline, later []*Output) {
 	n := len(b.outputs)
 	if b.hasLargeBroadcast {
@@ -137,8 +138,8 @@ func (b *Batch) splitOutputs() (inline, later []*Output) {
 	return b.outputs[:n], b.outputs[n:]
 }
 
-// spreadsOverClients reports whether the backend is sending to the users of a large room one by one, as Hathora's backends do
-// for a broadcast. That starts with a long batch in which most clients have a single message.
+// spreadsOverClients reports whether the backend is sending to the users of a large room one by one, as Hathora's backends do for a
+// broadcast. That is so if the batch is long, and either has fewer than two messages per client or follows a background flush.
 func (b *Batch) spreadsOverClients() bool {
 	isLong := b.messages > longBatchMessages && b.bytes > longBatchBytes
 	return isLong && (b.background != nil || b.messages < 2*len(b.outputs))

@@ -170,8 +170,8 @@ func (x *byAcks) noteCrash(log *InFlightLog, previous Row, messages *delivery.To
 	x.unreported = withCrash(x.unreported, crash{inFlight, previous.Backend})
 }
 
-// markSuspects marks the session's suspect messages. It returns the last one that has been in flight in a third crash, which the
-// caller must drop, or 0.
+// markSuspects marks the session's messages that were in flight in two backend crashes as suspect. It returns the number of the last one
+// that has been in flight in a third crash, which the caller must drop, or 0.
 func (x *byAcks) markSuspects(log *InFlightLog, app wire.AppID, info *tunnel.Session, messages *delivery.ToBackend) (drop uint64) {
 	lastSuspect, drop := log.judge(app, info, x.unreported)
 	messages.Suspect(lastSuspect)

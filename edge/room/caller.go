@@ -25,7 +25,7 @@ type Endpoint interface {
 	Interrupted()
 	// PathLost is called when the path to a peer has ended.
 	PathLost(how delivery.Loss)
-	// Kick ends the channel on behalf of the backend or its node.
+	// Kick is called when the backend or its node ends the channel. It ends the session or request with that code and reason.
 	Kick(code wire.Code, reason string)
 }
 

@@ -231,13 +231,14 @@ func (s *Session) awaitResend() {
 }
 
 // ResendToBackend rewinds the session to sequence number first, and has the client's messages resent from there, by its SDK or by the node.
+// If the node lacks one of the messages that it must resend, it closes the session.
 func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.Rewind(first)) }
 
 // OwnerChanged records that the session opens on a peer that did not have its previous channel. The backend then reports any gap itself.
 func (s *Session) OwnerChanged() { s.toClient.OwnerChanged() }
 
-// ChannelReady is called when the session's channel to a peer starts to carry messages. It unblocks the client's waiting message, and
-// reports a gap to the client if the link may have lost messages.
+// ChannelReady is called when the session's channel to a peer starts to carry messages. It unblocks the client's waiting message. If the
+// link may have lost messages to the client, it acts on the state machine's decision, such as a gap notice or a close.
 func (s *Session) ChannelReady() {
 	s.Resume()
 	s.applyToClient(s.toClient.ChannelReady())
@@ -273,7 +274,7 @@ func (s *Session) Lost(b *Batch, seq uint64) {
 	}
 }
 
-// AckNow passes on a client's request for a prompt acknowledgement. It is only a hint, so a session without a backend drops it.
+// AckNow asks the backend for a prompt acknowledgement of message seq, at the client's request. A session without a backend drops the hint.
 func (s *Session) AckNow(seq uint64) {
 	s.room.Update(func() {
 		if s.closeReason == nil {

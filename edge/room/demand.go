@@ -13,8 +13,8 @@ import (
 // other apps.
 const maxPlacements = 64
 
-// RejectionMemory is how long Demand.Rejected stays set. It outlasts the polling interval of an autoscaler, which would miss most
-// waits of a few seconds.
+// RejectionMemory is how long Demand.Rejected stays set after a wait for a backend has failed. It outlasts the polling interval of an
+// autoscaler, which would miss most waits of a few seconds.
 const RejectionMemory = 2 * time.Minute
 
 // Demand counts the rooms, sessions and creates that wait for a backend of one app, and says whether a wait has recently failed. Nodes

@@ -60,10 +60,10 @@ func idempotenceOf(head *wire.RequestHead) delivery.Idempotence {
 // Join returns the fetch's join request, by which it counts against its app's limits. The caller must not change the result.
 func (f *Fetch) Join() *entrance.JoinRequest { return &f.join }
 
-// Fetch passes a request to its room, and repeats it for as long as its delivery.Request allows. It returns the room's response or the
-// node's own, encoded for the backend that has asked.
+// Fetch passes a request to its room, and repeats it with backoff for as long as its delivery.Request allows. It returns the room's
+// response or the node's own, encoded for the backend that has asked. It returns an error if ctx ends, or if the response is too large.
 //
-// Fetch keeps a part of a response only if reserve allows it. Any goroutine may call reserve until Fetch returns.
+// Fetch also fails if reserve denies the memory for a part of the response. Any goroutine may call reserve until Fetch returns.
 func (g *Registry) Fetch(ctx context.Context, f *Fetch, reserve func(size int) bool) (response []byte, err error) {
 	for pause := time.Duration(0); ; pause = backoff.Next(pause, minPostPause, maxPostPause) {
 		end := g.attemptFetch(ctx, f, reserve)

@@ -34,7 +34,8 @@ type Isolator struct {
 // NewIsolator returns an Isolator for a tunnel or a flow.
 func NewIsolator() *Isolator { return &Isolator{Turn: make(chan struct{}, 1)} }
 
-// GaveUp reports whether suspect messages have recently passed together. A crash then proves nothing against any of them.
+// GaveUp reports whether the Isolator has let a suspect message pass together with others, at its last turn and within isolationRest. A
+// crash then proves nothing against any of them.
 func (g *Isolator) GaveUp() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

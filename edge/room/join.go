@@ -40,7 +40,7 @@ type newcomer struct {
 }
 
 // Join adds a client to its room, and returns its new session or the reason for a refusal. It waits up to Config.BackendWait for a backend,
-// and counts the result in the metrics.
+// or up to Config.Hold if the client reconnects after its agent has ended. It counts the result in the metrics.
 func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	if refusal := g.checkJoin(q); refusal != nil {
 		return nil, refusal
@@ -206,8 +206,8 @@ func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (ref
 	return refusal
 }
 
-// channelWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients may wait for
-// Config.Hold, as it would have done had it stayed connected. channelWait does not require the room's lock.
+// channelWait returns how long a join waits for a backend, which is normally Config.BackendWait. A client that may be returning after
+// closeReconnectingClients gets Config.Hold if that is longer, as if it had stayed connected. channelWait does not require the room's lock.
 func (r *Room) channelWait(q *entrance.JoinRequest) time.Duration {
 	if g := r.registry; g.agentModes.mayBeReconnecting(q, g.Row(r.Key).Backend) {
 		return max(r.env.Config.Hold, r.env.Config.BackendWait)

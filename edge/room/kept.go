@@ -12,7 +12,7 @@ import (
 // This file keeps the messages of a client without an SDK, so that the node can resend them to the backend.
 
 const (
-	// MaxKept is the number of unacknowledged bytes that the node keeps for one client. It keeps one larger message too.
+	// MaxKept is the most unacknowledged bytes that the node keeps for one client, except that a single larger message is kept whole.
 	MaxKept = 1 << 20
 	// unchargedSize is the capacity up to which a buffer is exempt from the memory budget.
 	unchargedSize = 4 << 10

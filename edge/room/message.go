@@ -171,8 +171,8 @@ func (s *Session) trySend(payload []byte, a *SendState) bool {
 	return true
 }
 
-// missingLease returns nil if the session's next message may pass, and otherwise a channel that is closed when this node's lease
-// is renewed. It reads the clock once for all messages between two flushes.
+// missingLease returns nil if the session's next message may pass, and otherwise a channel that is closed when this node's lease is
+// renewed. While earlier messages await their flush, it returns nil without a check, so that all of them share one reading of the clock.
 func (s *Session) missingLease() <-chan struct{} {
 	if s.unflushed != nil {
 		return nil
@@ -246,9 +246,9 @@ func (r *Room) CheckSend(downlink *Downlink, kind tunnel.SessionKind, payload []
 	return false
 }
 
-// waitToRetry blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
-// the client's heartbeats. It returns false if an SDK client's connection is lost during a hold. That client resends the
-// message if it resumes. isReader tells whether the caller is the client's reader, which alone may call Out.Waiting.
+// waitToRetry blocks until the message can be retried or its timeout passes, and sets a.Refusal if the node stops. isReader tells whether
+// the caller is the client's reader. That reader calls Out.Waiting and sends heartbeats meanwhile, because it cannot reply to the client's
+// heartbeats. It returns false if an SDK client's connection is lost during a hold. That client resends the message if it resumes.
 func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
@@ -292,8 +292,8 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 	}
 }
 
-// nextHeartbeat returns the timer of a waiting reader's next heartbeat. Consecutive waits share one schedule, because the client may
-// receive nothing else between them.
+// nextHeartbeat returns the timer of a waiting reader's next heartbeat, which is due every heartbeatInterval. Consecutive waits share one
+// schedule, because the client may receive nothing else between them.
 func (s *Session) nextHeartbeat() <-chan time.Time {
 	if time.Since(s.heartbeatDue) > heartbeatInterval {
 		s.heartbeatDue = time.Now().Add(heartbeatInterval)
@@ -359,7 +359,7 @@ func (r *Room) SendUnreliable(ch Channel, payload []byte) Flusher {
 	return nil
 }
 
-// Deliver queues a backend's message for the client. It does not require the room's lock.
+// Deliver queues a backend's message for the client, unless it is a duplicate or an agent's hello. It does not require the room's lock.
 func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 	s.deliver(b, payload, nil, unreliable)
 }

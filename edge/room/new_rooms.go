@@ -84,7 +84,8 @@ type spareRooms struct {
 }
 
 // take reports whether consumer may add a room, whose ID is 0 if it has none yet. Within the last tenth of the app's limit of rooms, it
-// counts the room against the consumer, and refuses one that has too many of those rooms. The leader enforces the limit itself.
+// counts the room against the consumer, and refuses one that has too many of those rooms. It allows a room that the table already counts,
+// and any room once none is left, because the leader enforces the limit itself.
 func (s *spareRooms) take(key Key, consumer ratelimit.Consumer) (allowed bool) {
 	left, limit, counted := s.table.RoomsLeft(key.App, key.ID)
 	if counted || left <= 0 {

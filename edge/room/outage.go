@@ -177,7 +177,8 @@ func (o *outage) continuePause(state outageState, now time.Time) outageAction {
 	return outageAction{report: reportStart, hold: o.Describe(time.Time{}, state.epoch)}
 }
 
-// endPause ends the pause once the sessions are served again or have all left, and returns the report of that end, if one is due.
+// endPause ends the pause once the sessions are served again or have all left, and remembers the epoch that now serves them. It returns a
+// report of that end if the start was reported, or if the room has left the epoch that served it before.
 func (o *outage) endPause(state outageState, now time.Time) (action outageAction) {
 	if o.IsPaused() && o.servedBy != 0 {
 		end := o.Describe(now, state.epoch)

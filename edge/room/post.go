@@ -87,7 +87,7 @@ func (g *Registry) attemptPost(ctx context.Context, p *Post) wire.PostResult {
 	return ResultOf(&entrance.Refusal{Code: code, Reason: end.why.Reason})
 }
 
-// ResultOf converts the refusal of a post that has got no response to a wire.PostResult, with its code, and its reason as the body.
+// ResultOf converts the refusal of a post to a wire.PostResult with its code. The body is the clipped reason, or the code's default text.
 func ResultOf(why *entrance.Refusal) wire.PostResult {
 	return wire.PostResult{Code: why.Code, Body: []byte(wire.ClipReason(cmp.Or(why.Reason, why.Code.Reason())))}
 }

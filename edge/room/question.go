@@ -24,7 +24,7 @@ type Answer struct {
 }
 
 // Ask sends an operator's question, such as wire.WaitingHead, to a room as a wake request, and returns the room's answer or a refusal. It
-// repeats an attempt that was lost, so the question must be safe to repeat.
+// repeats a lost attempt with backoff until ctx ends, so the question must be safe to repeat.
 func (g *Registry) Ask(ctx context.Context, key Key, head wire.RequestHead) (Answer, *entrance.Refusal) {
 	fate := &delivery.Request{Idempotence: delivery.Safe}
 	join := &entrance.JoinRequest{App: key.App, Room: key.ID, Transport: wire.HTTPTransport, Request: head.Append(nil), Fate: fate}

@@ -92,8 +92,8 @@ func (r *Room) dropEnded(row Row) (stepped bool) {
 	return true
 }
 
-// pathLingers reports whether a path without clients stays open for the next request. It compares the path's row with the table's,
-// because a peer does not report that such a path is stale.
+// pathLingers reports whether a path without clients stays open for the next request: the room lingers, and the table still has the path's
+// backend, epoch and node. That comparison is needed because a peer does not report that such a path is stale.
 func (r *Room) pathLingers(row Row) bool {
 	return r.lingers && row.Assigns(r.row.Backend, r.row.Epoch) && row.Node == r.row.Node
 }
@@ -104,7 +104,7 @@ func (r *Room) endedWithBackend() bool {
 	return app.Settings.RoomsEndWithBackend && r.backendEnded()
 }
 
-// backendEnded reports whether the backend of the room's last path is gone for good.
+// backendEnded reports whether the backend of the room's last path is no longer live in the table, or has announced its shutdown.
 func (r *Room) backendEnded() bool {
 	_, live := r.env.LiveBackend(r.row.Backend)
 	return !live || r.gracefulShutdown

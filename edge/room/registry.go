@@ -28,7 +28,7 @@ type Backends interface {
 // Registry has the rooms of a node, and what they share. It is safe for concurrent use: each part has its own lock, and the other
 // fields never change once the registry is in use.
 type Registry struct {
-	// OnHold receives each wait for a backend, as edge.Deps.OnHold describes. It may be nil.
+	// OnHold, if not nil, is called when a room's sessions start to wait for a backend, and when that wait ends. It must not block.
 	OnHold   func(Hold)
 	Waiters  Waiters     // the rooms and creates that wait for a backend
 	Versions Versions    // the version that a room without a backend waits for

@@ -102,13 +102,13 @@ type Path interface {
 	Isolator() *Isolator
 	// ShuttingDown reports whether the backend has announced a graceful shutdown.
 	ShuttingDown() bool
-	// WaitReason returns why the backend handles no messages, if the path knows.
+	// WaitReason returns why the backend handles no messages, or wire.NotWaiting if the path knows no reason.
 	WaitReason() wire.WaitReason
 	// Close ends the path. Its channels stop carrying messages, but each still needs its own Close or Discard.
 	Close()
 }
 
-// A HostedRoom is the room's state on the owner node. It serves the sessions of all nodes. Callers hold the room's lock.
+// A HostedRoom is the room's state on the owner node, which serves its sessions from all nodes. Callers hold the room's lock.
 type HostedRoom interface {
 	// Stale reports whether the room is no longer assigned to its backend, or the backend has moved to another node.
 	Stale(row Row) bool

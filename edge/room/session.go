@@ -106,7 +106,8 @@ func (s *Session) EverAccepted() bool { return s.everAccepted }
 // RoomID returns the ID of the session's room. It implements entrance.Session.
 func (s *Session) RoomID() wire.RoomID { return s.room.Key.ID }
 
-// Pause is called when the session loses its tunnel or path. It excludes the session from broadcasts, and may end a pending upgrade.
+// Pause is called when the session loses its tunnel or path. It excludes the session from broadcasts until a backend accepts it again, and
+// closes it if it has a pending upgrade that cannot survive that loss.
 func (s *Session) Pause() {
 	s.Mute()
 	s.Interrupted()
@@ -233,8 +234,8 @@ func (s *Session) remove(why *entrance.Refusal) {
 	}
 }
 
-// chargeHead counts a large request head against the memory budget, or releases it if sign is -1. A WebSocket keeps its request head for
-// the room's next backend.
+// chargeHead counts an upgraded WebSocket's request head against the memory budget if it exceeds unchargedSize, or releases it if sign is
+// -1. A WebSocket keeps its request head for the room's next backend.
 func (s *Session) chargeHead(sign int) {
 	if size := len(s.Info.Join); s.Info.Kind == tunnel.Upgrade && size > unchargedSize {
 		s.out.Charge(sign * size)

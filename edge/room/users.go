@@ -21,7 +21,8 @@ func (u *userIndex) add(s *Session) {
 	(*u)[s.Info.User] = s
 }
 
-// remove takes a session out of its user's list, and deletes the user's entry with the last one. The session must have been added.
+// remove takes a session out of its user's list, and deletes the user's entry with the last one. It ignores a session for which hasUser is
+// false. Any other session must have been added.
 func (u *userIndex) remove(s *Session) {
 	if !hasUser(s) {
 		return

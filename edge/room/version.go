@@ -54,8 +54,8 @@ func (c *caller) checkVersion(row Row) *entrance.Refusal {
 	return &entrance.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
 }
 
-// settleVersion is called when the client reaches a backend. If the client requires a backend version, settleVersion records in the table
-// that the room requires it too. Otherwise it marks the client as free of any requirement from now on.
+// settleVersion is called when the client reaches a backend. If the client requires a backend version, settleVersion proposes in the
+// background, once per epoch, that the room require it too. Otherwise it marks the client as free of any requirement from now on.
 func (c *caller) settleVersion() {
 	if c.requiredVersion() == "" {
 		c.version.ignored.Store(true)
@@ -182,7 +182,7 @@ func (v *Versions) Kept(key Key) KeptVersion {
 	return kept
 }
 
-// NoteBackendGone records that a backend is gone. It returns the time of the first such call for the backend.
+// NoteBackendGone stores the current time as the end of a backend, unless an earlier call has stored one, and returns the stored time.
 func (v *Versions) NoteBackendGone(id wire.BackendID) time.Time {
 	v.mu.Lock()
 	defer v.mu.Unlock()
