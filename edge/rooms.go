@@ -62,7 +62,7 @@ func (c clientRouter) Create(ctx context.Context, q entrance.CreateRequest) (wir
 	return 0, room.Refusal(wire.CodeInternal)
 }
 
-// IsJoinable reports whether clients may join a room. It returns false only while a pending row awaits its confirmation.
+// IsJoinable reports whether clients may join a room. It is false only while the room's row is pending, so an unknown room is joinable.
 func (r *Router) IsJoinable(app wire.AppID, id wire.RoomID) bool {
 	return !r.rooms.Row(room.Key{App: app, ID: id}).Pending
 }
@@ -73,7 +73,7 @@ func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
 	return r.lobbies.listPublic(app, region, limit)
 }
 
-// Wake has a backend load a room for its alarm, and returns the epoch in which it was loaded.
+// Wake has a backend load a room for its alarm, and returns the epoch in which it was loaded, or a refusal. It does not retry.
 func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire.Epoch, *entrance.Refusal) {
 	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
 }

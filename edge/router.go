@@ -57,7 +57,7 @@ type Deps struct {
 	Gate Gate
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
-	// DialLane opens a further connection to a peer, by the same route as one that DialLink has returned. If it is nil, DialLink is used.
+	// DialLane opens a further connection to a peer, by the same route as main, which DialLink has returned. If nil, DialLink is used.
 	DialLane func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
@@ -233,7 +233,7 @@ func (r *Router) AcceptsTunnel(remote net.Addr) bool { return r.owner.Accepts(re
 // AdoptTunnel hands a connection from the client port to package owner, which serves it as a tunnel. It implements client.Tunnels.
 func (r *Router) AdoptTunnel(nc net.Conn) { r.owner.Adopt(nc) }
 
-// ServeLink attaches an incoming connection from a peer to its link. It closes the connection if the handshake fails.
+// ServeLink attaches an incoming connection from a peer to its link. If the handshake fails, it closes the connection and logs a warning.
 func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) {
 	err := r.bridge.Links.Serve(ctx, nc, from)
 	if err == nil || ctx.Err() != nil {
@@ -245,8 +245,8 @@ func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) 
 	}
 }
 
-// ProbeBackend reports whether a backend has a tunnel of generation gen to this node and responds to a probe. It does not wait for a
-// quiet backend, because the caller would mistake the resulting timeout for a failure of this node.
+// ProbeBackend reports whether a backend has a tunnel of generation gen to this node and responds to a probe. It returns false at once for
+// a quiet backend, because the caller would mistake the resulting timeout for a failure of this node.
 func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen wire.Gen) bool {
 	t := r.owner.Tunnel(backend)
 	return t != nil && t.Gen == gen && !t.Conn.IsQuiet() && t.Conn.Probe(ctx) == nil
