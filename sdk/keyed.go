@@ -80,8 +80,8 @@ func (w *responseWriter) keep(entry store.Request) store.Request {
 	return entry
 }
 
-// replay answers a request whose Idempotency-Key the room has seen with the stored response, marked as Idempotent-Replayed. If the key
-// was used for a different request, it answers 422.
+// replay answers a request whose Idempotency-Key the room has seen with the stored response, or only its status if no more was kept, marked
+// as Idempotent-Replayed. If the key was used for a different request, it answers 422.
 func (w *responseWriter) replay(earlier *store.Request, fingerprint [16]byte) {
 	if earlier.Fingerprint != fingerprint {
 		w.fail(http.StatusUnprocessableEntity, "this Idempotency-Key was used for a different request; choose a new key")
@@ -100,7 +100,7 @@ func meansTryLater(status int) bool {
 	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
 }
 
-// remember adds the request's key and response to the next commit. It skips a request whose response asks for a retry and that has not
+// remember adds the request's key and response to the next commit. It skips a request whose status is 429 or 503 and that has not
 // changed the room, because repeating that request does no harm.
 func (q *request) remember(entry store.Request) {
 	st := q.room.stored

@@ -123,7 +123,8 @@ func quoteKind(name []byte) string {
 }
 
 // selectKind gives a starting room its name and the handlers of its kind, and returns the data for NewRoom. The kind is the one that the
-// store has. If stored is empty, the name of a loaded room or the data of a created one selects it.
+// store has. If stored is empty, the name of a loaded room or the data of a created one selects it. It fails if no handlers fit, or if a
+// moved room needs its name and no caller comes within nameWait.
 func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte, err error) {
 	if loading {
 		err = r.awaitName()

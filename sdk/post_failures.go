@@ -12,7 +12,7 @@ import (
 
 // reportFailure removes one failed post and passes it to Handlers.PostFailed, after a checkpoint and under a lease. Without that handler,
 // it logs the post. It reports only one, so that ticks can run between several failures. The handler's changes and the post's removal go
-// into the same checkpoint.
+// into the same checkpoint. If the handler fails, the room drops its uncommitted changes and is released.
 func (s *postSender) reportFailure() {
 	q := s.findFailure()
 	if q == nil {

@@ -15,8 +15,8 @@ import (
 // This file has the part of a postSender that answers `trunkline rooms why` and `trunkline rooms give-up`.
 // sdk/js/backend/posts/inquiries.js is its twin.
 
-// slowTry is the age from which an unanswered batch of posts counts as stuck. A room that has just been loaded waits that long for its
-// first results before it answers an operator.
+// slowTry is the age from which an unanswered batch of posts counts as stuck. The answer to an operator waits for the results of younger
+// batches, for at most twice that time.
 const slowTry = time.Second
 
 // inquiry is an operator's request to list a room's waiting posts, or to give some up, and the time of its arrival. It arrives as a wake,

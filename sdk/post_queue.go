@@ -175,7 +175,8 @@ func (q *postQueue) retry(tried int, reason PostReason, problem string, now time
 	}
 }
 
-// giveUp carries out an operator's command. It ends the pause, and makes the next failed try give up the posts up to the counter upTo.
+// giveUp carries out an operator's command. It ends the pause, and makes the next failed try give up the posts up to the counter upTo. It
+// does nothing if an earlier command has covered that counter.
 func (q *postQueue) giveUp(upTo uint64) {
 	if upTo > q.givenUpTo {
 		q.givenUpTo = upTo

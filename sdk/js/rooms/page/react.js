@@ -7,7 +7,10 @@ import { linkMakers, withAnyName } from "./game.js";
 
 /** @template R @typedef {import("../shared/types.js").UsedRoom<R>} UsedRoom */
 
-/** A component's membership of one room. It is connected while React subscribes to it, so rendering has no effects. */
+/**
+ * A component's link to one room, with its listeners and calls. It connects when React subscribes or a call is made, so rendering has no
+ * effects, and leaves the room when the component unmounts.
+ */
 class Membership {
   #makeLink;
   #link;

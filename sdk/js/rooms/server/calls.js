@@ -13,7 +13,8 @@ const PAGE = /^[\w-]{1,40}$/;
 
 /**
  * Drops the replies that a page's message confirms. It then answers a sync with the view and the stored replies, or runs a call and stores
- * and publishes its reply. The SDK passes each message once, and commits the reply with its effect.
+ * and publishes its reply. It throws a CloseError for a message that is invalid or meant for a deleted room of the same name. The SDK
+ * passes each message once, and commits the reply with its effect.
  * @param {Host} host @param {Session} session @param {Buffer} data
  */
 export async function receiveMessage(host, session, data) {
@@ -49,7 +50,7 @@ function decode(data) {
 function runCall(host, { user, name: userName }, name, input) {
   const { instance, record } = host, call = instance.calls.get(name);
   if (!call) return { refused: "unknown-call" };
-  // Refuse the call of a user who is not online, because that user has not passed `join`.
+  // In an existing room, refuse the call of a user who is not online, because that user has not passed `join`.
   if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" };
 
   const action = async () => call.run(call.schema && await validate(call.schema, input));

@@ -65,7 +65,7 @@ export class Host {
 
   /**
    * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
-   * and both leave the room unchanged.
+   * and both leave the room unchanged. In the functions of WITHOUT_CALLER, a thrown refusal counts as an exception.
    * @param {Step} step
    * @returns {Promise<Outcome>}
    */
@@ -158,8 +158,8 @@ export class Host {
   }
 
   /**
-   * Returns a run without effect, for code that uses the room after its function has returned. Only the first mistake is logged. None is
-   * thrown, because an exception in a timer would end the process.
+   * Returns a run without effect, for code that uses the room after its function has returned. It reports the room's first such use as an
+   * error, but does not throw, because an exception in a timer would end the process.
    */
   #runAfterEnd() {
     if (!this.#hasReportedLateUse) {

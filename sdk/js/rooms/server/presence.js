@@ -89,8 +89,8 @@ export class Presence {
   }
 
   /**
-   * Closes a session unless its room is created within CREATE_WAIT_MS. The time counts from the commit, after which the page has its
-   * answer. It starts again if the page is disconnected when it runs out.
+   * Lists a session as waiting, and closes it as "not-found" unless its room is created within CREATE_WAIT_MS. The time counts from the
+   * commit, after which the page has its answer. It starts again if the page is disconnected when it runs out.
    * @param {Session} session
    */
   #awaitCreate(session) {

@@ -15,7 +15,7 @@ import { Views } from "./views.js";
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
  */
 /**
- * What the Publisher remembers of a page that has asked for its view.
+ * What the Publisher remembers of a page that has sent a sync: its current view, and the answers that it has yet to get.
  * @typedef {object} Seat
  * @property {unknown} [view] the view that the page currently has
  * @property {Moment} [moment] what that view shows
@@ -45,7 +45,7 @@ export class Publisher {
     this.#source = source;
   }
 
-  /** Sends a change to the pages once it is committed. Call it in the handler that has made the change. @param {Change} change */
+  /** Sends a change to the pages after its commit, or drops it if that fails. Call it in the handler that made it. @param {Change} change */
   add(change) {
     void this.#room.committed().then((isStored) => {
       if (!isStored) return; // the room has left, and its pages will ask the next backend

@@ -14,7 +14,10 @@ const MAX_PER_ROOM = 1 << 20, MAX_IN_FULL_ROOM = 4 << 10;
 /** How long the replies of a user who has left are kept. */
 const KEEP_MS = 600_000;
 
-/** The replies that pages may not have yet. They are saved with the state, so that a page gets them after a crash. */
+/**
+ * The replies to calls that pages have not confirmed yet, within size limits for each user. They are saved with the state, so that a page
+ * gets them after a crash.
+ */
 export class Replies {
   /** The replies by user, so that no user can evict another's. @type {Map<string, Shelf>} */
   #shelves = new Map();
@@ -39,7 +42,7 @@ export class Replies {
     if (shelf.size > limit) this.#drop(user, () => shelf.size > limit);
   }
 
-  /** Drops the replies that a page has confirmed. @param {string} user @param {string} page @param {number} settled */
+  /** Drops a page's replies up to the confirmed number `settled`. @param {string} user @param {string} page @param {number} settled */
   confirm(user, page, settled) {
     this.#drop(user, (kept) => kept.page === page && kept.reply.n <= settled);
   }

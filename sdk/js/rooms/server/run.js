@@ -13,7 +13,7 @@ import { checkJSON, copyJSON } from "../shared/json.js";
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
 
 /**
- * What a function can reach besides the room's Moment.
+ * What a function can reach besides the room's Moment: the names of rooms and events, the sessions, `ask`, and a run for late code.
  * @typedef {object} Surroundings
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(event: object) => string} nameOfEvent
@@ -22,7 +22,7 @@ import { checkJSON, copyJSON } from "../shared/json.js";
  * @property {() => Run} runAfterEnd returns a run without effect, for code that has outlived its function
  */
 
-/** The run to which the running code belongs. A call's arrow function is bound to its room, so `this` cannot tell. @type {AsyncLocalStorage<Run>} */
+/** Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run. @type {AsyncLocalStorage<Run>} */
 const runs = new AsyncLocalStorage();
 /** @type {WeakMap<object, Surroundings>} */
 const adopted = new WeakMap();
@@ -31,8 +31,8 @@ const adopted = new WeakMap();
 export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
 
 /**
- * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it returns a Run
- * without effect. It throws for the object of a room that is not loaded.
+ * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it reports the first such
+ * use as an error, and returns a Run without effect. It throws for the object of a room that is not loaded.
  * @param {object} member
  */
 export function runOf(member) {

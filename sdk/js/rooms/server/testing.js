@@ -225,7 +225,7 @@ export class TestGame {
     }
   }
 
-  /** Waits until all views are current. Each page makes an unknown call, whose refusal arrives after all earlier changes of its room. */
+  /** Waits until connected pages have current views. Each makes an unknown call, whose refusal follows all earlier changes of its room. */
   async #awaitViews() {
     const joined = [...this.#links].filter(({ snapshot }) => snapshot.status === "connected");
     await Promise.allSettled(joined.map((link) => link.call("", undefined)));

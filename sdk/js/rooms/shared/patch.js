@@ -52,7 +52,7 @@ function diffArrays(whole, b, path, patches) {
   const dropped = countDropped(whole, b), a = dropped ? whole.slice(dropped) : whole;
   if (dropped) patches.push([path, 0, dropped, []]);
 
-  // The items before the common end are compared in pairs, and one splice adds or removes the others.
+  // Skip the equal items at the end if the lengths differ. Compare the earlier items in pairs, and add or remove the rest with one splice.
   let paired = Math.min(a.length, b.length);
   const growth = b.length - a.length;
   while (growth && paired && isEqual(a[paired - 1 + Math.max(-growth, 0)], b[paired - 1 + Math.max(growth, 0)])) paired--;
