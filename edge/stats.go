@@ -20,7 +20,8 @@ type Attachment struct {
 	Sessions  int // number of this node's sessions in the backend's rooms
 }
 
-// Attachment returns the state of a backend's tunnel and sessions on this node.
+// Attachment returns the state of a backend's tunnel to this node, if it has one, and counts this node's sessions in the backend's rooms,
+// even if its tunnel ends on another node.
 func (r *Router) Attachment(id wire.BackendID) (a Attachment) {
 	if t := r.owner.Tunnel(id); t != nil {
 		a = Attachment{Connected: true, Remote: t.RemoteAddr, Version: t.Version, RTT: t.Conn.RTT(), Grace: t.CurrentGrace(), Queued: t.Conn.Queued()}
@@ -48,7 +49,7 @@ func (r *Router) RoomName(app wire.AppID, id wire.RoomID) string {
 	return r.env.Names.Name(app, id)
 }
 
-// OccupiedRoom describes a room and counts its sessions. Nodes exchange it as JSON.
+// OccupiedRoom holds a room's app, ID and name, and the number of its sessions. Nodes exchange it as JSON.
 type OccupiedRoom struct {
 	App      wire.AppID  `json:"app"`
 	ID       wire.RoomID `json:"id"`
@@ -69,7 +70,7 @@ func (r *Router) OccupiedRooms(app *wire.AppID) (rooms []OccupiedRoom) {
 	return rooms
 }
 
-// Traffic returns the number of messages that this node has forwarded, and the number of joins by its clients.
+// Traffic returns the total number of messages that this node has forwarded in both directions, and that of joins by its clients.
 func (r *Router) Traffic() (messages, joins int64) {
 	s := &r.env.Stats
 	return int64(s.FramesDown.Load() + s.FramesUp.Load()), int64(s.Joins.Load())

@@ -107,9 +107,9 @@ func (r *Router) reconcileAll() {
 	}
 }
 
-// reconcileBackend closes stale connections to a backend, updates its rooms, and tells the app's subscribers that its backends have
-// changed. It then notifies a live backend of users who left while it was unreachable. While a superseded tunnel of the backend is still
-// closing, it stops after reconciling the owner node's side.
+// reconcileBackend notes a backend's version, closes stale connections to it, updates its rooms, and tells the app's subscribers that its
+// backends have changed. It then notifies a live backend of users who left while it was unreachable, and calls SendSynced for legacy
+// backends. While a superseded tunnel of the backend is still closing, it stops after reconciling the owner node's side.
 func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 	// Read the backend's table entry before reconciling anything. If the backend moves during this call, SendSynced must not notify the new
 	// owner node before the sessions have reopened there.
@@ -131,7 +131,7 @@ func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 	}
 }
 
-// changedBackends is the set of backends that Router.watch has yet to reconcile.
+// changedBackends is the set of backends, each with its app, that Router.watch has yet to reconcile. Each addition wakes Router.watch.
 type changedBackends struct {
 	wake chan struct{} // tells watch of each addition; never changes
 

@@ -10,8 +10,8 @@ import (
 )
 
 // isNavigation reports whether a path without a file is a route of a single-page app, and not a missing asset. It is a route if the request
-// accepts HTML, unless the path has a known file extension or lies in /.well-known/. A program that asks for no particular type, such as a
-// link previewer, also gets the page if the path has no extension.
+// accepts HTML, unless the path has a known file extension or lies in /.well-known/. A program that asks for no particular type and sends
+// no Sec-Fetch-Dest, such as a link previewer, also gets the page if the path has no extension.
 func isNavigation(r *http.Request, target string) bool {
 	accept := r.Header.Get("Accept")
 	switch {
@@ -51,8 +51,8 @@ func withoutSuffix(name, encodingName string) string {
 	return name
 }
 
-// acceptedEncodings returns the encodings that the client accepts, best first. It returns none for a range request, because a range must
-// always refer to the original file, so that a download can resume.
+// acceptedEncodings returns the supported encodings that the client accepts, Brotli before gzip whatever their weights. It returns none for
+// a range request, because a range must always refer to the original file, so that a download can resume.
 func acceptedEncodings(r *http.Request) (accepted []encoding) {
 	if r.Header.Get("Range") != "" {
 		return nil

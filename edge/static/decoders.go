@@ -67,7 +67,7 @@ func decode(compressed io.Reader, encoding string) (io.Reader, error) {
 	return gzip.NewReader(compressed)
 }
 
-// markingReader wraps its read errors in errDamaged, to distinguish them from the write errors of a client that has left.
+// markingReader wraps its read errors, other than io.EOF, in errDamaged, to tell them from the write errors of a client that has left.
 type markingReader struct{ content io.Reader }
 
 func (m markingReader) Read(part []byte) (int, error) {

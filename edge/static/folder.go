@@ -73,7 +73,8 @@ func HasIndex(dir string) bool {
 	return opened.has(indexFile)
 }
 
-// Exposes reports whether a Site in dir would serve the file or folder at path, which need not exist yet.
+// Exposes reports whether a Site in dir would serve the file or folder at path, because it is dir itself or has a public name inside dir.
+// It follows symbolic links, and the path need not exist yet.
 func Exposes(dir, path string) bool {
 	relative, err := filepath.Rel(resolve(dir), resolve(path))
 	if err != nil {

@@ -29,8 +29,8 @@ type rule struct {
 type field struct{ name, value string }
 
 // match returns the header overrides of all rules that match a request's host and path. As in Cloudflare Pages, the values of a header
-// accumulate, unless a later rule removes it. forFile has the headers that describe the requested file, such as its type and lifetime,
-// which would be wrong for an error, a redirect or the fallback page. forPath has all others.
+// accumulate, unless a later rule removes it, but the last Content-Type or Content-Encoding wins. forFile has the headers that describe the
+// requested file, such as its type and lifetime, which would be wrong for an error, a redirect or the fallback page. forPath has the rest.
 func (all rules) match(host, target string) (forPath, forFile overrides) {
 	if len(all) == 0 {
 		return nil, nil

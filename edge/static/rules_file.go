@@ -27,7 +27,8 @@ var (
 	errNoReading = errors.New("the node cannot read the file; let its user read it, and keep a link relative and inside the folder")
 )
 
-// CheckHeaders returns an error for each part of a site's _headers that a Site in dir would ignore.
+// CheckHeaders returns an error for each line of a site's _headers that a Site in dir would ignore, up to maxProblems. It returns a single
+// error if the folder or the whole file is unusable, and none if there is no such file.
 func CheckHeaders(dir string) []error {
 	opened, err := openFolder(dir)
 	if err != nil {

@@ -222,8 +222,8 @@ func describe(r *http.Request, dir folder, f *file, custom overrides) (mediaType
 	return mediaType, encoding
 }
 
-// serveDecoded sends a file decompressed, and logs a warning if the file is damaged. After any failure, it aborts the response with a
-// panic, so that the browser keeps no part of the file.
+// serveDecoded sends a file decompressed, and logs a warning if the file is damaged. After any failure, it aborts the response by panicking
+// with http.ErrAbortHandler, so that the browser keeps no part of the file.
 func (s *Site) serveDecoded(w *response, r *http.Request, f *file, encoding string) {
 	err := s.decoders.serve(w, r, f, encoding)
 	if errors.Is(err, errDamaged) {
@@ -234,8 +234,8 @@ func (s *Site) serveDecoded(w *response, r *http.Request, f *file, encoding stri
 	}
 }
 
-// redirectToFolder redirects to the same path with a trailing slash, on which the page's relative links depend. The location is relative
-// too, so it keeps a proxy's prefix.
+// redirectToFolder redirects with status 302 to the same path and query, but with a trailing slash, on which the page's relative links
+// depend. The location is relative too, so it keeps a proxy's prefix.
 func redirectToFolder(w http.ResponseWriter, r *http.Request) {
 	location := "./" + url.PathEscape(path.Base(r.URL.Path)) + "/?" + r.URL.RawQuery
 	w.Header().Set("Location", strings.TrimSuffix(location, "?"))

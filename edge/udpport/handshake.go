@@ -185,8 +185,8 @@ func (l *listener) dtlsOptions(id []byte) []dtls.ServerOption {
 	}
 }
 
-// toTLSClientHello converts a DTLS ClientHello, so that crypto/tls can select a certificate. The DTLS library hides the
-// client's signature schemes and curves, so the result lists common values. The library checks the real values itself.
+// toTLSClientHello converts a DTLS ClientHello's server name and cipher suites, so that crypto/tls can select a certificate. The DTLS
+// library hides the client's signature schemes and curves, so the result lists common values. The library checks the real values itself.
 func toTLSClientHello(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloInfo {
 	info := &tls.ClientHelloInfo{
 		ServerName: hello.ServerName, SupportedVersions: []uint16{tls.VersionTLS12}, SupportedPoints: []uint8{0},
@@ -200,7 +200,7 @@ func toTLSClientHello(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.C
 	return info
 }
 
-// addrOnlyConn is a stub for tls.ClientHelloInfo.Conn. All methods except LocalAddr and RemoteAddr panic.
+// addrOnlyConn is a stub for tls.ClientHelloInfo.Conn. LocalAddr and RemoteAddr both return addr, and all other methods panic.
 type addrOnlyConn struct {
 	net.Conn
 	addr net.Addr

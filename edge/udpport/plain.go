@@ -14,7 +14,7 @@ import (
 )
 
 // handlePlain passes an unencrypted packet to the connection with its ID, and creates that connection for the first data under a valid ID.
-// If the ID is 0, it replies with a new connection ID instead.
+// If the ID is 0, it replies with a new connection ID instead. It drops a packet whose ID does not belong to the sender's address.
 func (l *listener) handlePlain(ctx context.Context, from *returnAddr, b []byte) {
 	if len(b) < idSize {
 		return

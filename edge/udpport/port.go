@@ -42,9 +42,9 @@ func Default() Config {
 type Deps struct {
 	// Certificate returns the certificate to present to a client. It may be nil if Config.Plain is set.
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	// ServeNative is called in a new goroutine for each client. It may return before the connection ends.
+	// ServeNative is called with each new client's Stream, on a goroutine of its own, to serve it. It may return before the connection ends.
 	ServeNative func(ctx context.Context, s *Stream)
-	// OnPanic receives the value of a recovered panic, before the port closes that connection. If it is nil, the panic continues.
+	// OnPanic receives the value of a recovered panic, before the port closes its connection, if any. If OnPanic is nil, the panic continues.
 	OnPanic func(p any)
 }
 

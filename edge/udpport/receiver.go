@@ -68,7 +68,7 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 
 func (r *receiver) unread() []byte { return r.buf[:r.next-r.read] }
 
-// discard drops the first n unread bytes, and returns the buffer to the pool once it is empty.
+// discard drops the first n unread bytes, and returns the buffer to the pool once it holds neither unread nor out-of-order bytes.
 func (r *receiver) discard(n int) {
 	r.read += uint64(n)
 	r.buf = r.buf[:copy(r.buf, r.buf[n:])]

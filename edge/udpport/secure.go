@@ -21,7 +21,8 @@ const (
 	idOffset    = 11
 )
 
-// handleDTLS passes a packet to the connection with its ID, or else to the connection or handshake with its address.
+// handleDTLS passes a packet to the connection with its ID, or else to the connection with its address. Without either, the packet goes to
+// handleHandshake, which continues or starts a handshake with its sender.
 func (l *listener) handleDTLS(ctx context.Context, from *returnAddr, b []byte) {
 	var s *Stream
 	l.mu.Lock()

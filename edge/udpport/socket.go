@@ -102,8 +102,8 @@ func (o *outbox) add(to *returnAddr, b []byte) {
 	o.mu.Unlock()
 }
 
-// addRecord appends a DTLS record to the last waiting packet for the same client if it fits, and otherwise queues it as a packet of its
-// own. A client is identified by the pointer to its address.
+// addRecord appends a DTLS record to the last waiting packet for the same client if that stays within maxSharedPacket, and otherwise queues
+// it as a packet of its own. A client is identified by the pointer to its address.
 func (o *outbox) addRecord(to *returnAddr, record []byte) {
 	if !o.extend(to, record) {
 		o.add(to, record)
@@ -125,7 +125,8 @@ func (o *outbox) extend(to *returnAddr, record []byte) bool {
 	return false
 }
 
-// flush sends the waiting packets. It blocks only while the socket's buffer is full. A packet that the kernel refuses counts as lost.
+// flush sends the waiting packets, and returns their buffers to the pool. It blocks only behind another flush, or while the socket's buffer
+// is full. It drops a packet that the kernel refuses, and reports no error.
 func (o *outbox) flush() {
 	o.mu.Lock()
 	empty := len(o.waiting) == 0

@@ -23,13 +23,13 @@ const (
 
 const (
 	segmentHeaderSize = 1 + 8 + 8
-	// ackDelay is how long the stream delays an acknowledgement, so that outgoing data can carry it.
+	// ackDelay is the longest that the stream delays the acknowledgement of a single segment, so that outgoing data can carry it.
 	ackDelay = 20 * time.Millisecond
 )
 
 var errAckTimeout = errors.New("timed out waiting for an acknowledgement from the client")
 
-// Flusher is the destination of a message that is queued but not yet sent. It must be comparable.
+// Flusher is a destination that has queued messages, which its Flush sends. It must be comparable, so that a batch flushes it only once.
 type Flusher = interface{ Flush() }
 
 // datagramConn carries the datagrams of one Stream to its client. It is safe for concurrent use.
@@ -217,7 +217,8 @@ func (s *Stream) closeWithError(err error) {
 	s.conn.close()
 }
 
-// Read reads from the reliable stream. Unreliable messages go to the OnDatagram handler instead.
+// Read blocks until the reliable stream has bytes, and copies them to p. It fails if the read deadline passes, or if the stream has closed
+// and has no unread bytes. Unreliable messages go to the OnDatagram handler instead.
 func (s *Stream) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -292,7 +293,8 @@ func (s *Stream) Flush() { s.conn.flush() }
 // must not block or retain the slice. If it returns a Flusher, the port flushes that after the current batch of packets.
 func (s *Stream) OnDatagram(receive func(datagram []byte) Flusher) { s.receive.Store(&receive) }
 
-// CloseWrite rejects further writes, and closes the connection once all bytes are acknowledged.
+// CloseWrite rejects further writes, and returns without waiting. The whole connection, also its reading side, closes once all bytes are
+// acknowledged, or when the wait for an acknowledgement times out.
 func (s *Stream) CloseWrite() error {
 	s.mu.Lock()
 	s.closing = true

@@ -58,8 +58,8 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 	return s
 }
 
-// withoutPrefix returns a handler that removes everything before "/connect/" from a request's path, and then calls next. Browsers use one
-// node URL for both transports, and that URL may have the path prefix of an HTTP proxy, which QUIC bypasses.
+// withoutPrefix returns a handler that removes everything before the last "/connect/" from a request's path, and then calls next. Browsers
+// use one node URL for both transports, and that URL may have the path prefix of an HTTP proxy, which QUIC bypasses.
 func withoutPrefix(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if i := strings.LastIndex(r.URL.Path, "/connect/"); i > 0 {

@@ -15,10 +15,10 @@ func TrySend[T any](c chan<- T, v T) {
 	}
 }
 
-// Wake signals a channel of capacity 1 without blocking. It does nothing for a nil channel.
+// Wake signals a channel of capacity 1 without blocking. It does nothing if a signal is already pending, or if the channel is nil.
 func Wake(c chan<- struct{}) { TrySend(c, struct{}{}) }
 
-// IsClosed reports whether c is closed. Nothing may be sent on c.
+// IsClosed reports, without blocking, whether c is closed. Nothing may be sent on c, because a value would be taken for the close.
 func IsClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d. It returns false if ctx ends first.
+// Sleep waits for d and returns true, or returns false as soon as ctx ends. If d is not positive, it only checks ctx.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
