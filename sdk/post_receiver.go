@@ -53,7 +53,7 @@ func (b *incomingBatch) failureKey(post *wire.BatchedPost) clientKey {
 }
 
 // begin decodes the batch of posts in a request, and queues an event for its first post. It answers 400 for an invalid batch, and 501 if
-// the room has no store or no Handlers.Post.
+// the room has no store or no Handlers.Post. It does nothing if the request has ended, the room is leaving or the backend stops.
 func (p *postReceiver) begin(q *request) {
 	mayRun := p.requests.begin(q)
 	if !mayRun {
@@ -232,7 +232,8 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 }
 
 // runHandler calls Handlers.Post. It returns nil or a *CloseError if the handler has decided, and errContinued if the handler has failed
-// and Handlers.Error lets the room go on. After any other error, the room is abandoned, which drops its uncommitted changes.
+// and Handlers.Error lets the room go on. After any other error, which it also returns, the room is abandoned and loses its uncommitted
+// changes.
 func (p *postReceiver) runHandler(post Post) error {
 	err := p.failures.call(wire.HandlerPost, nil, func() error { return p.room.callPost(post) })
 	_, isRefusal := errors.AsType[*CloseError](err)

@@ -43,8 +43,8 @@ func (s *postSender) finishTries() {
 	s.reportLate()
 }
 
-// reportLate passes a released room's failed posts to Handlers.PostFailed, or logs and drops them without that handler, for as long as the
-// room may stay. The next backend finds any unreported failures again.
+// reportLate passes a released room's failed posts to Handlers.PostFailed, or logs and drops them without that handler. It stops once the
+// room cannot commit, is deleted or is needed for a caller or an alarm, or the backend stops. The next backend finds the other failures.
 func (s *postSender) reportLate() {
 	for q := s.findFailure(); q != nil && s.mayStay(); q = s.findFailure() {
 		if s.handlers().PostFailed == nil {

@@ -103,7 +103,7 @@ func (s *postSender) answered(try uint64, result wire.PostResult) {
 	s.scheduleUpdate()
 }
 
-// recordCommit notes after each commit which posts the store has, and schedules an update, because only those may be sent.
+// recordCommit keeps the posts that a commit has stored in s.committed, and schedules an update, because only those may be sent.
 func (s *postSender) recordCommit(stored store.Outbox) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,8 +295,8 @@ func (s *postSender) isDeleted() bool {
 	return s.deletion.isAsked() || s.life.loader == byWake && s.life.acceptedAt.IsZero()
 }
 
-// schedule sets the timer that runs update when the next pause ends or a batch of posts times out. Without a lease, or while an operator
-// waits for an answer, the timer fires within minPostPause.
+// schedule sets the timer that runs update when the next pause ends or a batch of posts times out, at the latest after maxPostPause.
+// Without a lease, or while an operator waits for an answer, that limit is minPostPause. Without committed posts, it stops the timer.
 func (s *postSender) schedule() {
 	stopTimer(s.timer)
 	if len(s.committed.Posts) == 0 {
@@ -336,8 +336,9 @@ func (s *postSender) freeze() {
 	}
 }
 
-// sendLast lets a deleted room send its remaining posts, and logs those that it gives up. It stops after lastTriesTime, when a caller waits
-// for the room's successor, or when the backend stops or loses its lease. Then it removes the finished posts from the tombstone.
+// sendLast lets a deleted room send its remaining posts, and logs those that it gives up. It stops when no batch can be sent now, after
+// lastTriesTime, when a caller waits for the room's successor, or when the backend stops or loses its lease. Then it removes the finished
+// posts from the tombstone.
 func (s *postSender) sendLast() {
 	if len(s.committed.Posts) == 0 {
 		return
@@ -373,7 +374,8 @@ func (s *postSender) sendLast() {
 }
 
 // nextTry returns when the room next has posts to send. That is now, unless the last try of every queue has failed. Then it is the
-// earliest time that the function at returns for a queue, within maxRetryPause. If the node lacks posts, it is maxPostPause from now.
+// earliest time that the function at returns for a queue, within maxRetryPause. If the node does not support posts, it is maxPostPause
+// from now.
 func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.Time {
 	if !s.lastTunnel().tun.SupportsPosts() {
 		return now.Add(maxPostPause)

@@ -63,7 +63,7 @@ func (r *Room) CheckPosts(posts ...OutgoingPost) error { return r.postSender.che
 func (r *Room) callPost(post Post) error           { return r.handlers().Post(r, post) }
 func (r *Room) callPostFailed(failure PostFailure) { r.handlers().PostFailed(r, failure) }
 
-// hurryPosts is the test kit's stepping.HurryPosts. It starts a commit at once in each room that has posts, and counts those rooms.
+// hurryPosts is the test kit's stepping.HurryPosts. It makes each room that has posts commit at once, and returns how many rooms have any.
 func (b *Backend) hurryPosts() (rooms int) {
 	for _, r := range b.allRooms() {
 		hasPosts := r.postSender.hurry()

@@ -59,7 +59,7 @@ func (s *Session) reconnect() {
 }
 
 // handleSilence calls Handlers.Disconnect when the client has stopped answering on its current channel, and Handlers.Reconnect when it
-// answers again. It runs on the room's worker.
+// answers again. It ignores a session that has not joined, and an older channel. It runs on the room's worker.
 func (s *Session) handleSilence(att *attachment, channel uint32, silent bool) {
 	s.room.mu.Lock()
 	current := s.isCurrent(att) && s.joined

@@ -22,7 +22,7 @@ type backendRegion struct {
 
 // apply makes a registration at the node remote either adopt that node's region or state the backend's present one. Unless the region is
 // configured, the backend adopts that of its first node, and of a later one that is not clearly farther away. roundTrip is the distance to
-// remote, or 0 if it is unknown.
+// remote, or 0 if it is unknown. In that case, only a backend without a region adopts again, and only from the same node as before.
 func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, roundTrip time.Duration) {
 	switch {
 	case r.configured:

@@ -63,8 +63,8 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 	return x
 }
 
-// run takes the room's copy through Load, up to 60 ticks of each game loop, Save and Gone, and stops its workers. It returns the outcome,
-// and the first failed handler or 0.
+// run takes the room's copy through Load, a second's worth of ticks of each game loop (1 to 60), Save and Gone, and stops its workers. It
+// returns the outcome, and the first failed handler or 0.
 func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
 	x.await(x.load)
 

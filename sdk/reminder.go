@@ -74,8 +74,8 @@ func (m *reminder) want() {
 	}
 }
 
-// ask sends PinReminder if the room wants a reminder and has a tunnel, and repeats it until the node has echoed it. A node that is too old
-// for alarms counts as a refusal.
+// ask sends PinReminder if the room wants a reminder and has a tunnel, and repeats it every pinTimeout until the node has echoed it. A node
+// that is too old for alarms counts as a refusal, after which the pause is pinRefusedPause.
 func (m *reminder) ask() {
 	att := m.att
 	if m.state == reminderNone || m.state == reminderPinned || att == nil {

@@ -15,7 +15,7 @@ import (
 
 // awaitReplacement runs while the tunnel old works. At each GoAway on old, it tries to register a new tunnel at each address once, and in
 // between it looks for a nearer node. The rooms keep running on old in the meantime. It returns the first new tunnel after closing old, or
-// nil if old has ended without a replacement.
+// nil if old has ended without a replacement. It also closes old and returns nil after a failed registration that may have had an effect.
 func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *dialSchedule) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
 	seeker := &seeker{old: old, cfg: c.cfg, nodes: &c.nodes, region: &c.region, returnWait: &c.returnWait}
@@ -129,7 +129,7 @@ func hadNoEffect(err error) bool {
 	return ok && refusal.Code == wire.CodeRestart
 }
 
-// prepareReplacement makes this tunnel refuse new requests, gives the open ones requestTime to finish, and then ignores its lease grants.
+// prepareReplacement makes this tunnel refuse new requests, waits up to requestTime for the open ones, and then ignores its lease grants.
 // It must be called before the next tunnel is registered, because that registration ends this tunnel, unless the node refuses it.
 //
 // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the

@@ -329,8 +329,8 @@ func (q *request) respondDetached() {
 	w.finish()
 }
 
-// mayStartDetached waits for the lease, and reports whether the backend still has the room. A tunnel that is about to close has
-// no lease, but keeps its rooms until the requests that have begun are finished.
+// mayStartDetached waits for the lease until the request ends, and reports whether the backend has the lease and still has the room. A
+// tunnel that is about to close needs no lease, because it keeps its rooms until the requests that have begun are finished.
 func (q *request) mayStartDetached() bool {
 	hasLease := q.att.refusesRequests.Load() || q.room.b.lease.Wait(q.ctx.Done())
 	return hasLease && !q.room.inPhase(phaseGone)

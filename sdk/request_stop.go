@@ -111,7 +111,8 @@ func finishRequests(rooms []*roomRequests, timeout time.Duration, cut bool) {
 }
 
 // finishRequests gives the open requests of all rooms up to timeout to finish, on a tunnel that refuses new ones and is about to end. It
-// then waits for one round trip, so that the requests on their way are refused too, and the node knows that it can repeat them.
+// then waits for one round trip, or at most roundTripTimeout, so that the requests on their way are refused too, and the node knows that
+// it can repeat them. It does nothing if the tunnel has never had a request.
 func (att *attachment) finishRequests(timeout time.Duration, cut bool) {
 	if !att.hadRequests.Load() {
 		return

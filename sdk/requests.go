@@ -129,8 +129,8 @@ func (q *request) queue(body []byte) bool {
 	return true
 }
 
-// startWaiting lets a request wait for its handler with a copy of body, or refuses it if too many wait. It reports whether the request
-// has begun to wait.
+// startWaiting lets a request wait for its handler with a copy of body, or refuses it as busy if maxWaitingRequests wait. It reports
+// whether the request has begun to wait, which is false too if it has ended or this is not its first message.
 func (rs *roomRequests) startWaiting(q *request, body []byte) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -199,8 +199,8 @@ func (rs *roomRequests) stopWaiting(q *request) {
 	}
 }
 
-// remove takes a request that ends out of the room's open ones. After the last one, it may have the worker check whether the room is unused
-// and can be released. The caller holds rs.mu.
+// remove takes a request that ends out of the room's open ones, and returns the credit for a body that still waits. After the last request,
+// unless that is a wake, it may have the worker check whether the room is unused and can be released. The caller holds rs.mu.
 func (rs *roomRequests) remove(x *exchange) {
 	q := rs.open[x]
 	if x.state == exchangeWaiting {

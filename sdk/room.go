@@ -201,7 +201,7 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 	})
 }
 
-// SendUser sends a message to all of a user's sessions in the room.
+// SendUser sends a copy of data to all of a user's sessions in the room, if there are any. It blocks and fails like [Room.Broadcast].
 func (r *Room) SendUser(user string, data []byte) error {
 	var sessions []*Session
 	err := r.send(nil, len(data), false, func() {
@@ -229,7 +229,8 @@ func (r *Room) Flush() {
 
 // send waits until the tunnel has space for n bytes, calls write, and flushes the tunnel or schedules that. It holds r.mu during the call,
 // so that the uplink cannot change. It returns ErrTooBig, or ErrGone if the room or the recipient has left. The recipient to is nil for
-// Broadcast and SendUser. Unreliable messages never wait, and are dropped if the tunnel is congested.
+// Broadcast and SendUser. Unreliable messages never wait, and are dropped if the tunnel is congested. While the tunnel is down, send calls
+// write at once.
 func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig

@@ -14,8 +14,8 @@ import (
 
 // This file says what a room does for each event, and calls the handlers that concern no session. It all runs on the room's worker.
 
-// dispatch passes an event to handleEvent. While the room searches for the change that makes Handlers.Save fail, it runs the event between
-// two checkpoints.
+// dispatch passes an event to handleEvent. While the room searches for the change that makes Handlers.Save fail, it runs an event that
+// the search watches between two checkpoints.
 func (r *Room) dispatch(e *event, payload []byte) {
 	if r.unsavable != nil && r.unsavable.watches(e) {
 		r.unsavable.watch(e, func() { r.handleEvent(e, payload) })
@@ -135,8 +135,8 @@ func (r *Room) handleRejoined() {
 	}
 }
 
-// callTimer runs a handler that the SDK's own timers start, such as a tick. After a panic, it releases the room, but only once the room has
-// reached minRoomAge, because the failure would repeat in the reloaded room without any client's doing.
+// callTimer runs a handler that the SDK's own timers start, such as a tick. After a panic, it blocks until the room is minRoomAge old and
+// then releases it. It waits because the failure would repeat in the reloaded room without any client's doing.
 func (r *Room) callTimer(handler wire.Handler, f func()) {
 	err := r.failures.call(handler, nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {

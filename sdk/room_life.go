@@ -18,7 +18,8 @@ func (r *Room) resume(att *attachment) {
 	r.postSender.scheduleUpdate()
 }
 
-// suspend detaches the room from a closed tunnel, and drops its requests. If the room is not active, suspend evicts it and returns false.
+// suspend detaches the room from a closed tunnel, and drops its requests. It returns true for an active room, which stays for the next
+// tunnel. It evicts any other room, and returns false.
 func (r *Room) suspend() (keep bool) {
 	r.mu.Lock()
 	r.att = nil
@@ -139,7 +140,8 @@ func (r *Room) releaseInOrder() {
 	r.worker.postLocked(event{kind: evRelease, att: r.att})
 }
 
-// releaseAfterPanic tells the node which handler has failed, and releases the room, because its state may be inconsistent.
+// releaseAfterPanic releases or evicts the room, because its state may be inconsistent. It first tells the node which handler has failed,
+// unless the failure is excused, as after a fetch that the backend's stop has interrupted.
 func (r *Room) releaseAfterPanic(handler wire.Handler) {
 	if !r.excuse.granted {
 		r.trace.reportFailure(handler)
@@ -216,7 +218,7 @@ func (r *Room) handleRelease(att *attachment) {
 	})
 }
 
-// hasCaller reports whether a client, a request or a post is in the room or waits for it.
+// hasCaller reports whether a session that is not kicked, a request other than a wake, or a post is in the room or waits for it.
 func (r *Room) hasCaller() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -91,7 +91,7 @@ func (r *Room) takeName(name string) (mayEnter bool) {
 	return false
 }
 
-// giveWay releases a room of which the store has nothing, so that it loads again under its name. It first closes the sessions that have
+// giveWay releases a room that has no stored content, so that it loads again under its name. It first closes the sessions that have
 // joined by ID with CodeTryLater, so that their clients return a little later.
 func (r *Room) giveWay() {
 	for _, s := range r.copySessions() {

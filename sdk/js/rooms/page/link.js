@@ -181,7 +181,7 @@ export class Link {
     });
   }
 
-  /** Closes the link to a deleted room. Calls that still have no reply arrived after the deletion, so they are refused as "deleted". */
+  /** Refuses the open calls as "deleted", because they arrived after the room's deletion, and closes the link with that refusal. */
   #endAsDeleted() {
     for (const { reject } of this.#calls.splice(0)) reject(new Refusal("deleted"));
     this.end(REFUSED, "deleted");
