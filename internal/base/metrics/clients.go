@@ -2,8 +2,8 @@ package metrics
 
 import "sync/atomic"
 
-// Clients has the metrics of client connections on all transports: how many are open, have joined or have ended, their HTTP requests to
-// rooms, and their panics, throttling, pings and dropped messages.
+// Clients has the metrics of client connections on all transports: how many are open, have joined, were refused or have ended, the number
+// and duration of their HTTP requests to rooms, and their panics, throttling, pings and dropped messages.
 type Clients struct {
 	HalfOpen    atomic.Int64  `client_half_open:"Connections that have not sent a complete request yet."`
 	Sockets     atomic.Int64  `client_sockets:"Open client connections, including those outside a room."`
@@ -50,7 +50,7 @@ type UDP struct {
 	Retransmits atomic.Uint64 `udp_datagrams_repeated_total:"Datagrams retransmitted to UDP clients."`
 }
 
-// API counts the public HTTP API's panics, its rate-limited and unstored logins, and its replayed creates and idempotency keys.
+// API counts the public HTTP API's panics, its rate-limited and unstored logins, its replayed creates, and the idempotency keys in memory.
 type API struct {
 	Panics          atomic.Uint64 `http_panics_total:"Panics recovered while serving an HTTP request."`
 	LoginsLimited   atomic.Uint64 `logins_limited_total:"Logins rejected by --limit-logins-per-ip."`

@@ -20,7 +20,8 @@ type Table struct {
 	Waiting      int    `table_proposals_waiting:"Proposals in the queue."`
 }
 
-// Proposer counts the batches of proposals that a node forwards and the unused rooms that it removes, and measures the time to commit.
+// Proposer counts the batches of proposals that a node sends to the leader and the unused rooms that it removes, and has a histogram of the
+// time until a change is committed and applied on this node.
 type Proposer struct {
 	Forwarded  atomic.Uint64 `table_batches_forwarded_total:"Batches of proposals that this node sent to the leader."`
 	RowsSwept  atomic.Uint64 `table_rows_swept_total:"Rooms removed because they were unused."`
@@ -90,7 +91,8 @@ type RaftEvents struct {
 	Transfers atomic.Uint64 `raft_watchdog_transfers_total:"Leadership transfers because this node could not commit in time."`
 }
 
-// RaftDisk counts and times the syncs of Raft's log to a node's data directory, and counts the snapshots that were taken or have failed.
+// RaftDisk counts and times the syncs of Raft's log to disk, including the longest one and the one in progress, and counts the snapshots
+// that were taken or have failed.
 type RaftDisk struct {
 	Syncs            atomic.Uint64 `raft_syncs_total:"Syncs of the log to disk."`
 	SyncTime         Duration      `raft_sync_seconds_total:"Total time spent syncing the log to disk."`

@@ -94,7 +94,8 @@ type TunnelsOfKind struct {
 	Ended     Tally         `tunnel_ended_total:"Closed backend connections, by kind and reason." labels:"reason"`
 }
 
-// Links counts a node's links and their failures, and measures how long peers take to acknowledge a write.
+// Links counts a node's open links in each direction, and its refused connections, failed dials, overflows, late batches and invalid data
+// from peers. It also has a histogram of how long peers take to acknowledge a write.
 type Links struct {
 	Opened      atomic.Int64  `link_streams:"Ordered streams to and from other nodes." labels:"direction=opened"`
 	Accepted    atomic.Int64  `labels:"direction=taken"`
@@ -106,8 +107,8 @@ type Links struct {
 	ForwardTime Histogram     `link_forward_seconds:"Time until a peer acknowledges a write, sampled at most ten times a second."`
 }
 
-// LinkTotals sums the flows, bytes, frames, broken connections and resumed streams over the links of one peer, or of all peers. The byte
-// counts exclude TLS overhead.
+// LinkTotals sums the open flows, the sent, received and unacknowledged bytes, the frames, the broken connections and the resumed streams
+// over the links of one peer, or of all peers. The byte counts exclude TLS overhead.
 type LinkTotals struct {
 	Flows     int    `link_flows:"Open flows on links to other nodes."`
 	Unacked   int    `link_unacknowledged_bytes:"Bytes sent to other nodes that they have not acknowledged."`

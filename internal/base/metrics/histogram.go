@@ -21,7 +21,7 @@ type Histogram struct {
 	sum     atomic.Int64                   // nanoseconds
 }
 
-// Observe counts d in its bucket and adds it to the sum, without allocating.
+// Observe counts d in the first bucket whose bound is at least d, or else in the +Inf bucket, and adds d to the sum. It does not allocate.
 func (h *Histogram) Observe(d time.Duration) {
 	i, _ := slices.BinarySearch(bounds[:], d)
 	h.buckets[i].Add(1)

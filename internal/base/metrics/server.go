@@ -56,7 +56,7 @@ type Scaling struct {
 	Waiting        int `scaling_waiting:"Sessions and creates that wait for a backend of each app, in the whole cluster."`
 }
 
-// CrashingRoom marks a room that has crashed or blocked backends. It has the labels "app", "room" and "handler".
+// CrashingRoom is 1 for a room that has crashed or blocked backends in the last 10 minutes. It has the labels "app", "room" and "handler".
 type CrashingRoom struct {
 	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, up to 10 for each app."`
 }

@@ -48,7 +48,7 @@ func (d *Duration) Load() time.Duration { return time.Duration(d.nanos.Load()) }
 // Store sets the duration.
 func (d *Duration) Store(to time.Duration) { d.nanos.Store(int64(to)) }
 
-// Add adds to the duration.
+// Add atomically lengthens the duration by more.
 func (d *Duration) Add(more time.Duration) { d.nanos.Add(int64(more)) }
 
 // Raise stores the longer of the current duration and the given one, atomically.

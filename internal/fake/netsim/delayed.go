@@ -38,7 +38,8 @@ func (f From) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-// Delayed is a Network that delays outgoing data by half the round-trip time.
+// Delayed is a Network whose connections and packet sockets delay outgoing data by half the round-trip time to its destination. Incoming
+// data is not delayed.
 type Delayed struct {
 	Network
 	// RTT returns the round-trip time to an IP address.
@@ -100,7 +101,7 @@ type packetConn struct {
 	network Delayed
 }
 
-// WriteTo sends the packet after the delay. If that write fails, the packet is lost silently.
+// WriteTo reports success at once, and sends a copy of the packet after half the round-trip time. If that fails, the packet is lost.
 func (p packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	b = bytes.Clone(b)
 	time.AfterFunc(p.network.oneWayDelay(addr), func() { _, _ = p.PacketConn.WriteTo(b, addr) })
@@ -174,7 +175,8 @@ func (c *delayedConn) completeWrite(n int, err error) {
 	c.changed.Broadcast()
 }
 
-// Close interrupts reads and fails further writes immediately. It closes the socket after the data in flight has been delivered.
+// Close interrupts reads and fails further writes immediately, and returns without waiting. The socket closes after the data in flight has
+// been delivered, for which the peer has the path's delays plus lingerTimeout.
 func (c *delayedConn) Close() error {
 	c.completeWrite(0, net.ErrClosed)
 	c.interrupt()
@@ -182,7 +184,8 @@ func (c *delayedConn) Close() error {
 	return nil
 }
 
-// interrupt sets the socket's deadlines so that reads fail at once, and the peer has only a limited time to take the data in flight.
+// interrupt sets the socket's deadlines so that reads fail at once, and the peer has only the path's longest delay plus lingerTimeout to
+// take the data in flight.
 func (c *delayedConn) interrupt() {
 	p := c.path()
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(p.Delay + p.Jitter + p.resendDelay() + lingerTimeout))

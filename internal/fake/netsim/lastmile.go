@@ -14,10 +14,10 @@ import (
 // zero value is a perfect network. It is safe for concurrent use.
 type LastMile struct{ path atomic.Pointer[Path] }
 
-// SetPath sets the delay and loss of each direction, also for the open connections.
+// SetPath sets the one-way delay, jitter and loss that both directions share. It also applies to the connections that are already open.
 func (m *LastMile) SetPath(p Path) { m.path.Store(&p) }
 
-// Path returns the delay and loss of each direction.
+// Path returns the one-way delay, jitter and loss that both directions share, or the zero Path before the first SetPath.
 func (m *LastMile) Path() Path {
 	if p := m.path.Load(); p != nil {
 		return *p
@@ -66,10 +66,11 @@ func (c *Conn) path() Path {
 	return c.network.Path()
 }
 
-// RoundTrip returns the simulated round-trip time, without jitter.
+// RoundTrip returns twice the simulated one-way delay, without jitter. It is 0 for a nil or exempt Conn.
 func (c *Conn) RoundTrip() time.Duration { return 2 * c.path().Delay }
 
-// LosesMessage decides at random whether an unreliable message is lost. It is for messages that do not travel as datagrams.
+// LosesMessage decides at random, with the path's loss as the probability, whether an unreliable message is lost. It is for messages that
+// do not travel as datagrams, and returns false for a nil or exempt Conn.
 func (c *Conn) LosesMessage() bool { return c != nil && c.drawLoss() }
 
 func (c *Conn) drawLoss() bool { return rand.Float64() < c.path().Loss }
@@ -180,7 +181,8 @@ func (c *Conn) CloseWrite() error {
 	return r.output.Close()
 }
 
-// Close interrupts reads and writes at once. It closes the wrapped connection after the data in flight has been delivered.
+// Close interrupts reads and writes at once, and returns without waiting. The wrapped connection closes after the data in flight has been
+// delivered or has timed out, or at once if the Conn is inactive. A second Close returns net.ErrClosed.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	r := c.relay.Load()

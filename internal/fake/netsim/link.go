@@ -36,7 +36,7 @@ func (p Path) ShouldDrop(random *rand.Rand) bool { return p.Loss > 0 && random.F
 // minResendDelay is the shortest retransmission timeout of TCP on Linux.
 const minResendDelay = 200 * time.Millisecond
 
-// resendDelay returns how much later a stream's data arrives if its packet is lost.
+// resendDelay returns how much later a stream's data arrives if its packet is lost: one round trip, but at least minResendDelay.
 func (p Path) resendDelay() time.Duration { return max(2*p.Delay, minResendDelay) }
 
 // maxQueue is the maximum number of packets in flight on a link. Send drops packets beyond this limit.
@@ -103,8 +103,8 @@ func (l *Link) Send(deliver func()) {
 	}
 }
 
-// sendReliably queues a packet like Send, but never drops it. A packet that the path would lose arrives after a retransmission delay
-// instead, and holds up those behind it. The caller must bound the queue.
+// sendReliably queues a packet like Send, but ignores the queue's limit, so the caller must bound the queue. A packet that the path would
+// lose arrives after a retransmission delay instead, and holds up those behind it. Only a cut link discards the packet.
 func (l *Link) sendReliably(deliver func()) {
 	var late time.Duration
 	l.mu.Lock()

@@ -95,8 +95,8 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// Protect keeps the connection of an HTTP request from being evicted, until release is called. It does nothing for a request
-// that has not come from a [Listener].
+// Protect keeps the connection of an HTTP request from being evicted, until release is called, which also counts as activity on it. It does
+// nothing for a request that has not come from a [Listener].
 func Protect(ctx context.Context) (release func()) {
 	c, ok := ctx.Value(connKey{}).(*conn)
 	if !ok {

@@ -35,8 +35,8 @@ type keyState struct {
 	suppressed int
 }
 
-// Allow returns true at most once per interval for each kind and key, and for at most maxKeys keys of one kind. A key tells lines of one
-// kind apart, such as the address of a peer.
+// Allow returns true at most once per interval for each kind and key, and for at most maxKeys keys of one kind at a time. A key tells lines
+// of one kind apart, such as the address of a peer. A new kind beyond maxKinds resets the Limiter.
 func (l *Limiter) Allow(kind, key string) bool {
 	_, ok := l.allow(kind, key)
 	return ok

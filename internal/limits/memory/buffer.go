@@ -50,7 +50,8 @@ func ReturnBuffer(b []byte) {
 //go:norace
 func spoil(b []byte) { clear(b) }
 
-// Grow returns b with space for n more bytes. If b is too small, Grow copies it to a larger pooled buffer and recycles b.
+// Grow returns b with space for n more bytes. If b is too small, Grow copies it to a buffer from TakeBuffer with at least twice the
+// capacity, and recycles b, which the caller must then no longer use.
 func Grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b

@@ -30,8 +30,9 @@ func (b *Budget) Reserve(consumer ratelimit.Consumer, expected int64, onEvict fu
 	return &Reservation{budget: b, consumer: consumer, expected: expected, onEvict: onEvict}
 }
 
-// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting consumers that use more, and
-// fails if that is not enough, or if the Reservation itself has been evicted.
+// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. The bytes must fit in the Budget, and in the half of it
+// that reservations share. It makes space by evicting the reservations and accounts that rank higher, and fails if that is not enough, or
+// if the Reservation itself has been evicted. Without a Budget, it always succeeds.
 func (r *Reservation) GrowTo(size int) bool {
 	b := r.budget
 	if b == nil {
@@ -85,8 +86,8 @@ func (r *Reservation) makeSpace(more int64) bool {
 	return true
 }
 
-// finalSize estimates the largest size that the body's buffer may reach: twice the expected length, or the size of the pooled buffer for
-// that length if that is larger.
+// finalSize estimates the largest size that the body's buffer may reach: twice the expected length or, for a body above MinBuffer, the size
+// of the pooled buffer for that length if that is larger. It is negative if the length is unknown.
 func (r *Reservation) finalSize() int64 {
 	if index, size := sizeClass(int(r.expected)); r.expected > MinBuffer && index < len(pools) {
 		return max(2*r.expected, int64(size))

@@ -14,19 +14,20 @@ import (
 
 const (
 	sampleInterval = 100 * time.Millisecond
-	// A sample measures how long input waits for a processor. A node is busy if busySamples of the last 16 exceed busyDelay. It stays
-	// so for busyFor, because the delay falls as soon as it postpones work.
+	// A sample measures how long input waits for a processor. A node is busy if at least busySamples of the last 16 exceed busyDelay. It stays
+	// so for busyFor more samples, because the delay falls as soon as it postpones work.
 	busyDelay   = 20 * time.Millisecond
 	busySamples = 4
 	busyFor     = 100 // samples
-	// A sample adds one to the node's lateness for each full overloadDelay, and a sample below overloadDelay subtracts one. At maxLateness,
-	// the node is overloaded. One pause of the process, however long, adds only maxPerSample.
+	// A sample adds one to the node's lateness for each full overloadDelay, and a sample below overloadDelay subtracts one. From maxLateness
+	// until the lateness is 0 again, the node is overloaded, unless it uses little processor time. One pause of the process, however long,
+	// adds at most maxPerSample.
 	overloadDelay = 100 * time.Millisecond
 	maxPerSample  = 3
 	maxLateness   = 10
 )
 
-// noticeInterval is the least time between two log lines about the node's load, which can rise and fall for hours.
+// noticeInterval is the least time between two equal log lines that the node is busy or waits for a processor, which can recur for hours.
 const noticeInterval = 10 * time.Minute
 
 // Refusal is the reason that an overloaded node gives to a new client.
@@ -59,13 +60,13 @@ func NewMonitor(slots *Slots, loopDelay func() time.Duration, log *slog.Logger) 
 	return &Monitor{slots: slots, loopDelay: loopDelay, log: log, notices: loglimit.New(log, noticeInterval), usage: usage{quota: slots.rests.quota}}
 }
 
-// IsBusy reports whether the node should postpone work that can wait. An overloaded node is busy too.
+// IsBusy reports whether input has recently been late, so that the node should postpone work that can wait. A nil Monitor is never busy.
 func (m *Monitor) IsBusy() bool { return m != nil && m.busy.Load() }
 
 // IsLate reports whether the node's lateness is above 0, as after input has waited overloadDelay. That may explain a missed deadline.
 func (m *Monitor) IsLate() bool { return m != nil && m.lateness.Load() > 0 }
 
-// IsOverloaded reports whether the node should refuse new clients.
+// IsOverloaded reports whether input has been so late that the node should refuse new clients. A nil Monitor is never overloaded.
 func (m *Monitor) IsOverloaded() bool { return m != nil && m.overloaded.Load() }
 
 // RefusesNewcomer reports whether the node is overloaded and must refuse a new client. If so, it counts that refusal for the log.

@@ -45,8 +45,8 @@ func NewSlots(size int, quota *Quota) *Slots {
 	return &Slots{size: size, free: size, rests: rests{quota: quota}, generation: 1}
 }
 
-// Take waits for a slot, behind all earlier callers, and then for the end of any pause in admission, and returns the slot. The caller must
-// release it before it waits for anything, above all for a client.
+// Take waits for a slot, behind all earlier callers and up to heldPerFresh callers of Pass for each, and then for the end of any pause in
+// admission, and returns the slot. The caller must release it before it waits for anything, above all for a client.
 func (s *Slots) Take() Slot {
 	if s == nil {
 		return 1
@@ -56,8 +56,8 @@ func (s *Slots) Take() Slot {
 	return slot
 }
 
-// Pass blocks until a client that has waited for a backend may continue: it waits for a slot, ahead of the callers of Take, and releases
-// that slot immediately. This spaces such clients, many of which wake at once, and each of which has little to do.
+// Pass blocks until a client that has waited for a backend may continue: it waits for a slot, and releases that slot immediately. Up to
+// heldPerFresh such clients go ahead of each caller of Take. This spaces them, because many wake at once, and each has little to do.
 func (s *Slots) Pass() {
 	if s == nil {
 		return
@@ -86,7 +86,8 @@ func (s *Slots) take(line *queue) Slot {
 	return <-turn
 }
 
-// Release gives a slot to the next waiter, or frees it if nobody waits. It ignores a slot that has been replaced because it was stuck.
+// Release gives a slot to the next waiter, or frees it if nobody waits. Callers of Pass come first, up to heldPerFresh for each caller of
+// Take. It ignores a slot that has been replaced because it was stuck.
 func (s *Slots) Release(slot Slot) {
 	if s == nil {
 		return

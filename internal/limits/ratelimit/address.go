@@ -9,7 +9,7 @@ import (
 // networks, but the /48 may as well be a site or a carrier's pool with many users.
 const hostsPerSubnet = 4
 
-// subnetOf returns the /48 of an IPv6 address. For any other address, ok is false.
+// subnetOf returns the /48 of an IPv6 address. For any other address, also an IPv4-mapped one, ok is false.
 func subnetOf(addr netip.Addr) (subnet netip.Prefix, ok bool) {
 	return Network(addr, 32, 48), addr.Unmap().Is6()
 }

@@ -10,8 +10,8 @@ import (
 
 const maxBuckets = 1 << 16
 
-// Buckets keeps one token bucket per key. It evicts buckets when their number reaches 65,536, so it needs no periodic
-// cleanup.
+// Buckets limits a rate with one token bucket per key. At 65,536 buckets, it evicts the full ones and, if that frees too few, arbitrary
+// others, so it needs no periodic cleanup.
 type Buckets[K comparable] struct {
 	limit rate.Limit
 	burst int
@@ -26,7 +26,7 @@ func NewBuckets[K comparable](perSecond float64, burst int) *Buckets[K] {
 }
 
 // Allow tries to take a token from the key's bucket and reports whether it succeeded, which it always does at a rate of 0. For a new key,
-// it creates a full bucket, and first evicts others if there are too many.
+// it creates a full bucket. If there are maxBuckets already, it first evicts the full buckets, and arbitrary others if necessary.
 func (b *Buckets[K]) Allow(key K, now time.Time) bool {
 	if b.limit == 0 {
 		return true

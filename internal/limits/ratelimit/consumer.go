@@ -35,7 +35,7 @@ func partyOf(kind Kind, scope party, nameHash uint64) party {
 	return max(1, party(maphash.Comparable(seed, [2]uint64{uint64(kind)<<32 | uint64(scope), nameHash})))
 }
 
-// Stranger is the Consumer of a connection whose app is unknown.
+// Stranger is the Consumer of a connection whose app is unknown. It names only the party Strangers, which unlisted apps share too.
 var Stranger = Consumer{Strangers: partyOf(Strangers, 0, 0)}
 
 // AppConsumer returns the Consumer that names an app. Unless the app is listed, which means that an operator has created it, the Consumer

@@ -34,7 +34,7 @@ func ClientAddr(from netip.Addr, proxy func(netip.Addr) bool, xForwardedFor, for
 	return from
 }
 
-// parameter returns the value of the named parameter in one element of a Forwarded header.
+// parameter returns the value of the named parameter in one element of a Forwarded header, without quotes, or "" if there is none.
 func parameter(element, name string) string {
 	for _, pair := range splitUnquoted(element, ";") {
 		if key, value, _ := strings.Cut(strings.TrimSpace(pair), "="); strings.EqualFold(key, name) {
@@ -44,7 +44,7 @@ func parameter(element, name string) string {
 	return ""
 }
 
-// parseAddr parses an IP address with an optional port, and discards the port.
+// parseAddr parses an IP address with an optional port, and reports whether it is valid. It drops the port and zone, and unmaps IPv4.
 func parseAddr(text string) (netip.Addr, bool) {
 	if at, err := netip.ParseAddrPort(text); err == nil {
 		return at.Addr().Unmap().WithZone(""), true

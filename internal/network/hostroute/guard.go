@@ -135,7 +135,7 @@ func (p *pathRule) matches(segments []string) bool {
 	return slices.EqualFunc(p.segments, segments, func(want, got string) bool { return isPlaceholder(want) || strings.EqualFold(want, got) })
 }
 
-// mayMatch reports whether a path has all the plain text of the rule, so that some way of splitting it could match.
+// mayMatch reports whether the decoded path contains each literal segment of the rule, in any order and case, so that it might match.
 func (p *pathRule) mayMatch(path string) bool {
 	path = strings.ToLower(unescape(path))
 	return !slices.ContainsFunc(p.segments, func(want string) bool { return !isPlaceholder(want) && !strings.Contains(path, strings.ToLower(want)) })
@@ -143,11 +143,11 @@ func (p *pathRule) mayMatch(path string) bool {
 
 func isPlaceholder(segment string) bool { return segment == roomSegment || segment == anySegment }
 
-// mayEndSegment reports whether some server ends a decoded segment at a character.
+// mayEndSegment reports whether some server ends a decoded segment at c, which holds for a slash, a backslash, ";", "#" and a zero byte.
 func mayEndSegment(c rune) bool { return c == '/' || c == '\\' || c == ';' || c == '#' || c == 0 }
 
-// HasDotSegment reports whether some server finds "." or ".." in a decoded path. Some take a backslash for a slash, or drop a
-// segment's parameters.
+// HasDotSegment reports whether some server finds a segment "." or ".." in a decoded path. Like some servers, it takes a backslash for a
+// slash, and ignores what follows a semicolon in a segment.
 func HasDotSegment(path string) bool {
 	for segment := range strings.FieldsFuncSeq(path, func(c rune) bool { return c == '/' || c == '\\' }) {
 		name, _, _ := strings.Cut(segment, ";")

@@ -81,8 +81,9 @@ func Within(host, domain string) bool {
 	return ok && domain != "" && (rest == "" || strings.HasSuffix(rest, "."))
 }
 
-// ConfineCookie returns the value of a Set-Cookie header without a Domain attribute that would make browsers send the cookie to
-// another app's host. They then send it only to the host that has set it.
+// ConfineCookie returns the value of a Set-Cookie header without a Domain attribute that could make browsers send the cookie to another
+// app's host. It keeps only a Domain that covers the route's host and is narrower than SharedDomain, and changes nothing if the route has
+// no SharedDomain. Without a Domain, browsers send the cookie only to the host that has set it.
 func (r *Route) ConfineCookie(setCookie string) string {
 	if r.SharedDomain == "" {
 		return setCookie
