@@ -11,8 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Accept reads a backend's registration from nc and returns it with the tunnel. It detects the protocol from the first byte.
-// On failure it closes nc and returns an *[Error].
+// Accept reads a backend's registration from nc, within Config.RegisterTimeout, and returns it with the node's end of the tunnel. It
+// detects the protocol, legacy or native, from the first byte. On failure it closes nc and returns an *[Error], or the error of
+// Config.Validate.
 //
 // The caller is responsible for TLS. Accept wraps nc in a *pipe.Conn, unless nc is already backed by one.
 func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel, error) {

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// readLegacyRegistration reads the JSON registration and leaves later bytes in r. It skips frames that old SDKs send before
-// they register.
+// readLegacyRegistration reads and parses a legacy backend's JSON registration, and leaves later bytes in r. It first skips up to
+// Config.MaxSkip bytes of frames, which old SDKs send before they register. A backend without a name gets a random one.
 func readLegacyRegistration(r *pipe.Reader, cfg *Config) (*Registration, error) {
 	if err := skipFrames(r, cfg); err != nil {
 		return nil, err
@@ -70,8 +70,9 @@ func parseLegacyRegistration(text []byte) (*Registration, error) {
 	return reg, nil
 }
 
-// skipFrames discards the legacy frames that precede the registration, without waiting to buffer each frame in full. It
-// recognizes a frame by its first byte, which is always 0x00.
+// skipFrames discards the legacy frames that precede the registration, without waiting to buffer each frame in full. It recognizes a frame
+// by its first byte, which is always 0x00. It fails if a frame has an invalid length or an obsolete format, or if the frames together
+// exceed Config.MaxSkip bytes.
 func skipFrames(r *pipe.Reader, cfg *Config) error {
 	for skipped := 0; ; {
 		b, err := r.Fill(1)
@@ -119,7 +120,8 @@ func discard(r *pipe.Reader, n int) error {
 	return nil
 }
 
-// hasLittleEndianLength reports whether b starts with a little-endian length, which Hathora used before 2022.
+// hasLittleEndianLength reports whether b seems to start with a little-endian frame length, which Hathora used before 2022: its first
+// byte is not 0, and its first four make a number below maxLegacyFrame.
 func hasLittleEndianLength(b []byte) bool {
 	return len(b) >= 4 && b[0] != 0 && binary.LittleEndian.Uint32(b) < maxLegacyFrame
 }

@@ -187,7 +187,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	return reg, credit, err
 }
 
-// readKeptRooms reads the list of n rooms that a reconnecting backend still has.
+// readKeptRooms reads Hold frames until it has the n rooms that a reconnecting backend still has. Any other frame is an error.
 func readKeptRooms(r *pipe.Reader, n int) ([]KeptRoom, error) {
 	var rooms []KeptRoom
 	var batch []KeptRoom

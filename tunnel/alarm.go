@@ -33,7 +33,7 @@ func (u Uplink) AlarmRetry(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRetry, at))
 }
 
-// ReportDeletion tells the node that the next Release ends a deleted room.
+// ReportDeletion tells the node that the room has been deleted, so that the room's next Release ends it for that reason.
 func (u Uplink) ReportDeletion() {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmDeleted, 0))
 }

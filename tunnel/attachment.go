@@ -106,7 +106,7 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	return nil
 }
 
-// AnnounceShutdown notifies the node that the backend is shutting down, so that the backend's rooms can move immediately.
+// AnnounceShutdown sends the node a GoAway frame, which says that the backend is shutting down, so that its rooms can move immediately.
 func (a *Attachment) AnnounceShutdown() {
 	a.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	a.Flush()

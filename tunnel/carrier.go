@@ -90,7 +90,7 @@ func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) e
 }
 
 // FlushUrgent writes the buffered frames and returns false. If they are all acknowledgements from AckSoon, it postpones the write and
-// returns true. The caller must then call Flush soon.
+// returns true, and the caller must then call Flush soon. It returns false if nothing is buffered.
 func (c *carrierMux) FlushUrgent() (later bool) {
 	if c.needsSchedule.Load() || c.urgent.Load() {
 		c.Flush()

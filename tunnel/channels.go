@@ -14,8 +14,8 @@ type channelTable struct {
 	halfClosed int                 // number of channels that only this end has closed; at most maxHalfClosed
 }
 
-// channel is the state of one session of the tunnel: its room, which ends have closed it, the number of its last unreliable message and,
-// for an HTTP request, its unacknowledged bytes.
+// channel is the state of one session of the tunnel: its room, which ends have closed it, the number of the last unreliable message sent
+// and, for an HTTP request, which end responds and how many sent bytes are unacknowledged.
 type channel struct {
 	room          *muxRoom // never nil; it may have ended
 	unreliableSeq uint64   // sequence number of the last unreliable message sent, or 0
@@ -65,8 +65,9 @@ func (t *channelTable) nextUnreliable(id uint32) uint64 {
 	return ch.unreliableSeq
 }
 
-// recordData reports whether this end may still send a Data message on its channel. For an HTTP request's channel, it also counts a
-// reliable message's bytes as unacknowledged. The caller holds the write lock, so no frame can follow the channel's CLOSE.
+// recordData reports whether this end may still send a Data message on its channel, which it may if the channel is known and this end has
+// not closed it. For an HTTP request's channel, it also counts a reliable message's bytes as unacknowledged, and updates by how much the
+// room may overdraw its credit. The caller holds the write lock, so no frame can follow the channel's CLOSE.
 func (t *channelTable) recordData(f *wire.Frame) (isOpen bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -35,8 +35,8 @@ type Config struct {
 	MaxAssembly int
 	// MaxKeptRooms is the maximum number of rooms in Registration.KeptRooms. Accept rejects a registration that lists more.
 	MaxKeptRooms int
-	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
-	// read a list of more than three rooms, and the caller must reject the registration.
+	// IsKnownApp, if set, reports whether the node serves the app of a native registration. Accept calls it only if the backend lists more
+	// than three rooms. If it returns false, Accept leaves that list unread, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
 	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
 	AllowResume func() bool
@@ -48,7 +48,7 @@ type Config struct {
 	Region string
 	// Nodes, if set, has the addresses of the cluster's nodes, which the tunnel sends to backends that ask for them.
 	Nodes *nodelist.Directory
-	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.
+	// OnWrongPort, if set, gets the node's local address when Accept rejects a peer, such as a client, for plain text or a wrong frame type.
 	OnWrongPort func(local net.Addr)
 	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, CheckSpace makes senders wait.
 	RoomMark int
@@ -56,7 +56,7 @@ type Config struct {
 	TunnelMark int
 	// LegacyIdle is the read timeout of a legacy tunnel. It applies after the first PING.
 	LegacyIdle time.Duration
-	// Heartbeat is the heartbeat interval of a native tunnel.
+	// Heartbeat is the heartbeat interval of a native tunnel. At a backend, the interval in the node's reply replaces it.
 	Heartbeat time.Duration
 	// NativeIdle is the read timeout of a native tunnel without a backend lease.
 	NativeIdle time.Duration

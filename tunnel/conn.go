@@ -198,7 +198,7 @@ const (
 	keepAliveIdle     = 10 * time.Second
 	keepAliveInterval = 5 * time.Second
 	keepAliveCount    = 4
-	// probeIdle is the shortest keepalive idle time that the kernel supports.
+	// probeIdle is the keepalive idle time and interval during Probe. It is the shortest that the kernel supports.
 	probeIdle = time.Second
 	probePoll = 50 * time.Millisecond
 	// ackMargin keeps Probe from counting a TCP acknowledgement that arrived just before the probe. The kernel measures an
@@ -240,7 +240,7 @@ func (c *conn) Probe(ctx context.Context) error {
 	})
 }
 
-// poll calls answered at each interval until it returns true. It fails if the tunnel or ctx ends first.
+// poll calls answered at once and then at each interval, until it returns true. It fails if the tunnel or ctx ends first.
 func (c *conn) poll(ctx context.Context, interval time.Duration, answered func() bool) error {
 	for tick := time.Tick(interval); !answered(); {
 		select {

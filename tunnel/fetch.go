@@ -146,7 +146,8 @@ func (o *openFetches) remove(id uint64) {
 	delete(o.byID, id)
 }
 
-// receive adds a part to its fetch's response, and ends the fetch when that is complete or aborted. It ignores a canceled fetch.
+// receive adds a part to its fetch's response. It hands the waiting call the complete response, or an abort's reason as an error, and
+// then removes the fetch. It ignores a part for an unknown fetch, such as a canceled one.
 func (o *openFetches) receive(part FetchPart) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

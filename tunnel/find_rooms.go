@@ -25,8 +25,8 @@ const probeRoom wire.RoomID = math.MaxUint64
 // concurrent use.
 type roomSearch struct {
 	supported     bool              // both ends have wire.FeatureFindRooms; constant
-	found         chan []StoredRoom // keeps one answer that the node has not taken yet
-	storeAnswered chans.Signal      // at each answer for probeRoom, which never reaches found
+	found         chan []StoredRoom // keeps one answer that the node has not taken yet; further ones are dropped
+	storeAnswered chans.Signal      // fires at each answer for probeRoom, which never reaches found
 }
 
 func (s *roomSearch) init(features wire.Features) {

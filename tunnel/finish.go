@@ -99,7 +99,7 @@ func (a *Attachment) PrepareStop(ctx context.Context) {
 func (a *Attachment) CanPause() bool { return a.features&wire.FeaturePause != 0 }
 
 // PauseRequests asks the node to hold back new HTTP requests, and returns nil once the node does so and no request is open. It returns
-// ErrBusy if an open request does not end soon, or the node has yet to answer an earlier call.
+// ErrBusy if an open request does not end soon, or the node has yet to answer an earlier call, and ctx's error if ctx ends first.
 func (a *Attachment) PauseRequests(ctx context.Context) error {
 	answer, began := a.requests.beginPause()
 	if !began {

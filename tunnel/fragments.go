@@ -25,7 +25,7 @@ func (r *muxRoom) finishLargeMessage() {
 	r.wakeNextLargeWaiter()
 }
 
-// wakeNextLargeWaiter removes r from largeWaiters and schedules the first room that is still waiting.
+// wakeNextLargeWaiter removes r from the rooms that wait to start a fragmented message, and schedules the first room that still waits.
 func (r *muxRoom) wakeNextLargeWaiter() {
 	m := r.m
 	if r.waitsForLarge {
@@ -92,10 +92,11 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 }
 
 // startReassembly stores the first fragment of a message, and counts its buffer against the memory budget. It returns a protocol error if
-// the announced size exceeds MaxMessage, or would exceed MaxAssembly even after the partial messages of ended rooms are dropped.
+// the announced size exceeds MaxMessage, or would exceed MaxAssembly even after the partial messages of ended rooms are dropped. A backend
+// accepts up to wire.MaxPostPayload bytes whatever its MaxMessage.
 func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
-	mayBeBatch := m.isBackend && size <= wire.MaxPostPayload // wire.MoreRetries exempts it from the limit
+	mayBeBatch := m.isBackend && size <= wire.MaxPostPayload // with wire.MoreRetries, a batch of posts to a backend may exceed MaxMessage
 	if size > m.cfg.MaxMessage && !mayBeBatch {
 		return newError(ReasonFrame, fmt.Errorf("reassemble message: size of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
 	}

@@ -19,7 +19,7 @@ const (
 type graceFitter struct {
 	least, asked time.Duration // both are 0 if the node's period applies
 	changedAt    time.Duration // the connection's age at the last change of asked, or 0
-	longestGrant time.Duration // among all renewals that have counted
+	longestGrant time.Duration // the longest lease that the node has granted in any renewal that observe has not ignored
 	gaveUp       bool          // it has reported that the node's period is too short
 
 	// These fields describe the round-trip measurement in progress, which takes the shortest round trip of several lease renewals.

@@ -9,15 +9,16 @@ import "github.com/trunkline-edge/trunkline/wire"
 type Handler interface {
 	commonHandler
 	traceReceiver
-	// SaveRoom asks the backend to save a room that is about to move. Reply with Uplink.Handled and Uplink.Release, or with Uplink.SaveFailed.
+	// SaveRoom is called when the node asks the backend to save a room that is about to move. Reply with Uplink.Handled and
+	// Uplink.Release, or with Uplink.SaveFailed.
 	SaveRoom(room wire.RoomID, epoch wire.Epoch)
-	// RoomHandled tells a moved room's new backend the number of a client's last message that the old backend has handled.
+	// RoomHandled is called on a moved room's new backend, with the number of a client's last message that the old backend has handled.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 	// CreateCanceled is called when the node has given up creating a room that it asked for with NewRoom, even if the backend has accepted it.
 	CreateCanceled(room wire.RoomID, epoch wire.Epoch)
-	// ReminderPinned answers Uplink.PinReminder when the cluster has committed the reminder.
+	// ReminderPinned is called when the cluster has committed the reminder for which the backend has asked with Uplink.PinReminder.
 	ReminderPinned(room wire.RoomID, epoch wire.Epoch)
-	// AlarmRefused answers Uplink.PinReminder when the cluster cannot keep a reminder.
+	// AlarmRefused is called with the reason when the cluster cannot keep the reminder for which Uplink.PinReminder has asked.
 	AlarmRefused(room wire.RoomID, epoch wire.Epoch, reason string)
 	// PostAnswered is called with the result of a room's attempt to send a post to another room with Uplink.Post.
 	PostAnswered(try PostTry, result wire.PostResult)
@@ -45,7 +46,7 @@ type commonHandler interface {
 
 	// Open is called when a client wants to join a room. Reply with Uplink.Join or Uplink.CloseSession.
 	Open(s Session)
-	// Data delivers one message of a session. Call Uplink.Consumed after handling a reliable message.
+	// Data is called with each complete message from a session's client. Call Uplink.Consumed after handling a reliable message.
 	Data(channel uint32, seq uint64, payload []byte, unreliable bool)
 	// Closed is called once when the node closes a session, even if this end closed the session first. Reply with
 	// Uplink.CloseSession after sending the session's last message.

@@ -40,8 +40,8 @@ func (m *connMux) Close(reason string) { m.c.closeWithError(newError(reason, nil
 
 func (m *connMux) KeepIfSilent(keep func() bool) { m.keepIfSilent = keep }
 
-// runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested. When the tunnel
-// has ended, it ends all rooms and returns.
+// runTimers sends heartbeats, ends the tunnel if the peer is silent for idleTimeout and keepIfSilent does not object, and retries Flush
+// while the connection is congested. When the tunnel has ended, it ends all rooms and returns.
 func (m *connMux) runTimers() {
 	beat := time.NewTicker(m.tick)
 	defer beat.Stop()

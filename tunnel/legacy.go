@@ -16,7 +16,7 @@ type legacy struct {
 	*conn
 
 	// Guarded by w.Acquire.
-	rooms    map[wire.RoomID]*legacyRoom // the last Downlink of each room, until its End
+	rooms    map[wire.RoomID]*legacyRoom // the latest Downlink of each room, until its End
 	appended uint64                      // total bytes appended to w
 	waiting  []*legacyRoom               // exactly the rooms whose wait is not nil
 }
@@ -193,7 +193,7 @@ func (t *legacy) wakeDrained() bool {
 	return len(t.waiting) > 0
 }
 
-// RTT returns the kernel's estimate of the round-trip time.
+// RTT returns the kernel's estimate of the TCP connection's round-trip time, or 0 if there is none.
 func (t *legacy) RTT() time.Duration {
 	if info, ok := t.tcpInfo(); ok {
 		return info.RTT
@@ -300,8 +300,8 @@ func (r *legacyRoom) Close(s *Session, _ uint64, _ wire.Code) {
 	r.sendFrame(len(s.User), func(b []byte) []byte { return hathora.AppendUnsubscribe(b, r.id, s.User) })
 }
 
-// CheckSpace returns nil if the room may send n more bytes. If the tunnel's queued bytes would exceed TunnelMark, or the room's reach
-// RoomMark, it returns a channel instead, which is closed when the sender should try again.
+// CheckSpace returns nil if the room may send n more bytes, or the tunnel has ended. If the tunnel's queued bytes would exceed TunnelMark,
+// or the room's reach RoomMark, it returns a channel instead, which is closed when the sender should try again.
 func (r *legacyRoom) CheckSpace(n int) <-chan struct{} {
 	t := r.t
 	if t.Pending()+n <= t.cfg.RoomMark || t.closed.Load() {
@@ -347,7 +347,7 @@ func (r *legacyRoom) Released() {}
 
 func (r *legacyRoom) NotOwner() {}
 
-// End removes the room from the legacy tunnel. The room's frames are already in the connection's buffer and are still sent.
+// End removes the room from the legacy tunnel, unless another epoch has replaced it. Its frames are already buffered and are still sent.
 func (r *legacyRoom) End() {
 	b := r.t.w.Acquire()
 	if r.t.rooms[r.id] == r {

@@ -48,7 +48,7 @@ func (a *Far) DrainRoom(room wire.RoomID, epoch wire.Epoch) {
 }
 
 // RoomDrained tells the owner node that this node has stopped forwarding to a room, as NearSink.DrainRoom has asked. The frame follows
-// the room's queued messages.
+// the room's queued messages. Nothing is sent if the Near does not have the room at this epoch.
 func (n *Near) RoomDrained(room wire.RoomID, epoch wire.Epoch) {
 	if r := n.findRoom(room); r != nil && r.epoch == epoch {
 		r.sendRoomStore()

@@ -21,7 +21,7 @@ type mux struct {
 	sendsCreators   bool      // the peer knows the flag wire.WithCreator
 	sendsRoundTrips bool      // the peer knows the frames of wire.FeatureRoundTrips
 	growsLarge      bool      // the peer takes a largeMessage beyond its credit
-	isBackend       bool      // the sender counts its reliable messages, so the queues must keep all of them
+	isBackend       bool      // this end is a backend, which counts its reliable messages, so the queues never drop one for overflow
 
 	// Guarded by w.Acquire.
 	rooms      map[wire.RoomID]*muxRoom // the latest epoch of each room, until it is removed

@@ -36,8 +36,8 @@ func SendNote(ctx context.Context, to NoteSender, room wire.RoomID, epoch wire.E
 	return nil
 }
 
-// AppendNote returns note with one more part. A first part replaces the note. The result is nil if a part is
-// missing, or if the note exceeds wire.MaxNote.
+// AppendNote returns the note received so far with a part's data appended. A part at offset 0 replaces the note. The result is nil if the
+// part does not begin where the note ends, or if the note would exceed wire.MaxNote.
 func AppendNote(note []byte, part NotePart) []byte {
 	switch {
 	case part.Offset == 0:

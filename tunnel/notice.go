@@ -15,7 +15,8 @@ type Notice interface {
 	asTrace() Trace
 }
 
-// SendNotice queues a notice. It ends the tunnel unless both ends have wire.FeatureTrace.
+// SendNotice queues a notice in a Trace frame, ahead of the rooms' queues. Unless both ends have wire.FeatureTrace, the frame makes the
+// peer end the tunnel.
 func (m *connMux) SendNotice(n Notice) { m.SendTrace(n.asTrace()) }
 
 // AskActivity asks a backend with wire.FeatureActivity what it has measured in a room. The answer is Measured.

@@ -80,7 +80,7 @@ func answerProbe(c *conn, r *pipe.Reader, theirs wire.Hello) (wire.Hello, error)
 	var f wire.Frame
 	done, err := readFrame(r, &f)
 	if err != nil || f.Type != wire.Heartbeat {
-		return theirs, nil // reading the registration meets the same frame or error
+		return theirs, nil // this is no probe, so leave the frame or the error for the reading of the registration
 	}
 	done()
 

@@ -127,8 +127,8 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	return nil
 }
 
-// handleBackendFrame passes a backend's messages, broadcasts and other session frames to sink, and applies its Credit frames. It returns an
-// error, which ends the tunnel, for a Close on channel 0 and for an unknown frame type.
+// handleBackendFrame passes a backend's messages, broadcasts and other session frames to sink, and applies its Credit frames. It drops the
+// frames of closed channels. It returns an error, which ends the tunnel, for a Close on channel 0, invalid fragments and an unknown type.
 func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 	switch f.Type {
 	case wire.Data:
@@ -235,7 +235,7 @@ func (m *mux) handleSessionFrame(f *wire.Frame, sink SessionSink) {
 }
 
 func handleLost(f *wire.Frame, sink SessionSink) {
-	if f.Index == 0 { // between nodes, an acknowledgement of 0 has another meaning
+	if f.Index == 0 { // ignore the loss of message 0, because between nodes an acknowledgement of 0 means resume
 		return
 	}
 	sink.Lost(f.Channel, f.Index)
@@ -243,7 +243,7 @@ func handleLost(f *wire.Frame, sink SessionSink) {
 }
 
 // handleNodeFrame passes a node's session or room frame to h, opens each new session's channel, and applies Credit frames. It returns an
-// error, which ends the tunnel, for an invalid Open, a Close on channel 0 and an unknown frame type.
+// error, which ends the tunnel, for an invalid Open, a Close on channel 0, invalid fragments and an unknown frame type.
 func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 	switch f.Type {
 	case wire.Data:
@@ -281,7 +281,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 	case wire.RoomReleased:
 		h.Released(f.Room, f.Epoch)
 	case wire.RoomRefuse:
-		return nil // only a backend takes it, and a flow ignores it
+		return nil // ignore a canceled creation on a flow; a backend has handled it before this function
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
 	case wire.Ack:

@@ -20,7 +20,7 @@ type muxRoom struct {
 	head          int           // queue[head:] is unsent
 	credit        int           // bytes that the peer still takes; at most m.peerWindow, and negative while overdrawn
 	sendingSize   int           // size of the message that is partly sent, or 0
-	large         *largeMessage // its window, or nil
+	large         *largeMessage // the window in which that message may exceed the credit, or nil
 	waitsForLarge bool          // whether the room is in m.largeWaiters
 	seq           uint64        // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
 	next          *muxRoom      // next room in the m.ready list; nil unless the room is in it
@@ -29,7 +29,7 @@ type muxRoom struct {
 	ended         atomic.Bool   // the room sends no more; it stays set, and may be read without the lock
 
 	chans      map[uint32]struct{} // the IDs of the room's channels; guarded by the lock of m.chans
-	overdraft  atomic.Int64        // sum over the transfers of chans
+	overdraft  atomic.Int64        // bytes by which the HTTP bodies on those channels may exceed the room's credit
 	uncredited atomic.Int32        // consumed bytes that have not been credited to the peer
 	part       partialMessage      // accessed only by the reading goroutine
 }
@@ -115,8 +115,8 @@ func deleteRoom(rooms []*muxRoom, r *muxRoom) []*muxRoom {
 	return slices.DeleteFunc(rooms, func(other *muxRoom) bool { return other == r })
 }
 
-// End removes the room and its channels, and drops the queued messages. Queued CLOSE frames are still sent, so that the peer
-// closes those sessions, and so are the responses that they end.
+// End removes the room and its channels, drops the queued messages, and wakes blocked senders. Queued CLOSE frames are still sent, so that
+// the peer closes those sessions, and so are the queued messages of HTTP responses that this end has completed.
 func (r *muxRoom) End() {
 	b := r.m.w.Acquire()
 	for rest := r.queue[r.head:]; len(rest) > 0; {
@@ -239,7 +239,7 @@ func (r *muxRoom) Released() { r.endAndNotify(wire.RoomReleased) }
 
 func (r *muxRoom) NotOwner() { r.endAndNotify(wire.NotOwner) }
 
-// endAndNotify ends the room and notifies the peer with a control frame of type t.
+// endAndNotify removes the room and its channels, drops its queued messages, and tells the peer with a control frame of type t.
 func (r *muxRoom) endAndNotify(t wire.Type) {
 	r.End()
 	r.m.sendControl(&wire.Frame{Type: t, Room: r.id, Epoch: r.epoch})

@@ -249,7 +249,7 @@ func (m *mux) markUrgent() {
 	}
 }
 
-// hasSpace reports whether the transport can accept n more bytes without becoming congested.
+// hasSpace reports whether the transport's unsent bytes plus n stay below highWater, at which it counts as congested.
 func (m *mux) hasSpace(n int) bool { return n+m.transport.Pending() < highWater }
 
 func (c *conn) Pending() int {
@@ -315,7 +315,7 @@ func (m *mux) schedule(b []byte) []byte {
 	return b
 }
 
-// markReady adds the room to the round-robin schedule if its first queued frame may be sent.
+// markReady adds the room to the end of the round-robin schedule for Flush, if it is not there and its first queued frame may be sent.
 func (r *muxRoom) markReady() {
 	if r.next != nil {
 		return

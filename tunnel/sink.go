@@ -22,7 +22,7 @@ type Sink interface {
 	RoomReleased(room wire.RoomID, epoch wire.Epoch)
 	// SaveFailed is called when the backend could not save a room, and keeps it.
 	SaveFailed(room wire.RoomID, epoch wire.Epoch)
-	// CloseUser closes all sessions of a user in a room (legacy only).
+	// CloseUser is called when a legacy backend asks to close all sessions of a user in a room.
 	CloseUser(room wire.RoomID, user []byte)
 	// Load is called for each heartbeat with the backend's load report.
 	Load(load Load)
@@ -47,14 +47,14 @@ type NearSink interface {
 	RoomSink
 	// NotOwner is called when the peer does not have the room. The sink must look up the room's backend again.
 	NotOwner(room wire.RoomID, epoch wire.Epoch)
-	// Pause asks the sink to stop forwarding a session's messages until the next call to Resume or Acked.
+	// Pause is called when the backend's node asks the sink to stop forwarding a session's messages, until the next Resume or Acked.
 	Pause(channel uint32)
-	// Resume lets the sink forward the messages of a new or paused session.
+	// Resume is called when the backend's node allows the sink to forward the messages of a new or paused session.
 	Resume(channel uint32)
-	// DrainRoom asks the sink to stop forwarding the messages of a room that moves. Reply with Near.RoomDrained.
+	// DrainRoom is called when the backend's node asks the sink to stop forwarding to a room that moves. Reply with Near.RoomDrained.
 	DrainRoom(room wire.RoomID, epoch wire.Epoch)
-	// ResumeRoom lets the sink forward a room's messages again after DrainRoom. One frame causes both this call and RoomAccepted, so
-	// each of the two may find nothing to do.
+	// ResumeRoom is called when the sink may forward a room's messages again after DrainRoom. One frame causes both this call and
+	// RoomAccepted, so each of the two may find nothing to do.
 	ResumeRoom(room wire.RoomID, epoch wire.Epoch)
 	// Leaving is called when the backend announces its shutdown.
 	Leaving()
@@ -62,27 +62,27 @@ type NearSink interface {
 
 // SessionSink handles what a backend sends for its sessions: messages, broadcasts, acknowledgements, and the start and end of a session.
 type SessionSink interface {
-	// SessionAccepted is called when a session has joined. The session receives all later broadcasts.
+	// SessionAccepted is called when the backend has accepted a session, or unmutes it. The session receives all later broadcasts.
 	SessionAccepted(channel uint32)
-	// Mute excludes a session from broadcasts until the next call to SessionAccepted.
+	// Mute is called when the backend asks to exclude a session from broadcasts, until the next call to SessionAccepted.
 	Mute(channel uint32)
-	// CloseSession closes one session (native only).
+	// CloseSession is called when a native backend closes one session, unless this end has closed it first.
 	CloseSession(channel uint32, code wire.Code, reason []byte)
-	// ToSession delivers a message to one session (native only).
+	// ToSession is called with a native backend's message, which the sink must deliver to one session.
 	ToSession(channel uint32, seq uint64, payload []byte, unreliable bool)
-	// ToUser delivers a message to all sessions of a user in a room.
+	// ToUser is called with a backend's message, which the sink must deliver to all sessions of a user in a room.
 	ToUser(room wire.RoomID, epoch wire.Epoch, user, payload []byte)
-	// ToAll delivers a message to all joined sessions of a room. If except is not 0, it skips that channel.
+	// ToAll is called with a backend's message for all joined sessions of a room. If except is not 0, the sink must skip that channel.
 	ToAll(room wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool)
-	// Acked is called when the backend has handled all messages up to seq.
+	// Acked is called when the backend has handled all of a session's messages up to seq.
 	Acked(channel uint32, seq uint64)
 	// Lost is called when the backend has given up message seq, and has handled all earlier ones. A call of Acked follows.
 	Lost(channel uint32, seq uint64)
-	// Repeat requests that the client resend its messages, starting at seq.
+	// Repeat is called when the backend asks a session's client to resend its messages, starting at seq.
 	Repeat(channel uint32, seq uint64)
-	// Gap is called when messages to a session may have been lost.
+	// Gap is called when the backend reports that some of its messages to a session may have been lost.
 	Gap(channel uint32)
-	// Sequence is called with the number of a session's next message, which is never 0. The backend can resend the messages
+	// Sequence is called with the number of the backend's next message to a session, which is never 0. The backend can resend the messages
 	// from first on.
 	Sequence(channel uint32, next, first uint64)
 }
@@ -95,12 +95,12 @@ type RoomSink interface {
 
 // AlarmSink handles a native backend's Alarm frames.
 type AlarmSink interface {
-	// PinReminder asks the node to commit a reminder for the room that is due at once, so that the room may store an alarm. Reply with
-	// Tunnel.AnswerPin or Downlink.NotOwner.
+	// PinReminder is called when the backend asks the node to commit a reminder for the room that is due at once, so that the room may
+	// store an alarm. Reply with Tunnel.AnswerPin or Downlink.NotOwner.
 	PinReminder(room wire.RoomID, epoch wire.Epoch)
 	// AlarmReport is called with the time of the alarm that the room has committed to its store.
 	AlarmReport(room wire.RoomID, epoch wire.Epoch, at int64)
-	// AlarmRest is called before RoomReleased, with the time at which the room must be loaded again.
+	// AlarmRest is called before RoomReleased, with the Unix milliseconds at which the room must be loaded again, or 0 for never.
 	AlarmRest(room wire.RoomID, epoch wire.Epoch, at int64)
 	// RoomDeleted is called before RoomReleased if the room was deleted.
 	RoomDeleted(room wire.RoomID, epoch wire.Epoch)

@@ -12,7 +12,7 @@ const plainTransfer = max(wire.RequestWindow, wire.ResponseWindow) + wire.MaxFra
 // transfer counts the unacknowledged bytes that this end has sent on a request's channel.
 type transfer struct {
 	sent    uint64  // number of the last message
-	sizes   []int32 // of the last messages
+	sizes   []int32 // of the unacknowledged messages, oldest first, without the channel's first message
 	unacked int     // their sum
 }
 

@@ -88,7 +88,7 @@ type Tunnel interface {
 	Downlink(room wire.RoomID, epoch wire.Epoch) Downlink
 	// Flush writes the queued frames, or leaves that to another goroutine. It does not block.
 	Flush()
-	// Queued returns the number of unsent bytes.
+	// Queued returns the number of bytes that wait to be sent to the backend.
 	Queued() int
 	// Close ends the tunnel with the given reason. It keeps writing queued frames for up to Config.Linger.
 	Close(reason string)
@@ -105,8 +105,8 @@ type Tunnel interface {
 	Supports(wire.MoreFeatures) bool
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
-	// Probe waits for a heartbeat reply or a TCP acknowledgement that shows the backend is alive. It works only while Run is
-	// in progress.
+	// Probe sends a heartbeat, or a TCP keepalive on a legacy tunnel, and waits for an answer that shows the backend is alive. It fails if
+	// the tunnel or ctx ends first, and works only while Run is in progress.
 	Probe(ctx context.Context) error
 	// Run passes incoming frames to sink until the tunnel ends. It always returns an *[Error].
 	Run(ctx context.Context, sink Sink) error
@@ -117,15 +117,15 @@ type Tunnel interface {
 type nativeCalls interface {
 	// GoAway asks the backend to reconnect to another node.
 	GoAway()
-	// AskToLeave is like GoAway, but warns the backend that other nodes may be unable to take it.
+	// AskToLeave asks the backend to reconnect to another node, and to probe that node first. A backend that cannot probe gets GoAway.
 	AskToLeave()
 	// KeepIfSilent makes the tunnel call keep whenever it would close because the backend is silent. It stays open if keep
 	// returns true. Call KeepIfSilent before Run.
 	KeepIfSilent(keep func() bool)
 	// IsQuiet reports whether a backend with a lease has missed a renewal. It is false for all other backends.
 	IsQuiet() bool
-	// IsBlocked reports whether the node has stopped reading, because it cannot pass on what it has read. The backend's lease
-	// then runs out, and its Stall frames do not arrive.
+	// IsBlocked reports whether the node has not read from the tunnel for over a second, because it cannot pass on what it has read. The
+	// backend's lease then runs out, and its Stall frames do not arrive.
 	IsBlocked() bool
 
 	// AnswerPin tells the backend that the reminder for which it has asked with PinReminder is committed. If refusal is not empty, it
@@ -137,7 +137,7 @@ type nativeCalls interface {
 	AnswerFetch(ctx context.Context, id uint64, response []byte)
 	// AbortFetch queues the reason why a fetch gets no response.
 	AbortFetch(id uint64, reason string)
-	// CancelCreate tells the backend, if it understands that, to delete what it has stored of a new room.
+	// CancelCreate tells a backend with wire.FeatureOutcomes that the node has given up creating a room, so that it deletes what it stored.
 	CancelCreate(room wire.RoomID, epoch wire.Epoch)
 	// SendTrace queues a Trace frame. It requires wire.FeatureTrace.
 	SendTrace(t Trace)
@@ -168,9 +168,9 @@ type Downlink interface {
 	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the sequence number that the session's next message
 	// would have had.
 	Close(s *Session, seq uint64, code wire.Code)
-	// Ack confirms that the client has received the messages up to seq. Call it only after Sink.Sequence.
+	// Ack tells the backend that the client has received the messages up to seq. It bypasses the queue. Call it only after Sink.Sequence.
 	Ack(s *Session, seq uint64)
-	// Repeat asks the backend to resend its messages, starting at seq. Call it only after Sink.Sequence.
+	// Repeat asks the backend to resend a session's messages from seq on. It bypasses the queue. Call it only after Sink.Sequence.
 	Repeat(s *Session, seq uint64)
 	// RoundTrip tells the backend the round trip between a client and its node. It does nothing for 0, or if the peer does not know the
 	// frame.

@@ -20,12 +20,12 @@ func (u Uplink) Refuse(code wire.Code, reason string) {
 	u.room.endIfIdle()
 }
 
-// Release asks the node to remove the room. The reply arrives as Handler.Released or Handler.NotOwner.
+// Release tells the node that the backend gives up the room, after its queued frames. The reply is Handler.Released or Handler.NotOwner.
 func (u Uplink) Release() {
 	u.room.sendFrame(&wire.Frame{Type: wire.RoomRelease, Room: u.room.id, Epoch: u.room.epoch})
 }
 
-// Join accepts a session. The session receives all later broadcasts.
+// Join tells the node that the backend accepts a session, or ends its Mute. The session receives all later broadcasts.
 func (u Uplink) Join(channel uint32) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Accept, Channel: channel})
 }
@@ -64,7 +64,7 @@ func (u Uplink) CloseSession(channel uint32, seq uint64, code wire.Code, reason 
 	u.room.sendClose(&wire.Frame{Type: wire.Close, Channel: channel, Seq: seq, Code: code, Payload: []byte(reason)})
 }
 
-// Ack acknowledges all messages up to seq. It bypasses the room's queue.
+// Ack tells the node that the backend has handled a session's messages up to seq. It bypasses the room's queue.
 func (u Uplink) Ack(channel uint32, seq uint64) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Ack, Channel: channel, Seq: seq})
 }
@@ -90,7 +90,7 @@ func (u Uplink) Gap(channel uint32, next uint64) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Gap, Channel: channel, Seq: next, Index: next})
 }
 
-// Sequence states the number of a session's next message, and of the oldest message that the backend can resend.
+// Sequence tells the node the number of the backend's next message to a session, and of the oldest one that the backend can resend.
 func (u Uplink) Sequence(channel uint32, next, first uint64) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Sequence, Channel: channel, Seq: next, Index: first})
 }
@@ -107,12 +107,12 @@ func (u Uplink) Pause(channel uint32) {
 // Resume lets the client's node forward the messages of a new or paused session. It bypasses the room's queue.
 func (u Uplink) Resume(channel uint32) { u.Ack(channel, 0) }
 
-// Consumed returns a message's flow control credit to the node. Call it with the payload size after handling each reliable
-// message from Handler.Data.
+// Consumed returns a message's flow control credit to the node, which gets it once an eighth of a window has gathered. Call it with the
+// payload size after handling each reliable message from Handler.Data.
 func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageOverhead) }
 
 // CheckSpace returns nil if the room may send n more bytes. Otherwise the caller must wait for the returned channel to close, and retry.
 func (u Uplink) CheckSpace(n int) (wait <-chan struct{}) { return u.room.CheckSpace(n) }
 
-// End removes the room from the tunnel and drops its queued messages.
+// End removes the room and its channels from the tunnel, and drops its queued messages, except Close frames and completed responses.
 func (u Uplink) End() { u.room.End() }
