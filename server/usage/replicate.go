@@ -49,7 +49,7 @@ type pullResponse struct {
 	Trimmed map[string]uint64 // set for a request with All
 }
 
-// replication holds the state of copying records from peers.
+// replication holds the state of copying usage records between nodes, both by pushes and before queries, and each app's query lock.
 type replication struct {
 	topic     *spread.Topic
 	origins   sync.Map    // the latest origin of each peer, by name
@@ -192,8 +192,9 @@ func (r *Recorder) pullAll(ctx context.Context, peers []Peer, suppliers int, flu
 	return failed
 }
 
-// follow fetches new records from the peers of earlier releases, which do not push them, and notes an outage for each peer that cannot be
-// reached. The polled peers take turns in supplying the records of dead nodes and earlier runs.
+// follow fetches new records from the peers of earlier releases, which do not push them, for at most flushInterval. It starts or extends an
+// outage for each peer that fails or that pushes do not reach, and ends the other outages. The polled peers take turns in supplying the
+// records of dead nodes and earlier runs.
 func (r *Recorder) follow(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, flushInterval)
 	defer cancel()
@@ -253,8 +254,8 @@ func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	return s.failed
 }
 
-// pullCurrent makes each peer write and supply its latest records, and returns the peers that have failed. If a peer fails that did not
-// fail last time, the others supply their copies of its records.
+// pullCurrent makes each peer write and supply its latest records within syncTimeout, and returns the peers that have failed, for which it
+// notes outages. If a peer fails that did not fail last time, the others supply their copies of its records.
 func (r *Recorder) pullCurrent(ctx context.Context, scope flushScope, failedBefore []Peer) (failed []Peer) {
 	pull := func(peers []Peer, suppliers int, scope flushScope) []Peer {
 		ctx, cancel := context.WithTimeout(ctx, syncTimeout)

@@ -67,8 +67,8 @@ type coverage struct {
 	now    time.Time
 }
 
-// coverage returns when each node was recording within a time range, and for which periods its records are missing. The file lacks the
-// latest records of the nodes in failed.
+// coverage returns when each node was recording within a time range, and for which periods its records are missing: during an outage,
+// after a run that ended without a shutdown (for at most maxSilence), and since the last record of each node in failed.
 func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 	now := r.cfg.Now()
 	runs := t.runs(kindRun)
@@ -145,8 +145,8 @@ func silencesOf(gaps []run) []admin.Silence {
 	return silent
 }
 
-// covers reports whether the absence of records in a range means zero. A node with the label must have recorded during a part
-// of the range, and no such node may have been silent for all of it.
+// covers reports whether the absence of records in a time range means zero. A node with the label must have recorded during a part of the
+// range, and no such node may have been silent for all of it. If the label is no property of nodes, all nodes count.
 func (c coverage) covers(by, label string, from, to time.Time) bool {
 	matches := func(node source) bool { return node.label(by) == "" || node.label(by) == label }
 	recorded := func(u run) bool { return matches(u.source) && u.start.Before(to) && !u.end.Before(from) }

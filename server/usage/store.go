@@ -85,7 +85,7 @@ func keyOf(prefix []byte, numbers ...uint64) []byte {
 	return key
 }
 
-// numberOf decodes the big-endian number at the start of b. It returns 0 for a missing value.
+// numberOf decodes the big-endian number in the first 8 bytes of b. It returns 0 if b is shorter, as for a missing value.
 func numberOf(b []byte) uint64 {
 	if len(b) < 8 {
 		return 0
@@ -102,7 +102,7 @@ type store struct {
 	maxBytes int64
 	origin   uint64
 	damaged  atomic.Bool
-	reading  sync.RWMutex // held for reading during each view
+	reading  sync.RWMutex // held for reading during each view, so that update can wait for all views to end
 	writing  sync.Mutex   // makes a write and the following cleanup one step
 }
 

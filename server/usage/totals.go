@@ -105,8 +105,8 @@ func bucketEnd(bucket float64) float64 {
 	return shortest.Seconds() * 1000 * math.Exp2(bucket/bucketsPerOctave)
 }
 
-// quantile returns the q-quantile of the durations in milliseconds, or false if there are none. The result never exceeds the longest
-// duration.
+// quantile estimates the q-quantile of a histogram's durations in milliseconds, as the middle of its bucket, or returns false if the
+// histogram is empty. The result never exceeds the longest duration.
 func (c cells) quantile(q float64) (float64, bool) {
 	var count, seen uint64
 	for i := 1; i < len(c); i++ {
@@ -139,7 +139,7 @@ func (c cells) longestAtLeast() float64 {
 	return max(math.Floor(start*1000)/1000, rest/float64(c[top]))
 }
 
-// totals hold the series of one app. Beyond maxLabels, the further labels of a metric count as otherLabel.
+// totals hold the usage numbers of one app, by series. Beyond maxLabels for one metric and kind of label, labels count as otherLabel.
 type totals struct {
 	series map[seriesKey]*cells
 	labels map[seriesKey]int // the number of labels, by metric and by

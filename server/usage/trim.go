@@ -24,8 +24,8 @@ var (
 	trimOrder = slices.Concat(dataKinds, []kind{kindHalvings, kindDeletedUser, kindDeletedApp})
 )
 
-// trim repeatedly deletes the oldest records of whichever app is largest, until the file's content is at most target bytes. For each app
-// and kind, it stores the time of the newest record that it has deleted.
+// trim repeatedly deletes the oldest records of whichever app is largest, of the kind that nextToTrim chooses, until the file's content is
+// at most target bytes or nothing is left to delete. For each app and kind, it stores the time of the newest record that it has deleted.
 func (s *store) trim(target int64) error {
 	for more, atOnce := true, s.batchBytes()/2; more && s.usedBytes() > target; {
 		err := s.update(func(t tx) error {

@@ -52,8 +52,8 @@ func (q *queue) remove(n int) {
 	}
 }
 
-// work delivers an app's queued events to its webhook in batches, until the sender stops or ctx ends. It sends one batch at a time, which
-// keeps the events in order.
+// work delivers an app's queued events to its webhook in batches, each time batchDelay after a new event has woken it. It sends one batch
+// at a time, which keeps the events in order. It returns when ctx ends, or after a last try to empty the queue when the sender stops.
 func (s *Sender) work(ctx context.Context, q *queue) {
 	for last := false; !last; {
 		select {

@@ -18,8 +18,8 @@ const (
 	// MaxHooks limits the webhooks of a cluster. They share the table's records with certificates and invites.
 	MaxHooks = 100
 
-	// These limit the queued events of all webhooks together, and of each one. Each webhook has an equal share of maxQueuedTotal, so the
-	// queue of a failed receiver takes nothing from another app.
+	// These limit the number of queued events of all webhooks together, and of each one. Each webhook gets an equal share of
+	// maxQueuedTotal, up to maxQueuedPerApp, so the queue of a failed receiver takes nothing from another app.
 	maxQueuedTotal  = 100_000
 	maxQueuedPerApp = 10_000
 
@@ -47,7 +47,7 @@ type Sender struct {
 	maxQueued int
 }
 
-// New returns a sender. It ignores events until [Sender.Run] has read the webhooks.
+// New returns a sender whose requests time out after 10 s and follow no redirects. It ignores events until [Sender.Run] has read the hooks.
 func New(cfg Config) *Sender {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxResponseHeaderBytes = maxResponseBytes
