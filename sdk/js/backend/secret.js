@@ -47,8 +47,8 @@ const SECRET_WAS_KEPT = "trunkline: using the app whose secret includes white sp
   "to keep this app, pass exactly those bytes and set exactSecret, also where you issue tokens";
 
 /**
- * For each secret's text, the reading with which a backend of this process last attached. `issueToken` contacts no node, so it uses the
- * same reading in order to sign for the same app.
+ * For each secret's text that has several readings, the one with which a backend of this process last attached. `issueToken` contacts
+ * no node, so it uses the same reading in order to sign for the same app.
  * @type {Map<string, string>}
  */
 export const attachedReadings = new Map();

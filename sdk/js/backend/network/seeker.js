@@ -71,7 +71,7 @@ export class Seeker {
   #wait;
   /** The node addresses that the backend had learned by the last round, kept to detect a new list. @type {string[]} */
   #learned = [];
-  /** Whether a request was open between the last two rounds. */
+  /** Whether a request was open between the last two rounds of probes. It postpones a move away from a node that cannot pause requests. */
   #hadRequests = false;
   #postponedWarning = new LimitedWarning(POSTPONED_LOG_INTERVAL_MS);
 

@@ -69,8 +69,8 @@ export class PostFailures {
   }
 
   /**
-   * Passes the first failed post to the handler `postFailed`, after a checkpoint, or else logs it, and then enqueues the rest. Each
-   * failure is a task of its own, so that ticks can run between them.
+   * Passes the first failed post to the handler `postFailed`, after a checkpoint, or else logs it, and then enqueues the rest. If the
+   * checkpoint fails, it tries again after the next commit. Each failure is a task of its own, so that ticks can run between them.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {Promise<void>}
    */
   async #reportFirst(failures, stored, done) {

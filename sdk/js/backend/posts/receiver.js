@@ -86,9 +86,9 @@ export class PostReceiver {
   }
 
   /**
-   * Answers the waiting batches of a room that does not load from its stored list of senders: it confirms duplicates, and with a final
-   * `refusal` refuses the first new post. It does nothing for a refusal that may pass. Only the target knows which posts it has handled,
-   * so a bare refusal would leave their sender in doubt.
+   * Answers the waiting batches of a room that does not load from its stored list of senders, after up to BODY_WAIT_MS for their bodies: it
+   * confirms duplicates, and with a final `refusal` refuses the first new post. It does nothing for a refusal that may pass. Only the
+   * target knows which posts it has handled, so a bare refusal would leave their sender in doubt.
    * @param {CloseError} [refusal] absent for a room that may still load, whose new posts go on waiting
    */
   async answerUnloaded(refusal) {
@@ -116,8 +116,8 @@ export class PostReceiver {
   }
 
   /**
-   * Handles the batch's next post, and then answers the sender, unless the post was handled and more follow. Then it enqueues the next one
-   * as another task, so that a long batch stops no tick.
+   * Handles the batch's next post. If that post was handled and more follow, it enqueues the next one as another task, so that a long batch
+   * stops no tick. Otherwise it answers the sender. It does nothing if the request has ended.
    * @param {Delivery} delivery @param {StoredRoom} stored @returns {Promise<void>}
    */
   async #step(delivery, stored) {

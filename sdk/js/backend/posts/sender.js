@@ -133,7 +133,10 @@ export class PostSender {
     return this.#room.kind.name || (this.#room.stored?.committed.kind ?? "");
   }
 
-  /** When a room that rests now must be loaded again, for posts that have not failed and for those that have. Infinity stands for never. */
+  /**
+   * The times at which a room that rests now must be loaded again for its posts. `due` is now if some posts have not failed yet. Otherwise
+   * `retry` is the earliest retry of the failed ones. Infinity stands for never, as both are without committed posts.
+   */
   get rest() {
     const now = Date.now(), queues = [...this.#queues.values()];
     if (!this.hasCommitted) return { due: Infinity, retry: Infinity };
@@ -207,7 +210,7 @@ export class PostSender {
     return stored;
   }
 
-  /** Requests the room's reminder right after the current handler, ahead of the commit that will need it. @param {StoredRoom} stored */
+  /** Queues a task that requests the room's reminder ahead of the commit that will need it, if not yet asked. @param {StoredRoom} stored */
   #pinAfterHandler(stored) {
     const room = this.#room;
     if (room.reminder.asked || this.#pinQueued) return;
@@ -218,7 +221,7 @@ export class PostSender {
     });
   }
 
-  /** Commits the room at once if it has unsent posts, and reports whether it has any. */
+  /** Hurries the room's next commit if the room has unsent posts and is not gone, and reports whether that is so. */
   hurry() {
     const { stored, commits, phase } = this.#room, hasPosts = phase !== "gone" && (this.hasCommitted || Boolean(stored?.outbox.size));
     if (hasPosts) commits?.hurry();
@@ -227,7 +230,7 @@ export class PostSender {
 
   /**
    * Adds the posts committed since the last call to their targets' queues, sends the ready queues, and makes sure that the room has a
-   * reminder. Call it when the room is accepted, and after each commit.
+   * reminder. If the node is too old for posts, it warns instead of sending. Call it when the room is accepted, and after each commit.
    */
   advance() {
     const { app } = this.#router, outbox = this.#room.stored?.committed.outbox;

@@ -124,8 +124,8 @@ export class RoomRequests {
   }
 
   /**
-   * Waits up to `ms` for the requests that have begun, like `settle`. If the room has sessions or waiting requests, it gives up after
-   * LAST_WAIT_MS.
+   * Waits up to `ms` until no response awaits a commit and all begun requests, except event streams, have ended. After each LAST_WAIT_MS,
+   * it gives up if the room has sessions or waiting requests.
    * @param {number} ms
    */
   async settleForRelease(ms) {
@@ -173,7 +173,7 @@ export class RoomRequests {
     for (const exchange of this.#begun) exchange.close(UNDELIVERED);
   }
 
-  /** Closes all open and all later requests. */
+  /** Closes all open requests, the waiting ones as UNHANDLED and the begun ones as UNDELIVERED, and makes `open` refuse later ones. */
   end() {
     this.#ended = true;
     this.closeAll();

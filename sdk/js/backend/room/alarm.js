@@ -190,8 +190,8 @@ export class RoomAlarm {
   }
 
   /**
-   * Returns the alarm's next try after it has crashed backends, or drops the alarm after too many failed runs. Each crash brings a new
-   * process, so the pause before that try is kept in the alarm's stored time.
+   * Returns the alarm's next try after it has crashed backends. Beyond MAX_CRASH_RETRIES failed runs, it logs an error and returns
+   * undefined to drop the alarm. Each crash brings a new process, so the pause before the next try is kept in the alarm's stored time.
    * @param {Alarm} alarm @param {number} crashes
    */
   #afterCrashes(alarm, crashes) {
@@ -201,8 +201,8 @@ export class RoomAlarm {
   }
 
   /**
-   * Returns the alarm's next try after an exception, or drops an alarm that has failed for too long. The try keeps the time of the first
-   * failure, so only this process pauses, and any other finds the alarm due.
+   * Starts the pause after an alarm's exception and returns its next try, or undefined to drop an alarm that has failed too long and too
+   * often. The try keeps the time of the first failure, so only this process pauses, and any other finds the alarm due.
    * @param {Alarm} alarm
    */
   #afterException(alarm) {

@@ -45,7 +45,7 @@ export class Expiry {
     return this.isNew && !name && kind.isBesideKinds;
   }
 
-  /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the room is not released once it is empty. */
+  /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the empty room is not released at once. */
   expectRequest() {
     if (this.#use === "nobody") this.#use = "requests";
   }
@@ -85,7 +85,7 @@ export class Expiry {
     if (!unchanged) this.#accept();
   }
 
-  /** Starts the room's idle time, and the timer of `releaseAfter` if that is set. Call it after the load, because nobody may ever join. */
+  /** Starts the room's idle time, and with a store the timer of `releaseAfter`, if set. Call it after the load, as nobody may ever join. */
   start() {
     this.#lastUsed = Date.now();
     if (this.#releaseAfter) this.#checkAfter(this.#releaseAfter);

@@ -178,7 +178,8 @@ export class RoomKind {
 
   /**
    * Gives a loading room the name that a caller has brought. If the name selects other handlers than those that have written the stored
-   * room, the room does not take the name, and is refused if it then has no handlers.
+   * room, the room does not take the name, and is refused if it then has no handlers. A nameless deleted room is refused too, unless its
+   * ID selects the handlers of its stored kind.
    */
   #findName() {
     const { api, naming, stored, wasStored } = this.#room, { offered } = naming, { kinds } = this.#router;

@@ -78,8 +78,8 @@ export class Rehearsal {
   }
 
   /**
-   * Loads the copy, runs some ticks of each game loop, saves it and releases it. It resolves with the first failure before the release, or
-   * with undefined.
+   * Loads the copy, runs some ticks of each game loop, saves it and releases it. A failure skips the remaining ticks and the save. It
+   * resolves with the first failure before the release, or with undefined.
    */
   async run() {
     const room = this.#room;

@@ -65,7 +65,7 @@ export class Reminder {
 
   /**
    * Takes the time of the store's alarm, or 0, after a load or a commit. If it has changed, it makes sure that a pin was requested, and
-   * reports the new time to the node.
+   * reports the new time to the node after REPORT_MS.
    */
   stored(time = 0) {
     if (time === this.#time) return;
@@ -94,7 +94,7 @@ export class Reminder {
     if (this.#time) this.#report();
   }
 
-  /** Tells the node that the release which follows ends a deleted room. */
+  /** Tells the node in an Alarm frame that the release which follows ends a deleted room, unless the node does not support alarms. */
   reportDeletion() {
     const { uplink } = this.#room;
     if (uplink.tunnel.alarms) uplink.send(this.#frame(DELETED, 0));

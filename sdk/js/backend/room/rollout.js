@@ -68,7 +68,7 @@ async function saveRunning(room, router) {
 
 /**
  * Answers with the IDs of up to MAX_SAMPLE randomly chosen stored rooms, at most SAMPLES_PER_KIND of each kind, or with NOTHING if there
- * is no store. It only reads.
+ * is no store. It skips deleted and unreadable rooms, and stops after MAX_SAMPLE_READS reads or MAX_SAMPLE_MS. It never writes.
  * @param {Router} router @returns {Promise<Answer>}
  */
 async function sampleStore({ bucket }) {
@@ -97,7 +97,8 @@ function encodeID(id) {
 }
 
 /**
- * Reads a stored room, runs a copy of it in a Rehearsal, and returns the outcome for a rollout's check.
+ * Reads a stored room, runs a copy of it in a Rehearsal, and returns the outcome for a rollout's check. It returns NOTHING if the store
+ * has no content for the room, and LEAVING if this backend still has the room's handlers. The real room's load waits for the copy.
  * @param {Router} router @param {Tunnel} tunnel @param {bigint} id @returns {Promise<Answer>}
  */
 async function rehearse(router, tunnel, id) {

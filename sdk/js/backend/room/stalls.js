@@ -87,7 +87,7 @@ export class Stalls {
     return this.during(room, CAUSES.lease, wait());
   }
 
-  /** Starts a stall that lasts until a leaving room is gone. An empty room gets none, because nobody waits. @param {RoomState} room */
+  /** Starts a stall that lasts until a leaving room is gone. A room without sessions gets none, as nobody waits. @param {RoomState} room */
   beginRelease(room) {
     if (room.sessions.byKey.size) this.#begin(room, CAUSES.release);
   }

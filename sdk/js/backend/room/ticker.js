@@ -50,7 +50,8 @@ export class Ticker {
   }
 
   /**
-   * Queues one tick that gets exactly the interval as its elapsed time, and resolves when it has run. Tests and rehearsals use it.
+   * Queues one tick that gets exactly the interval as its elapsed time, and resolves when it has run, or was skipped because the ticker or
+   * the room has stopped. Tests and rehearsals use it.
    * @returns {Promise<void>}
    */
   step() {

@@ -47,7 +47,7 @@ export function logPostponement({ size: kind, room, code, index }, log, label) {
   return true;
 }
 
-/** Announces each call of one room's handlers to the node, while the node looks for the room that crashes its backends. */
+/** Announces the calls of one room's handlers to the node, within a time budget, while the node looks for the cause of crashes. */
 export class RoomTrace {
   /** Whether the room must call `begin` before each handler. An alarm needs the call in any case. */
   on = false;

@@ -65,7 +65,7 @@ export class Rejoins {
     if (!this.#missing.size) this.#queueFinish();
   }
 
-  /** Makes the next commit store the list of connected players. Call it when a session has connected or disconnected. */
+  /** Marks a room with the handler `rejoined` as changed, so that a commit lists its players. Call it after a connect or a disconnect. */
   changed() {
     if (this.#room.handlers.rejoined) this.#room.stored?.changed();
   }

@@ -15,7 +15,7 @@ import { Channel, SessionState } from "./session.js";
  * @typedef {{ session: SessionState, close?: CloseError }} FailedMessage
  */
 
-/** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining. */
+/** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining or sending a message. */
 const BACKLOG = 1024;
 const MAX_UNRELIABLE_BYTES = 64 << 10;
 const MAX_ENDED_SESSIONS = 4096;
@@ -307,7 +307,10 @@ export class RoomSessions {
     });
   }
 
-  /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */
+  /**
+   * Marks a client's message `seq` as awaited, so that the room commits it without waiting for `saveEvery` as soon as it is handled.
+   * @param {SessionState} session @param {number} seq
+   */
   ackNow(session, seq) {
     session.awaited = seq;
     if (seq <= session.lastHandled) this.#room.commits?.expectAck(session.key);
@@ -484,7 +487,7 @@ export class RoomSessions {
     remember(this.#ended, sessionKey(frame), { connection: "", lastHandled: frame.index });
   }
 
-  /** Tells the node each client's last handled message, for the room's next backend. */
+  /** Tells the node the last handled message of each current or past client, up to MAX_ENDED_SESSIONS, for the room's next backend. */
   reportHandled() {
     const { uplink, id: room, epoch } = this.#room;
     /** @type {Map<string, { lastHandled: number }>} */

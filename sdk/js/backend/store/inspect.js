@@ -46,7 +46,8 @@ export async function listRooms(bucket) {
 
 /**
  * Returns the last commit of a room, or undefined if no backend has stored the room. It only reads, so the room's
- * backend may go on committing meanwhile. An ID works with any bucket. For a name, it searches all rooms of `listRooms`.
+ * backend may go on committing meanwhile. An ID works with any bucket. For a name, it searches all rooms of `listRooms`, and throws if
+ * several have that name. A deleted room has `deleted` set, and no content.
  * @param {Bucket} bucket @param {string} nameOrId @returns {Promise<RoomSnapshot | undefined>}
  */
 export async function readRoom(bucket, nameOrId) {
@@ -74,7 +75,7 @@ async function findByName(bucket, ids, name) {
 
 /**
  * Returns a room's newest state and the files of its folder, or undefined if the folder has no record. It lists and reads repeatedly,
- * because writers create and delete records meanwhile. docs/internals/design/store.md explains the rules.
+ * because writers create and delete records meanwhile, and throws after MAX_READ_ATTEMPTS. docs/internals/design/store.md has the rules.
  * @param {ReadOnlyBucket} bucket @param {string} id
  */
 async function readNewest(bucket, id) {

@@ -13,8 +13,8 @@ const MAX_SHARED_FILE = 128 << 10;
 const BATCH_PARTS = 10;
 
 /**
- * Groups calls into batches, each of which is one statement. A batch accepts further calls while it waits for a connection, so the number
- * of statements does not grow with the number of rooms.
+ * Groups calls into batches, each of which is one statement that either writes or reads. A batch accepts further calls, up to its limits,
+ * while it waits for a connection, so many rooms need few statements.
  */
 export class Batches {
   #runner;

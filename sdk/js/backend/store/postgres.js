@@ -24,7 +24,7 @@ import { SetupError } from "./store.js";
 
 const MAX_PREFIX = 1024;
 const TABLE_PATTERN = /^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$/;
-/** How often a statement is repeated after serialization failures, which occur at isolation levels above READ COMMITTED. */
+/** The most times that a statement is repeated after serialization failures, which occur at isolation levels above READ COMMITTED. */
 const MAX_SERIALIZATION_FAILURES = 100;
 const PREPARE_TIMEOUT_MS = 10_000;
 /** The error codes with which a read-only server refuses a write and ON_PRIMARY, respectively. */
@@ -199,7 +199,10 @@ function guardPool(pool) {
  */
 const query = (pool, text, values = []) => inTurn(pool, () => queryNow(pool, text, values));
 
-/** Calls `use` when the pool has a connection for it. @template T @param {PostgresPool} pool @param {() => Promise<T>} use */
+/**
+ * Calls `use` when the pool has a connection for it, or at once if the pool has no StatementQueue, and returns the result.
+ * @template T @param {PostgresPool} pool @param {() => Promise<T>} use
+ */
 const inTurn = (pool, use) => statementQueues.get(pool)?.run(use) ?? use();
 
 /** @param {PostgresPool} pool @param {string} text @param {unknown[]} values */

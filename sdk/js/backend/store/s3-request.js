@@ -145,7 +145,7 @@ export class S3Request {
   }
 }
 
-/** Returns the body of a response, or undefined if it exceeds the size of a record. @param {Response} response */
+/** Returns the body of a response, or undefined if it exceeds MAX_RECORD, the largest size of a record. @param {Response} response */
 async function readLimited(response) {
   const parts = [];
   let size = 0;
