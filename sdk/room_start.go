@@ -98,7 +98,7 @@ func (r *Room) initialize(e *event, data []byte) {
 }
 
 // refuse tells the node that a room has failed to start, and evicts the room. The room's waiting posts are refused too only if the error is
-// a CloseError. After any other error, their senders try again.
+// a CloseError that a later try would not change. After any other error, their senders try again.
 func (r *Room) refuse(att *attachment, err error) {
 	code, reason := closeStatus(err, wire.CodeRoomNotFound, "")
 	refusal, isDecision := errors.AsType[*CloseError](err)
@@ -173,7 +173,8 @@ func closeStatus(err error, code wire.Code, reason string) (wire.Code, string) {
 }
 
 // start opens the room in the store, which fences its earlier backends, selects its kind, and runs Load or NewRoom. A room that the store
-// lacks then makes its first commit. If only duplicate posts have asked for a deleted room, start confirms them and returns errOnlyKnown.
+// lacks then starts its first commit, and start waits for that if the room is being created. If only duplicate posts have asked for a
+// deleted room, start confirms them and returns errOnlyKnown.
 func (r *Room) start(loading bool, user string, data []byte) error {
 	state, err := r.restore(loading)
 	if err != nil {

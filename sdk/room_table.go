@@ -80,7 +80,7 @@ func (t *roomTable) resumeRooms(att *attachment) {
 	}
 }
 
-// suspendRooms detaches all rooms from a closed tunnel. It drops the rooms that were loading or being released.
+// suspendRooms detaches all rooms from a closed tunnel. It evicts and removes the rooms that were loading or being released.
 func (t *roomTable) suspendRooms() {
 	for _, r := range t.allRooms() {
 		keep := r.suspend()
@@ -124,7 +124,7 @@ func (t *roomTable) removeRoomLocked(r *Room) {
 	}
 }
 
-// markFinished records that r's last handler has returned. This unblocks any new room with the same ID.
+// markFinished closes r.life.finished after r's last handler, which unblocks any new room with the same ID, and stops listing r as closing.
 func (t *roomTable) markFinished(r *Room) {
 	close(r.life.finished)
 	t.mu.Lock()

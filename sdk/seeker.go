@@ -87,7 +87,7 @@ func (s *seeker) stop() {
 }
 
 // round probes the nodes that are due, and schedules the next round unless the backend has nothing to gain. If a node qualifies for a move,
-// round pauses the tunnel's requests and returns a connection to it.
+// round pauses the tunnel's requests and returns a connection to it. Until the tunnel's round trip is known, it only schedules a round.
 func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	if s.old.tun.LeastRTT() == 0 {
 		s.timer.Reset(nearer.Interval)
@@ -206,7 +206,8 @@ func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Dura
 	}
 }
 
-// probe connects to a node, checks that it is ready, and measures the round trip. It sends no secret.
+// probe connects to a node, checks that it is ready, and returns the open connection with its round trip. It gives up after
+// nearer.Interval, and sends no secret.
 func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	ctx, cancel := context.WithTimeout(ctx, nearer.Interval)
 	defer cancel()
@@ -223,8 +224,9 @@ func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	return probed{d, time.Since(began)}
 }
 
-// pauseRequests asks the node to hold back requests, and reports whether the tunnel can now end without cutting one. An older node cannot
-// pause, so there the tunnel must have had no request since the previous round.
+// pauseRequests asks the node to hold back requests, and reports whether the tunnel can end without cutting one. It waits for at most
+// pauseTimeout, and logs a rate-limited warning if requests stay open. An older node cannot pause, so there the tunnel must have had no
+// request since the previous round.
 func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()

@@ -54,8 +54,8 @@ func (s *Session) handleOpen(e *event) {
 		return
 	}
 
-	// Run Join even if the session has moved to another channel, because the inbox may still have messages from the old
-	// channel.
+	// Run Join for a session that has not joined yet, and otherwise Reconnect if that is due. Join runs even if the session has moved to
+	// another channel, because the inbox may still have messages from the old channel.
 	if !joined {
 		if r.isNew() {
 			defer s.storeNewRoom()
@@ -145,7 +145,7 @@ func (s *Session) storeNewRoom() {
 }
 
 // acceptUpgrade answers a new session's WebSocket request with status 101 and the first subprotocol that the client offers. It does
-// nothing if the backend has ManualUpgrade set.
+// nothing for a session that is resumed or has no such request, or if the backend has ManualUpgrade set.
 func (s *Session) acceptUpgrade() {
 	req := s.Request()
 	if req == nil || s.resumed || s.room.b.cfg.ManualUpgrade {
@@ -184,7 +184,7 @@ func (s *Session) reject(err error) {
 
 // handleMessage calls the Message handler, unless the message is a duplicate, has crashed backends, or its session is no longer active. For
 // a reliable message, it also schedules the acknowledgement and returns the flow control credit. After a panic, it reports the message as
-// lost and releases the room.
+// lost and releases the room. If the failure is excused, it only releases the room, which gets the message again after its reload.
 func (s *Session) handleMessage(e *event, payload []byte) {
 	r := s.room
 	skipped := e.kind == evData && r.trace.skips(s.client, e.seq)
@@ -300,7 +300,7 @@ func (s *Session) withhold(e *event, payload []byte) {
 }
 
 // handleWithheld passes the messages that arrived after StopMessages to Handlers.Message after all, if the closing event end means that
-// the client has left for good. Nobody would resend them.
+// the client has left for good and concerns its current channel. Nobody would resend them.
 func (s *Session) handleWithheld(end *event) {
 	if len(s.withheld) == 0 || end.mayResume {
 		return

@@ -58,8 +58,8 @@ func (w *silenceWatch) read(t dial.Transport, b []byte) ([]byte, error) {
 	return b, err
 }
 
-// use records that the client is about to send a message or has received one, and starts the watch for a silent node. It reports whether
-// the message is lone: sent after a quiet time.
+// use records that the client is about to send a message or has received one, and starts the watch for a silent node, except for the reply
+// to a lone message. It reports whether the message is lone: sent after a quiet time.
 func (w *silenceWatch) use(sending bool) (lone bool) {
 	if w.used.Load() {
 		return false

@@ -125,8 +125,8 @@ func (a *App) Create(user string, data []byte) (room string) {
 	return room
 }
 
-// Request sends an HTTP request to a room as a user, or as the app's server if user is empty. Only the path and the query of req.URL
-// count, so it may come from httptest.NewRequest. The response's body is closed when the test ends.
+// Request sends an HTTP request to a room as a user, or as the app's server if user is empty, and waits for the response. Of req.URL, only
+// the path and the query count, so req may come from httptest.NewRequest. The response's body is closed when the test ends.
 func (a *App) Request(room, user string, req *http.Request) (resp *http.Response) {
 	a.t.Helper()
 	send := func() (*http.Response, error) { return sdk.FetchRoom(a.Access, room, req) }

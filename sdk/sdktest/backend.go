@@ -129,8 +129,9 @@ func (b *backend) connections(user string) (n int) {
 	return n
 }
 
-// flush waits until the node has all that the finished handlers have sent. The node would otherwise blame those handlers for repeated
-// crashes, and refuse their players. flush waits for two writes of the relay, because the first one may have begun before this call.
+// flush waits until the relay has passed the node all that the finished handlers have sent, or ends the test after its timeout. The node
+// would otherwise blame those handlers for repeated crashes, and refuse their players. flush waits for two writes of the relay, because the
+// first one may have begun before this call.
 func (b *backend) flush() {
 	b.journal.t.Helper()
 	var target int
@@ -138,7 +139,8 @@ func (b *backend) flush() {
 	b.journal.until("the backend's heartbeat", func() bool { return b.passed >= target })
 }
 
-// crash cuts the backend off from its node, its store and its handlers, waits until it has noticed the end of its tunnel, and stops it.
+// crash cuts the backend off from its node, its store and its handlers. It waits, up to the test's timeout, until the backend has noticed
+// the end of its tunnel, and then cancels its context.
 func (b *backend) crash() {
 	b.relay.cut()
 	b.crashed.Store(true)

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// A transcript shows this many lines of each section, and this many bytes of each message.
+// A transcript shows the last shownLines lines of each section, and the first shownBytes bytes of each message.
 const shownLines, shownBytes = 50, 500
 
 // journal keeps a test's transcript and its handlers' failures, and lets the test wait for conditions. Its lock guards all state that a
@@ -31,7 +31,7 @@ type journal struct {
 	unreported string // describes a handler's failure that must end the test
 }
 
-// section is the part of a transcript about the backend or one player.
+// section holds the title and the timestamped lines of a transcript's part about the backend or one player.
 type section struct {
 	title string
 	lines []string
@@ -132,7 +132,7 @@ func (j *journal) takeProblem() (problem string) {
 	return problem
 }
 
-// close reports a failure that no wait has seen, and prints the transcript if the test has failed.
+// close fails the test for a handler's failure that no wait has seen, and prints the transcript if the test has failed.
 func (j *journal) close() {
 	j.t.Helper()
 	if problem := j.takeProblem(); problem != "" {

@@ -59,8 +59,8 @@ func (m *markers) hideFrom(handler func(*sdk.Room, *sdk.Session, []byte)) func(*
 	}
 }
 
-// deliver sends a new marker to each connected player, and waits until all have it. They have then received all messages that the backend
-// has sent them.
+// deliver sends a new marker to each connected player, and waits until all have it, or ends the test after its timeout. The players have
+// then received all messages that the backend has sent them.
 func (a *App) deliver() {
 	a.t.Helper()
 	const what = "a tick's messages to reach the players"

@@ -101,7 +101,8 @@ func (p *Player) NextWhere(match func(message string) bool) string {
 	}
 }
 
-// Send sends a message, and waits until the backend has handled and committed it, or has closed the session.
+// Send sends a message, and waits until the backend has handled and committed it, or has closed the session. It ends the test if the player
+// is not connected.
 func (p *Player) Send(message string) {
 	p.app.t.Helper()
 	p.require("send", connected)
@@ -109,7 +110,8 @@ func (p *Player) Send(message string) {
 	p.flush()
 }
 
-// flush waits until the backend has handled all messages of a connected player, including the unreliable ones.
+// flush waits until the backend has handled all messages of the player, and does nothing unless the player is connected. If the last
+// message was unreliable, it first sends a marker, whose acknowledgement covers that message too.
 func (p *Player) flush() {
 	p.app.t.Helper()
 	var is status
@@ -161,8 +163,8 @@ func (p *Player) Drop() {
 	p.settle("drop")
 }
 
-// Reconnect connects the player again, and waits for Handlers.Reconnect, or for Handlers.Join if the session has ended. If the player is
-// refused, [Player.Closed] returns the code and the reason.
+// Reconnect connects a dropped player again, and waits for Handlers.Reconnect, or for Handlers.Join if the session has ended. If the player
+// is refused, [Player.Closed] returns the code and the reason.
 func (p *Player) Reconnect() {
 	p.app.t.Helper()
 	_ = p.connect()

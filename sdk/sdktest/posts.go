@@ -13,7 +13,8 @@ import (
 )
 
 // AwaitPosts waits until each post so far has been handled or given up, and so have the posts that this causes. It commits the rooms
-// that have posts at once. A post that cannot be delivered ends the test, because its sender would go on trying.
+// that have posts at once. A post that is not delivered within Config.Timeout ends the test, because its sender would go on trying. Without
+// a store, AwaitPosts returns at once.
 func (a *App) AwaitPosts() {
 	a.t.Helper()
 	b := a.backend()

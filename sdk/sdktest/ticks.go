@@ -14,7 +14,8 @@ import (
 // elapsed time. It needs Config.ManualTicks. The players' earlier messages are handled first, and Tick waits until the ticks' messages
 // have reached the players and the room is committed.
 //
-// It returns the number of ticks, which is below n if the room has stopped its loops or left the backend.
+// It returns the number of ticks, which is below n if the room has stopped its loops or left the backend. It ends the test if the room has
+// no loop to begin with.
 func (a *App) Tick(room string, n int) (ticks int) {
 	a.t.Helper()
 	if !a.cfg.ManualTicks {
