@@ -11,7 +11,10 @@ import { Presence } from "./presence.js";
 /** @import { RoomClass } from "../shared/types.js" */
 
 /** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
-/** The `room.data` of a typed room: the objects that run its functions, track its users and fire its alarm. @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded */
+/**
+ * The `room.data` of a typed room: the objects that run its functions, track its users and fire its alarm.
+ * @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded
+ */
 
 /** The default of the option `rejoinWait`, as in @trunkline/backend. */
 const REJOIN_WAIT_MS = 10_000;

@@ -45,7 +45,10 @@ export class Publisher {
     this.#source = source;
   }
 
-  /** Sends a change to the pages after its commit, or drops it if that fails. Call it in the handler that made it. @param {Change} change */
+  /**
+   * Sends a change to the pages once it is committed, and drops it if the room leaves first. Call it in the handler that has made it.
+   * @param {Change} change
+   */
   add(change) {
     void this.#room.committed().then((isStored) => {
       if (!isStored) return; // the room has left, and its pages will ask the next backend

@@ -22,7 +22,10 @@ import { checkJSON, copyJSON } from "../shared/json.js";
  * @property {() => Run} runAfterEnd returns a run without effect, for code that has outlived its function
  */
 
-/** Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run. @type {AsyncLocalStorage<Run>} */
+/**
+ * Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run.
+ * @type {AsyncLocalStorage<Run>}
+ */
 const runs = new AsyncLocalStorage();
 /** @type {WeakMap<object, Surroundings>} */
 const adopted = new WeakMap();
