@@ -71,8 +71,9 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	}
 }
 
-// begin tells the node that a handler is about to start, if the room is traced or the handler is the alarm's. It waits for the write, so
-// the caller must check afterwards that the backend still has the room. It skips an optional call once the trace's time budget is spent.
+// begin tells the node that a handler is about to start, if the room is traced or the handler is the alarm's. It waits for the write, and
+// tries to regain a lease that has ended meanwhile, so the caller must check afterwards that the backend still has the room. An optional
+// announcement is charged to the trace's time budget, and skipped once that is spent.
 func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !t.on.Load() && handler != wire.HandlerAlarm {
 		return
@@ -137,8 +138,8 @@ func (t *roomTrace) end() {
 	}
 }
 
-// reportFailure tells the node which handler's failure is about to end the room. It reports only the first failure, because later ones
-// follow from it.
+// reportFailure tells the node which handler's failure is about to end the room, if the node supports traces, even for an untraced room.
+// It reports only the first failure, because later ones follow from it.
 func (t *roomTrace) reportFailure(handler wire.Handler) {
 	att := t.env.lastTunnel()
 	if !att.tun.SupportsTraces() {

@@ -79,8 +79,9 @@ func (u *unsavableSearch) start() {
 	}
 }
 
-// watches reports whether the room is searching for the event that makes Save fail, and the given message, join, request or post may be
-// that event. The room must then handle it through watch.
+// watches reports whether the room is searching for the event that makes Save fail, and the given event may be that one: any join, request
+// or post, or a message no later than its client's candidate. The room must then handle it through watch. The search ends after
+// unsavableSearchTime, and pauses while it has a suspect.
 func (u *unsavableSearch) watches(e *event) bool {
 	if !u.searches || u.cause != nil || u.life.age() >= unsavableSearchTime {
 		return false
@@ -134,8 +135,8 @@ func (u *unsavableSearch) checkContent(content []byte) error {
 	return nil
 }
 
-// saveFailed records the number of each client's last handled message when Save fails, because no later message can be the cause. It does
-// nothing at further failures in a row.
+// saveFailed records the number of each client's last handled message when Save fails, or its earlier candidate if that is higher, because
+// no later message can be the cause. It does nothing at further failures in a row.
 func (u *unsavableSearch) saveFailed() {
 	if u.next != nil {
 		return

@@ -219,7 +219,8 @@ func (u *upload) fail(err error) {
 	chans.Wake(u.changed)
 }
 
-// uploadAcks decides when the node gets an Ack for an upload: each time the handler has read a quarter of wire.RequestWindow.
+// uploadAcks decides when the node gets an Ack for an upload. It plans one for each quarter of wire.RequestWindow that arrives, which is
+// due when the handler has read the body up to there.
 type uploadAcks struct {
 	seq     uint64 // of the last message
 	cost    int    // of the messages after the last planned Ack

@@ -106,9 +106,9 @@ func (w *worker) handleBatch(b batch) {
 	w.commits.Advance()
 }
 
-// prepare takes a checkpoint, a copy of a stored room's state, if the room's next event needs one, and then waits for the lease. It does
-// so before and after a request with an Idempotency-Key, because no failed handler may undo such a request. It also does so before each
-// join or request of a room that has accepted no one, to tell whether a refusal has changed anything.
+// prepare takes a checkpoint, a copy of a stored room's state, if the room's next event needs one, and in that case waits for the lease.
+// It does so before and after a request with an Idempotency-Key, because no failed handler may undo such a request. It also does so before
+// each join or request of a room that has accepted no one, to tell whether a refusal has changed anything.
 func (w *worker) prepare(next *event) {
 	switch {
 	case w.stored == nil:
@@ -179,7 +179,8 @@ func (w *worker) oweAck(s *Session) {
 	}
 }
 
-// sendAcks acknowledges the messages that the room has handled so far. In a stored room, that happens after their commit.
+// sendAcks acknowledges the messages that the room has handled so far, to each session that is owed that. If the room has uncommitted
+// changes, the acknowledgements wait for the commit, and are dropped if it does not save them.
 func (w *worker) sendAcks() {
 	if len(w.pendingAcks) == 0 {
 		return

@@ -14,7 +14,7 @@ import (
 // callerRowSize is the encoded size of one request's Caller and Time.
 const callerRowSize = 8 + 4
 
-// callersKey is the key of the pseudo-request whose response holds the Caller and Time of all other stored requests.
+// callersKey is the made-up key, "table of callers", of the pseudo-request whose response holds the Caller and Time of all stored requests.
 var callersKey = [16]byte([]byte("table of callers"))
 
 func hasCallers(requests []Request) bool {

@@ -18,7 +18,7 @@ type Dir string
 const tempPrefix = "tmp-"
 
 // Create implements [Bucket]. It creates the folder if needed, writes and syncs a temporary file, and hard-links that to the name, which
-// fails if the name exists.
+// fails if the name exists. It then syncs the folder. It refuses to start a new store at a path with an invisible character.
 func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error {
 	if err := refuseHiddenLocation(ctx, d, string(d), folder, name); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error
 	return linkErr
 }
 
-// Read implements [Bucket]. It returns the content of a file in one of the directory's folders.
+// Read implements [Bucket]. It returns the content of a file in one of the directory's folders, cut off just above 64 MiB.
 func (d Dir) Read(_ context.Context, folder, name string) ([]byte, error) {
 	f, err := os.Open(filepath.Join(string(d), folder, name))
 	if err != nil {

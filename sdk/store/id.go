@@ -21,7 +21,8 @@ const idFolder, idName = "store", "id"
 const closedPrefix = "not for backends: "
 
 // Check verifies that a bucket can be read, written and listed and never overwrites a file, and returns its ID. The first check of a bucket
-// creates a random ID. If the bucket has a method Prepare(context.Context) error, as [Postgres] does, Check calls that first.
+// creates a random ID. If the bucket has a method Prepare(context.Context) error, as [Postgres] does, Check calls that first. It also
+// fails if the ID is damaged, or if 'trunkline store copy' has closed the store to backends.
 func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	id, err := readOrCreateID(ctx, bucket)
 	if err != nil {

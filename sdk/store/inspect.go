@@ -64,7 +64,7 @@ func forInspection(ctx context.Context) context.Context {
 func isInspection(ctx context.Context) bool { return ctx.Value(inspectionKey{}) != nil }
 
 // ListRooms returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket must be
-// a [FolderLister].
+// a [FolderLister]. If no backend has used the bucket, ListRooms returns [ErrNoStore].
 func ListRooms(ctx context.Context, bucket Bucket) ([]wire.RoomID, error) {
 	ids, err := listRooms(forInspection(ctx), bucket)
 	if err != nil {
@@ -111,7 +111,7 @@ func parseID(text string) (id wire.RoomID, ok bool) {
 // committing meanwhile.
 //
 // An ID works with any bucket. For a name, ReadRoom searches all rooms of a [FolderLister], so in a large store pass the ID from
-// [wire.RoomOf].
+// [wire.RoomOf]. It fails if several rooms have the name.
 func ReadRoom(ctx context.Context, bucket Bucket, nameOrID string) (room Room, err error) {
 	ctx = forInspection(ctx)
 	id, isID := parseID(nameOrID)

@@ -38,8 +38,8 @@ const (
 	maxPrefix         = 1024
 	// maxSerializationFailures limits the repeats of a statement under the isolation levels above READ COMMITTED.
 	maxSerializationFailures = 100
-	// silentAfter is how long a statement must have waited before its context ended for the pool's idle connections to be closed as dead.
-	// It is below the time after which a backend gives up a check of its store.
+	// silentAfter is the wait after which a pool's idle connections are closed as dead, if a statement then fails because its context has
+	// ended. It is below the time after which a backend gives up a check of its store.
 	silentAfter = 5 * time.Second
 	// discardTimeout limits discardIdle's wait for each idle connection, because a driver may ping a connection before it hands it out.
 	discardTimeout = 10 * time.Millisecond
@@ -123,7 +123,8 @@ func adviceFor(err error) string {
 	return "make sure that it runs, and check the address and the credentials"
 }
 
-// Create implements [Bucket]. It inserts a row for the file, or returns [fs.ErrExist] if there is one already.
+// Create implements [Bucket]. It inserts a row for the file. If there is one already, it waits until synchronous standbys have that row,
+// and returns [fs.ErrExist].
 func (p Postgres) Create(ctx context.Context, folder, name string, data []byte) error {
 	_, err := p.createAndPeek(ctx, folder, name, data, "")
 	return err
@@ -211,7 +212,8 @@ func (p Postgres) validate() error {
 }
 
 // query validates p, waits for its turn at the connection pool, runs a statement in a transaction of its own, and returns the values of
-// the result's only column. After an error, it returns no rows.
+// the result's only column. It repeats the statement a limited number of times after a serialization failure, or on a bad or read-only
+// connection. After an error, it returns no rows.
 func (p Postgres) query(ctx context.Context, statement string, args ...any) (rows [][]byte, err error) {
 	if err := p.validate(); err != nil {
 		return nil, err

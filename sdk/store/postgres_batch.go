@@ -18,7 +18,7 @@ const (
 	maxBatchBytes = 1 << 20
 	// maxSharedFile is the size above which a new file gets a statement of its own, so that small rooms do not wait for its upload.
 	maxSharedFile = 128 << 10
-	// batchParts is the number of smaller batches into which a batch of calls is split for a retry, after the server has refused it.
+	// batchParts is the most smaller batches into which a batch of calls is split for a retry, after the server has refused it.
 	batchParts = 10
 )
 
@@ -50,8 +50,8 @@ var (
 	openBatches = map[batchKey]*batch{} // the batches that still take calls
 )
 
-// run executes one Create, Read, List or Delete on the database, and returns its results. The call shares a statement with others, unless
-// its file is large or its deadline is later than the default.
+// run validates and executes one Create, Read, List or Delete on the database, and returns its results. The call shares a statement with
+// others, unless its new file is large or its deadline is later than the default. A read whose file turns out too large is repeated alone.
 func (p Postgres) run(ctx context.Context, c call) ([][]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
@@ -141,8 +141,9 @@ func (b *batch) closeLocked() {
 	}
 }
 
-// send waits for a database connection, runs the calls that take returns in one statement, and gives each caller its answer. If a single
-// call may have made the statement fail, it retries the calls in smaller batches.
+// send waits for a database connection, runs the calls that take returns in one statement, and gives each caller its answer or the error.
+// It leaves out calls whose context has ended. If a single call may have made the statement fail, it retries the calls in smaller,
+// concurrent batches.
 func (p Postgres) send(ctx context.Context, take func() []member) {
 	var members []member
 	var answers []answer

@@ -37,8 +37,8 @@ func queueOf(db *sql.DB) *statementQueue {
 	return queue.(*statementQueue)
 }
 
-// enter blocks until the connection pool has a free slot for the caller's statement, and takes it. If ctx has no deadline, it fails when
-// no statement has succeeded for defaultDeadline.
+// enter blocks until the connection pool has a free slot for the caller's statement, and takes it. It fails when ctx ends. If ctx has no
+// deadline, it also fails once no statement has succeeded during the last defaultDeadline of its wait.
 func (q *statementQueue) enter(ctx context.Context) error {
 	select {
 	case q.running <- struct{}{}:
@@ -63,7 +63,7 @@ func (q *statementQueue) enter(ctx context.Context) error {
 	}
 }
 
-// awaitStandstill blocks until no statement has succeeded for defaultDeadline, or until ctx ends.
+// awaitStandstill blocks for at least defaultDeadline, and then until the last successful statement is that old. It returns if ctx ends.
 func (q *statementQueue) awaitStandstill(ctx context.Context) {
 	for left := defaultDeadline; left > 0; {
 		select {

@@ -139,8 +139,8 @@ func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folde
 	}
 }
 
-// IsVersioned reports whether a bucket that has passed [Check] keeps versions or delete markers of deleted files. It reports
-// false if the server does not answer.
+// IsVersioned reports whether a bucket that has passed [Check] keeps versions or delete markers of deleted files. It reads the file
+// store/id, and looks for a version ID in the response. It reports false if that read fails, and for Cloudflare R2.
 func (s S3) IsVersioned(ctx context.Context) bool {
 	get := s3Request{bucket: s, method: http.MethodGet, key: s.key(idFolder, idName)}
 	_, err := get.run(ctx)

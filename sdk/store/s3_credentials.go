@@ -33,7 +33,8 @@ type Credentials struct {
 }
 
 // CredentialsCache gets S3 credentials from a function, and keeps them until a minute before they expire, or until the server rejects
-// them. It is safe for concurrent use. Create one with [NewCredentialsCache].
+// them. If the function fails, the cache uses the old ones until they expire. It is safe for concurrent use. Create one with
+// [NewCredentialsCache].
 type CredentialsCache struct {
 	refresh    func(context.Context) (Credentials, error)
 	refreshing chan struct{} // holds a value while refresh runs

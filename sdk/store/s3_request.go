@@ -69,8 +69,9 @@ type s3Request struct {
 	hasVersion bool
 }
 
-// run sends the request to S3, retries temporary failures, and returns the body of the response. It returns fs.ErrExist if a file to
-// create exists, and fs.ErrNotExist if a file to read or delete is missing.
+// run sends the request to S3, and returns the body of the response. It retries temporary failures with growing pauses, until maxAttempts
+// or the deadline, and replaces rejected credentials from a cache once. It returns fs.ErrExist if a file to create exists, and
+// fs.ErrNotExist if a file to read or delete is missing.
 func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
@@ -118,8 +119,9 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// send signs the S3 request, sends it once, and returns the body of a successful response. It turns a failure status into fs.ErrExist,
-// fs.ErrNotExist or a statusError. timeout limits the wait for the response's header.
+// send signs the S3 request if there are credentials, sends it once, and returns the body of a successful response. It turns a failure
+// status into fs.ErrExist, fs.ErrNotExist or a statusError, and any response of Google Cloud Storage into errGoogle. timeout limits the
+// wait for the response's header.
 func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Credentials, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -168,7 +170,8 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	}
 }
 
-// isTemporary reports whether an error of send that is not a statusError may disappear within seconds.
+// isTemporary reports whether an error of send that is not a statusError may disappear within seconds. All may, except an untrusted
+// certificate, an unknown host, a wrong scheme, errGoogle, and a file that exists or is missing.
 func isTemporary(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	dns, _ := errors.AsType[*net.DNSError](err)

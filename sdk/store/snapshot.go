@@ -14,7 +14,8 @@ import (
 // This file reads the files of a room's last commit, and freezes a room so that no backend can write it, both for 'trunkline store copy'.
 // docs/internals/design/store-copy.md has its rules.
 
-// Snapshot has the files from which another store can continue a room, byte for byte.
+// Snapshot has the files from which another store can continue a room, byte for byte. It also has the name of their folder, the epoch and
+// number of their record, and whether the room has content.
 type Snapshot struct {
 	Folder string
 	// Files has the file with the room's name, if any, and then one record.
@@ -67,8 +68,9 @@ func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, 
 // frozenEpoch is the epoch of the record that Freeze writes. It is above that of any backend, so none can open the room again.
 const frozenEpoch wire.Epoch = math.MaxUint64
 
-// Freeze fences a room's writer, and keeps all backends from opening the room again. It adds one small record and removes none of
-// the room's, so [ReadRoom] and [ReadSnapshot] still return the last commit. A frozen room is not intact, as [IntactEpoch] means it.
+// Freeze fences a room's writer, and keeps all backends from opening the room again. It adds a small record and removes none of
+// the room's, so [ReadRoom] and [ReadSnapshot] still return the last commit. [IntactEpoch] returns 0 for a frozen room. Freeze tries
+// again if a backend writes the room at the same time, and fails after 64 attempts.
 func Freeze(ctx context.Context, bucket Bucket, id wire.RoomID) error {
 	err := errRaced
 	for attempt := 0; attempt < maxReadAttempts && errors.Is(err, errRaced); attempt++ {
@@ -116,8 +118,8 @@ func newestNumber(ctx context.Context, bucket Bucket, folder string) (uint64, er
 	return slices.Max(append(numbers, 0)), err
 }
 
-// readBelowFreeze returns the last commit in a room's folder. It skips the records that Freeze has added, so that tools see a frozen room
-// as it was before.
+// readBelowFreeze returns the last commit in a room's folder, and the name of the file with the room's name. It skips the records that
+// Freeze has added, so that tools see a frozen room as it was before.
 func readBelowFreeze(ctx context.Context, bucket Bucket, folder string) (storedRoom, string, error) {
 	for {
 		room, nameFile, err := readNewest(ctx, bucket, folder)

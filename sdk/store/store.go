@@ -83,7 +83,7 @@ func Exists(ctx context.Context, bucket Bucket, room wire.RoomID) (bool, error) 
 
 // Open fences all earlier writers of a room, deletes the room's obsolete records, and returns a Writer for the given epoch and the last
 // committed state. State.Content is nil if the room has no commit. Open returns an *[EpochError] if the room was opened with a higher
-// epoch.
+// epoch. It tries again if another backend writes the room at the same time, and fails after 32 attempts.
 func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch) (*Writer, State, error) {
 	for attempt := 1; ; attempt++ {
 		w := &Writer{bucket: bucket, folder: folderName(room), epoch: epoch}
