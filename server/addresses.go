@@ -66,8 +66,8 @@ func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
 	return invite, addrs, nil
 }
 
-// parseNetworks parses a list of CIDRs and the keywords "private", "all" and "none". The flag argument is used only in
-// errors.
+// parseNetworks returns the IP prefixes for a list of CIDRs and the keywords "private", "all" and "none", which adds no prefix. It fails
+// for any other text, with an error that names flag.
 func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, text := range list {
@@ -115,8 +115,9 @@ func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 	return v4, v6, nil
 }
 
-// advertisedAddrs returns the gossip and node addresses that other nodes should dial. It derives them from --advertise-addr
-// and the addresses that the listeners are bound to.
+// advertisedAddrs returns the gossip and node addresses that other nodes should dial. By default they are the listeners' bound addresses,
+// with a local address in place of a wildcard. --advertise-addr replaces the host with its resolved IP address. If that flag has a port,
+// it is the gossip port, and the node port is the next one.
 func (s *Config) advertisedAddrs(ctx context.Context, boundGossip, boundNode string) (gossip, node string, err error) {
 	if s.AdvertiseAddr == "" {
 		local, err := machineAddrs()
@@ -189,8 +190,9 @@ func preferredAddr(addrs []netip.Addr) netip.Addr {
 	return slices.MinFunc(addrs, func(a, b netip.Addr) int { return rank(a.Unmap()) - rank(b.Unmap()) }).Unmap()
 }
 
-// regionURL returns the client URL for the node's region. In order of preference, the host comes from --public-url,
-// --dns-zone, --public-addr or nodeAddr.
+// regionURL returns the client URL for the node's region. That is --public-url if it is set, with the region's name in front of its host
+// if the host is the --dns-zone itself. Otherwise the URL has the given port, and the host REGION.ZONE, or else the first --public-addr,
+// or else that of nodeAddr.
 func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 	if s.PublicURL != "" {
 		u, _ := url.Parse(s.PublicURL) // validated by Check

@@ -55,7 +55,7 @@ type Node struct {
 	Status func() admin.Status
 	// Certificate returns the state of a host's certificate, such as [admin.CertificatePending].
 	Certificate func(host string) string
-	// CheckCluster returns an error if the node's table may be stale.
+	// CheckCluster returns an error if the node holds no lease, so that its table may be stale.
 	CheckCluster func() error
 	// Leave drains the node, removes it from the cluster and stops it.
 	Leave func(context.Context) error

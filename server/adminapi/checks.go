@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// checkWait is how long an owner node waits for its backend to report its abilities or answer a rollout's check. It is below callTimeout.
+// checkWait limits an owner node's wait for its backend to report its abilities or answer a rollout's check. It is below callTimeout.
 const checkWait = 3 * time.Second
 
 var (
@@ -94,7 +94,7 @@ func describeCheck(check wire.Check, answer *owner.CheckAnswer) admin.CheckResul
 }
 
 // askOwner sends an RPC for a rollout's check to a backend's owner node, waits up to callTimeout, and returns the response. It turns a
-// failure into an admin API error, which says so if the node is too old for rollouts.
+// failure into the admin API error Unavailable, or into NotYet if the node is too old for rollouts.
 func askOwner[Req, Resp any](ctx context.Context, nodes *peers.Set, b placement.Backend, m rpc.Method[Req, Resp], req Req) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

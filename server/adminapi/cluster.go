@@ -59,7 +59,7 @@ func (h *clusterHandler) status(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// describeDeadServers returns a status entry for each Raft server that has no lease and so cannot be queried.
+// describeDeadServers returns a status entry, with an error text, for each Raft server that has no lease and so cannot be queried.
 func describeDeadServers(members []cluster.Member) (out []admin.NodeStatus) {
 	for _, m := range members {
 		if m.Lease != 0 || m.Role == "" {

@@ -39,7 +39,8 @@ func (n Node) appBySecret(fingerprint wire.AppID) (wire.AppID, bool) {
 }
 
 // getViewer tells the console the caller's role (operator or app), whether the caller is logged in or read-only, and the IDs and names of
-// the apps that the caller may see. It adds this node's ID, its client URL, and whether it is a dev node.
+// the apps that the caller may see. It adds this node's ID, its client URL, whether it is a dev node, and for an operator whether it can
+// simulate faults.
 func (h *appHandler) getViewer(r *http.Request) (any, error) {
 	ids, err := selectedApps(r, h.policy.Table)
 	if err != nil {

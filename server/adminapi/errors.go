@@ -44,8 +44,8 @@ var retryableErrors = []error{
 	placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,
 }
 
-// appChangeError converts an error from committing an app change to an admin API error. The request has already been
-// validated, so an unrecognized error is an internal failure. Such errors are returned unchanged and result in status 500.
+// appChangeError converts an error from committing an app change to an admin API error, as apiError does. But it returns an unrecognized
+// error unchanged, which results in status 500, because the request has already been validated. Only placement.ErrFull stays a refusal.
 func appChangeError(err error) error {
 	converted := apiError(err)
 	if f, ok := errors.AsType[*admin.Failure](converted); ok && f.Code == admin.Refused.Name && !errors.Is(err, placement.ErrFull) {

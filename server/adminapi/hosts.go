@@ -41,7 +41,8 @@ func (h *hostHandler) describe(r placement.Route) admin.HostRoute {
 	return out
 }
 
-// wildcardAdvice tells an operator how to get a wildcard host's missing or pending certificate. It returns "" in any other case.
+// wildcardAdvice tells an operator how to get a wildcard host's certificate: which flags a missing one needs, or which DNS delegation or
+// CNAME record a pending one needs. It returns "" in any other case.
 func wildcardAdvice(host, certificate, zone string) string {
 	switch domain, isWildcard := hostroute.CutWildcard(host); {
 	case !isWildcard:

@@ -57,7 +57,7 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState, Trial: req.Trial}
 	q.App, q.ID = f.App, id
 	err = h.moves.Move(r.Context(), from.ID, q)
-	// If the operator has named no target, try other backends for as long as the chosen one cannot take the room.
+	// If the operator has named no target, try each other backend once, for as long as the chosen one has another store or is silent.
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
 		if to, _ = h.moves.ChooseTarget(from, id, row, tried...); to.ID == 0 {
 			break
@@ -93,8 +93,8 @@ func (h *roomHandler) checkLevel(subject string, level uint16) error {
 	return nil
 }
 
-// findTarget returns the backend to which a room should move. If the operator has named one, it returns that backend, or an error if the
-// backend cannot take the room. Without a name, it chooses one.
+// findTarget returns the backend to which a room should move, and chooses one unless the operator has named it. It fails for a named
+// backend that is unknown, already has the room, lacks the required version, may have a stale copy, or is draining (except in a trial).
 func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row placement.Row, name string, isTrial bool) (to placement.Backend, err error) {
 	if name == "" {
 		return h.moves.ChooseTarget(from, id, row)

@@ -71,8 +71,8 @@ func roomID(app wire.AppID, text string) wire.RoomID {
 	return id
 }
 
-// sessionFilter selects sessions or disconnects on each node by app, room and user, and limits the number of results. An empty App, Room
-// or User matches everything.
+// sessionFilter holds the app, room and user that an admin request selects, and the most results that it wants. Nodes filter sessions,
+// disconnects and overdue rooms by it. An empty App, Room or User matches everything.
 type sessionFilter struct {
 	App   wire.AppID
 	Room  string // room name or ID
@@ -106,7 +106,8 @@ func selectedApps(r *http.Request, table *placement.Table) (ids []wire.AppID, er
 // requestedRoom returns the room that a request names, in its path or its ?room= parameter. The path segment "-" refers to
 // the parameter, because a URL's path cannot hold every name.
 //
-// Room names are case-sensitive. A long ID in upper case selects the room with that ID, unless a room has it as its name.
+// Room names are case-sensitive, so the text is usually returned unchanged. But a long ID in upper case becomes the canonical ID if the
+// table or this node's history has a room with that ID, and none with that name.
 func (h *roomHandler) requestedRoom(r *http.Request) string {
 	text := r.PathValue("room")
 	parameter := r.URL.Query().Get("room")
@@ -183,8 +184,9 @@ func (h *roomHandler) withRoom(endpoint func(*http.Request, sessionFilter) (any,
 	}
 }
 
-// findRoomWithHistory returns a filter for the room that a request names. Without an ?app= parameter, it selects the only app that has the
-// room in the table or in this node's history, and fails if there is none or several.
+// findRoomWithHistory returns a filter for the room that a request names. If ?app= or the cluster has just one app, it selects that app
+// without looking for the room. Otherwise it selects the only app that has the room in the table or in this node's history, and fails if
+// there is none or several.
 func (h *roomHandler) findRoomWithHistory(r *http.Request) (sessionFilter, error) {
 	f, filterErr := h.parseSessionFilter(r)
 	apps, appErr := selectedApps(r, h.cluster.Table())

@@ -36,8 +36,8 @@ var obstacleClauses = map[admin.Obstacle]string{
 	admin.ObstacleCannotSave:    "its backend cannot save it",
 }
 
-// describeHome returns a room's home region, and how that was chosen. It returns the zero value if the home is unknown, or if no other
-// region is involved.
+// describeHome returns a room's home region, and how that was chosen. It returns the zero value if the home is unknown, if the feature
+// level is too low for homes, or if the cluster has one region and the room's backend, if any, is in its home.
 func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.Row) admin.RoomHome {
 	table := h.cluster.Table()
 	home := table.Home(app, id)
@@ -89,7 +89,8 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 }
 
 // explainNextPlace predicts the region in which a room without a backend would wake, by making the same choice as the leader. It stores
-// that region in place, and appends a sentence that explains it.
+// that region in place, and appends a sentence that explains it. It stores none if the room has ended, no backend can take it, or the
+// wanted region is unknown.
 func (h *roomHandler) explainNextPlace(r placement.Room, place *admin.RoomPlace) {
 	table := h.cluster.Table()
 	loads := h.cluster.Loads

@@ -33,7 +33,7 @@ func roomHostsOf(routes []placement.Route, app wire.AppID, devWildcard string) r
 
 func (h roomHosts) exist() bool { return len(h.wildcards) > 0 }
 
-// hostOf returns the first host at which a token logs a browser in to a room, or "".
+// hostOf returns a room's own host, at which a token logs a browser in: the first LABEL.DOMAIN of the room without its own route, or "".
 func (h roomHosts) hostOf(app wire.AppID, name string) string {
 	room, err := wire.RoomOf(app, name)
 	if err != nil {
@@ -60,7 +60,8 @@ func (h roomHosts) hostWith(label string) string {
 	return ""
 }
 
-// warningFor returns a warning if another route of the app lets clients into rooms without a token for that one room, or else "".
+// warningFor returns a warning if the given route opens rooms that have their own hosts to clients without a token for that one room,
+// through its rules or its default room. It returns "" otherwise, and if the route is itself one of the wildcards.
 func (h roomHosts) warningFor(route placement.Route) string {
 	if !h.exist() || slices.Contains(h.wildcards, route.Host) {
 		return ""

@@ -200,7 +200,8 @@ func (h *roomHandler) countLocalSessions(_ context.Context, q sessionsRequest) s
 	return out
 }
 
-// countSessions asks all nodes for their sessions in the given rooms and backends, and adds the answers to the Sessions field of each.
+// countSessions asks all nodes for their sessions in the given rooms and backends, and adds the answers to the Sessions field of each. It
+// leaves out the nodes that do not answer within queryTimeout.
 func (h *roomHandler) countSessions(ctx context.Context, rooms []*admin.Room, backends []*admin.Backend) {
 	q := sessionsRequest{Rooms: make(map[string][]string)}
 	for _, s := range rooms {

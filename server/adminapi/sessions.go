@@ -103,14 +103,14 @@ func (h *roomHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
 	return result, nil
 }
 
-// disconnectAll closes a room's sessions on all nodes, leaves its process running, and returns how many it has closed. It has its own
-// route because a node of version 0.5.0 would ignore a parameter of closeRoom, and stop the process.
+// disconnectAll closes a room's sessions on all nodes, and leaves its process running. It returns how many it has closed, and which nodes
+// have not responded. It has its own route because a node of version 0.5.0 would ignore a parameter of closeRoom, and stop the process.
 func (h *roomHandler) disconnectAll(r *http.Request, f sessionFilter) (any, error) {
 	return h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}), nil
 }
 
-// stopProcess asks the owner node to stop a room's process. Call it only after all nodes have closed the room's sessions. Otherwise a
-// client could see the process end, and start the next one.
+// stopProcess asks the owner node, if the room has one, to stop the room's process. It waits up to callTimeout, and ignores any error. Call
+// it only after all nodes have closed the room's sessions. Otherwise a client could see the process end, and start the next one.
 func (h *roomHandler) stopProcess(ctx context.Context, q closeRequest) {
 	row, ok := h.cluster.Table().Lookup(q.App, q.Room)
 	if !ok || row.Free {

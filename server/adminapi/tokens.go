@@ -14,7 +14,8 @@ import (
 )
 
 // mintToken issues a token of an app for tests and tools, for the requested user or else a new anonymous one, and optionally for one room
-// only. It returns the token with its user and expiry, and with a link that logs a browser in if that room has its own host.
+// only. It returns the token with its user and expiry, and with a link that logs a browser in if that room has its own host. The response
+// also says if the token names no room, although the app's room hosts need one.
 func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenRequest) (_ any, err error) {
 	if !h.policy.Allowed(app) {
 		return nil, admin.NotFound.Errorf("app %s not found; create it with 'trunkline apps create'", app)

@@ -62,7 +62,7 @@ func (h *userHandler) parseUser(r *http.Request, app wire.AppID) (appUser, error
 	return appUser{app, user}, nil
 }
 
-// getOrFind serves the data of the user in ?user=, or lists the users that match ?name=.
+// getOrFind lists the users whose ID or display name is ?name=. Without that parameter, it serves the login, ban and disconnects of ?user=.
 func (h *userHandler) getOrFind(r *http.Request, app wire.AppID) (any, error) {
 	if !r.URL.Query().Has("name") {
 		return h.get(r, app)

@@ -36,7 +36,7 @@ func readWebhook(c *cluster.Node, app string) (hook webhook.Hook, err error) {
 	return hook, nil
 }
 
-// Webhooks returns the webhooks of the listed apps, by app ID.
+// Webhooks reads the webhooks from the table's records, and returns them by app ID. It omits those of apps that no operator has created.
 func Webhooks(c *cluster.Node) map[string]webhook.Hook {
 	hooks := map[string]webhook.Hook{}
 	for _, record := range c.Records(webhookRecords) {

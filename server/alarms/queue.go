@@ -16,7 +16,7 @@ import (
 const (
 	// headStart is how long before its time a room is woken, so that it is loaded when its alarm is due.
 	headStart = time.Second
-	// maxWakes is the number of an app's concurrent wakes. It leaves half of the router's concurrent placements to players.
+	// maxWakes is the most concurrent wakes of one app's rooms. It leaves half of the router's concurrent placements to players.
 	maxWakes = 32
 	// maxWakesForRetry keeps capacity free for alarms: no wake for a retry starts while this many wakes are running.
 	maxWakesForRetry = maxWakes / 2
@@ -66,7 +66,8 @@ func (q *queue) update(change func()) {
 	}
 }
 
-// refresh schedules the next loading of a room from its row and reminder in the table. It forgets a room that has no reminder.
+// refresh schedules the next loading of a room from its row and reminder in the table, and ends the room's wait for a backend. It resets
+// the backoff of a room that was unloaded again, and forgets a room that has no reminder. It does nothing while the room is being woken.
 func (q *queue) refresh(id wire.RoomID) {
 	// Read the room's row before its reminder. A release changes both together, and this order never combines a missing row with the
 	// reminder from before the release.
@@ -179,7 +180,7 @@ func (q *queue) setFailure(r *room, code wire.Code) {
 }
 
 // advance makes all retries due if a change of the backends calls for that, starts to load as many of the app's due rooms as the limits
-// allow, and sets the timer for the next one. If the queue has no rooms left, it removes the queue from the Waker.
+// allow, and sets the timer for the next one, or for maxSleep at most. If the queue has no rooms left, it removes the queue from the Waker.
 func (q *queue) advance() {
 	q.timer.Stop()
 	now := time.Now()
@@ -241,8 +242,9 @@ func (q *queue) start(r *room, now time.Time) {
 	q.waker.wakes.Go(func() { q.wake(r, row, wasEarly) })
 }
 
-// setAside reports whether no backend can take a due room now. Such a room then waits for a backend, or is rescheduled for the time when
-// it stops waiting for a certain version. An attempt to load it would only wait, and hold up the rooms behind it.
+// setAside defers a due room if no backend can take it now, and reports whether it has. If the app has no backend, or none with the room's
+// store, the room waits for one. A room that waits for a certain version is marked as failed, and rescheduled for the end of that wait. An
+// attempt to load such a room would only wait, and hold up the rooms behind it.
 func (q *queue) setAside(r *room, row placement.Row, now time.Time) bool {
 	cfg := &q.waker.cfg
 	switch kept := cfg.KeptVersion(q.app, r.id); {

@@ -75,7 +75,7 @@ func (r *room) isOverdue(now time.Time) bool {
 }
 
 // hasRested reports whether the reminder shows that the room was unloaded again since its last wake: it is not due at once, and its times
-// have changed or still lie ahead. The caller then resets the room's backoff.
+// have changed or still lie ahead. Times ahead do not count after an early wake that has failed. The caller then resets the room's backoff.
 func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
 	switch {
 	case reminder.Held():
@@ -106,8 +106,9 @@ func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	return alarmAt, postpone(retryAt, r.notBefore)
 }
 
-// dueTimes returns when the room must be loaded for its alarm and for a retry, by its reminder and row and without any backoff. Each time
-// may be never.
+// dueTimes returns when the room must be loaded for its alarm and for a retry, without any backoff. Each time may be never. Usually they
+// are headStart before the alarm, and the retry's time or, after a change of the backends, now. A reminder that is due at once makes one
+// of them due now, and a room that is still being created is left for recheckAfter.
 func (r *room) dueTimes(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	switch {
 	case row.Pending && isPlaced(row): // if the creation fails, a waiting wake would load what the backend is about to delete

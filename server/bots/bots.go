@@ -92,7 +92,8 @@ func startingAt(nodes []Node, index int) []Node {
 	return slices.Concat(nodes[first:], nodes[:first])
 }
 
-// StopBackend stops the named backend, which restarts after downtime. It reports whether the backend belongs to the group.
+// StopBackend asks the named backend to stop, and to restart after downtime. It does not wait, and the request is dropped if the backend is
+// already stopped or about to stop. It reports whether the backend belongs to the group.
 func (g *Group) StopBackend(name string, downtime time.Duration) bool {
 	for _, b := range g.backends {
 		if b.name == name {

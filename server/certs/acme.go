@@ -89,7 +89,8 @@ func NewACME(cfg ACMEConfig) (*ACME, error) {
 	return &ACME{cfg: cfg, temporaryCert: temporary, loaded: make(chan struct{})}, nil
 }
 
-// Run loads, orders and renews certificates until ctx is canceled. It retries failed orders with backoff.
+// Run loads the stored certificates and orders the missing ones, for the configured domains and the apps' hosts, until ctx is canceled. It
+// retries failed orders with backoff, renews certificates, and follows changes of the hosts once a second.
 func (a *ACME) Run(ctx context.Context) error {
 	r, err := a.initCertmagic()
 	if err != nil {
@@ -250,7 +251,7 @@ func (a *ACME) renewCheckInterval() time.Duration {
 	return max(every, time.Second)
 }
 
-// leaf returns the domain's certificate, or nil if none has been issued yet.
+// leaf returns the domain's certificate from the cache, or nil if none has been issued or loaded yet.
 func (a *ACME) leaf(domain string) *x509.Certificate {
 	if r := a.state.Load(); r != nil {
 		for _, found := range r.cache.AllMatchingCertificates(domain) {

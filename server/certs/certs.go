@@ -155,7 +155,7 @@ func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, err
 	return f[0].pair.Load(), nil
 }
 
-// covers reports whether a certificate is valid for a host. If host is a wildcard, the certificate must have the same wildcard.
+// covers reports whether any certificate in f is valid for a host. If host is a wildcard, the certificate must have the same wildcard.
 func (f Files) covers(host string) bool {
 	return slices.ContainsFunc(f, func(r *Reloader) bool { return r.pair.Load().Leaf.VerifyHostname(host) == nil })
 }
@@ -170,7 +170,7 @@ func (f Files) Reload() error {
 	return errors.Join(failed...)
 }
 
-// Certificates returns the names and expiry time of each current certificate.
+// Certificates returns the expiry of each current certificate, with its DNS names and IP addresses, or else its common name.
 func (f Files) Certificates() (out []Info) {
 	for _, r := range f {
 		leaf := r.pair.Load().Leaf

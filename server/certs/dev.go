@@ -50,8 +50,9 @@ type DevCA struct {
 	pair  *tls.Certificate
 }
 
-// OpenDevCA opens the CA in dir, under a lock against other processes. If the CA is missing, corrupt or about to expire, OpenDevCA creates
-// a new one. It then issues a leaf certificate for localhost, the loopback addresses and the given hosts.
+// OpenDevCA opens the CA in dir, under a lock against other processes. If the CA is missing, corrupt or expires within a year, or other
+// users can read its key, OpenDevCA creates a new one. It then issues a leaf certificate for localhost, the loopback addresses and the
+// given hosts.
 func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 	err := os.MkdirAll(filepath.Dir(dir), 0o700)
 	if err == nil {

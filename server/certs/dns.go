@@ -19,7 +19,7 @@ const dnsRecordPrefix = "acme-dns"
 // an order never deletes its record.
 const challengeTTL = time.Hour
 
-// Challenges returns the TXT values of the unexpired DNS-01 challenges for a name such as _acme-challenge.play.example.com.
+// Challenges returns from the table the TXT values of the unexpired DNS-01 challenges for a name such as _acme-challenge.play.example.com.
 func Challenges(table Table, name string) (out []string) {
 	for _, record := range table.Records(path.Join(dnsRecordPrefix, name)) {
 		if data, ok := table.Record(record); ok && !isStaleChallenge(record) {
@@ -71,7 +71,7 @@ func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
 // Wait blocks until all reachable nodes have the challenge record.
 func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.WaitReplicated(ctx) }
 
-// CleanUp deletes the challenge record that Present stored.
+// CleanUp deletes the record that Present has stored in the table for a DNS-01 challenge, if it is still there.
 func (s dnsSolver) CleanUp(ctx context.Context, c acme.Challenge) error {
 	for _, record := range s.Records(s.recordRoot(c)) {
 		if data, ok := s.Record(record); ok && string(data) == c.DNS01KeyAuthorization() {

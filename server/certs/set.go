@@ -73,7 +73,7 @@ func (s *Set) PlainHandler() http.Handler {
 	})
 }
 
-// DevHash returns the hash that browsers need to trust the dev certificate. It returns "" for other certificates.
+// DevHash returns the base64 SHA-256 hash by which browsers can trust the dev certificate. It returns "" for a set without the dev CA.
 func (s *Set) DevHash() (string, error) {
 	if s.devCA == nil {
 		return "", nil

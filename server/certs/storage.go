@@ -33,15 +33,15 @@ type storage struct{ Table }
 
 var _ certmagic.Storage = storage{}
 
-// catchUpTimeout is how long Load waits for a challenge record to replicate from another node.
+// catchUpTimeout is the longest that Load waits for a missing challenge record to replicate from another node.
 const catchUpTimeout = 3 * time.Second
 
 func (s storage) Store(ctx context.Context, key string, value []byte) error {
 	return s.PutRecord(ctx, key, value)
 }
 
-// Load returns the record with the given key. If a challenge record is missing, Load waits for replication and retries once,
-// because another node may have just stored the record.
+// Load returns the record with the given key, or an error for fs.ErrNotExist. If a challenge record is missing, Load waits up to
+// catchUpTimeout for replication and retries once, because another node may have just stored the record.
 func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
 	data, ok := s.Record(key)
 	if !ok && strings.Contains(key, "/challenge_tokens/") {
