@@ -61,8 +61,9 @@ func startEach[Socket any](ctx context.Context, s *components, name string, list
 	}
 }
 
-// stop stops the components in reverse start order and returns their errors. When ctx is done, it cancels all the remaining ones,
-// because a component may be waiting for one that it depends on. If some still run after lastStopWait, the error wraps errStuck.
+// stop cancels the components one at a time, in reverse start order, waits for each, and returns their errors. When ctx is done, it cancels
+// all the remaining ones, because a component may be waiting for one that it depends on. If some still run lastStopWait after the last
+// cancellation, the error wraps errStuck.
 func (s *components) stop(ctx context.Context) error {
 	list := s.list
 	s.list = nil

@@ -33,13 +33,13 @@ const (
 
 var hostNamePattern = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 
-// Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and BufferMemory to
-// its share of the memory, and puts NodeID, Region and ACMEDomain in lower case.
+// Check validates the settings that [Serve] and [Dev] share, and returns the first error. It also defaults NodeID to the host name and
+// BufferMemory to a quarter of the process's memory limit, but at least 128MiB. It puts NodeID, Region and ACMEDomain in lower case.
 func (s *Config) Check() error {
 	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkTimes(), s.checkIssuerHosts(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkAdminSocket(), s.checkOTLP(), s.checkDeclaredApp())
 }
 
-// CheckServe calls Check, and also requires the certificate and data directory that [Serve] needs.
+// CheckServe calls Check, and also requires what [Serve] needs: a data directory and, unless TLS is off, a certificate or an ACME domain.
 func (s *Config) CheckServe() error {
 	switch err := s.Check(); {
 	case err != nil:

@@ -74,8 +74,9 @@ type dataPlane struct {
 	disconnects events.Disconnects
 }
 
-// initAfterJoin creates the data plane: the router, the servers for clients and DNS, and the services around them. It then publishes the
-// node's drain mark, hands the services and their RPC handlers to the admin API, and stores the data plane in n.joined.
+// initAfterJoin creates the data plane: the router, the servers for clients and DNS, and the services around them. Of these, it starts only
+// the usage recorder. It then publishes whether the node is draining, hands the services and their RPC handlers to the admin API, and
+// stores the data plane in n.joined.
 func (n *node) initAfterJoin() (*dataPlane, error) {
 	s := n.cfg
 	n.history.CaughtUp()

@@ -12,7 +12,8 @@ import (
 // DeclareAppSecretVariable is the environment variable from which the command line takes [Config.DeclareAppSecret].
 const DeclareAppSecretVariable = "TRUNKLINE_DECLARE_APP_SECRET"
 
-// checkDeclaredApp requires a name and exactly one source of the secret, or no declaration at all.
+// checkDeclaredApp validates the settings of --declare-app. They must either all be empty, or give the app's name and exactly one source
+// of its secret, the file or the environment variable.
 func (s *Config) checkDeclaredApp() error {
 	hasFile := s.DeclareAppSecretFile != ""
 	hasVariable := s.DeclareAppSecret != ""

@@ -71,10 +71,11 @@ func (f *RouteFlags) devRoute() (*dev.Route, error) {
 	return nil, nil
 }
 
-// Check validates the settings. It also adjusts the default listen addresses according to --bind-addr and --allow-remote.
+// Check validates the settings, and fills in defaults as [Config.Check] does. Without --allow-remote, it rejects listen addresses that
+// other machines can reach, and makes the default admin address follow --bind-addr. With that flag, --bind-addr defaults to all interfaces.
 func (c *DevConfig) Check() error {
-	// Make the default admin address follow --bind-addr. A second dev node can then avoid all port conflicts by setting that
-	// one flag.
+	// Drop the host from the default admin address, so that it follows --bind-addr. A second dev node can then avoid all port conflicts by
+	// setting that one flag.
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}
@@ -186,7 +187,8 @@ func (c *DevConfig) certificateHosts() []string {
 	return out
 }
 
-// newDevNode binds the extra client port for Hathora's SDKs, fills in the startup banner, and returns the hooks of a development node.
+// newDevNode tries to bind the extra client port for Hathora's SDKs, and logs a failure only at the debug level. It then fills in the
+// startup banner, and returns the hooks of a development node.
 func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
 	if failure := listenHTTPS(s, b, dev.HTTPSPort); failure != "" {

@@ -48,7 +48,7 @@ func (n *node) initExport() error {
 	return err
 }
 
-// subscribe subscribes the console's feed, the recent disconnects, the usage recorder, webhooks and, if enabled, OTLP to the node's
+// subscribe subscribes the console's feed, the recent disconnects, the usage recorder, webhooks and, with --otlp-events, OTLP to the node's
 // events. With --usage off, it subscribes only the first two.
 func (n *node) subscribe(p *dataPlane) error {
 	stream := n.events.Stream

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 
-// hooks are the points at which a development node differs from a production node, in the order of their calls. The
-// implementations are [dev.Node] and production.
+// hooks are the calls that a node makes while it starts, roughly in this order, and by which a development node adjusts its components'
+// settings, creates the dev app and prints its banner. The implementations are [dev.Node] and production, which changes nothing.
 type hooks interface {
 	ConfigureCluster(*cluster.Config)
 	ConfigureAdmin(*adminapi.Node)

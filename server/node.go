@@ -28,7 +28,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/webhook"
 )
 
-// stopTimeout is how long shutdown lets the components stop in their order after the drain.
+// stopTimeout is how long shutdown lets the components stop one by one after the drain, before it cancels all the remaining ones.
 const stopTimeout = 10 * time.Second
 
 var errWrongClock = errors.New("the node's clock is wrong; synchronize it with NTP")
@@ -76,7 +76,7 @@ func (n *node) checkReady() error {
 		return adminapi.ErrStarting
 	}
 
-	// A node without a lease is not ready, but one without a leader is. The lease outlasts an election, so load balancers keep
+	// Report a node without a lease as not ready, but do not ask for a leader. The lease outlasts an election, so load balancers keep
 	// using the node while a new leader is elected.
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return mesh.ErrNoLease
@@ -181,8 +181,8 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	startEach(ctx, run, "dns", tcp["dns"], p.dns.ServeStreams)
 }
 
-// leaveCluster sends the clients and backends of a ready node elsewhere, removes the node from its cluster, and then signals it to stop.
-// If the node could not leave, leaveCluster cancels that drain, and returns the error.
+// leaveCluster sends the node's clients and backends elsewhere, if it is ready or only has a wrong clock. It then removes the node from its
+// cluster, and signals it to stop. If the node could not leave in time, leaveCluster cancels that drain, and returns the error.
 func (n *node) leaveCluster(ctx context.Context) error {
 	cancelDrain := func() {}
 	if err := n.checkReady(); err == nil || errors.Is(err, errWrongClock) {
@@ -204,7 +204,7 @@ func (n *node) leaveCluster(ctx context.Context) error {
 // hands over any leadership, stops the components, and closes the sockets and the login store. If drainCtx is canceled, shutdown stops
 // waiting for clients to move to other nodes.
 func (n *node) shutdown(ctx, drainCtx context.Context) error {
-	// Fail the readiness check first, so that load balancers and DNS send new clients elsewhere.
+	// Mark the node as stopping first, and tell the others. It is then not ready, so load balancers and DNS send new clients elsewhere.
 	n.mark.SetStopping()
 	if err := n.cluster.AnnounceStop(drainCtx); err != nil {
 		n.log.Warn("failed to announce the shutdown to other nodes", "err", err)
@@ -214,7 +214,7 @@ func (n *node) shutdown(ctx, drainCtx context.Context) error {
 		p.drain.ForShutdown(drainCtx)
 	}
 
-	// Transfer leadership and leave gossip now, so that other nodes need not wait for a timeout.
+	// Transfer leadership and leave gossip now, within drain.TransferTimeout, so that other nodes need not wait for a timeout.
 	handOverCtx, cancel := context.WithTimeout(ctx, drain.TransferTimeout)
 	if err := n.cluster.HandOver(handOverCtx); err != nil {
 		n.log.Warn("failed to transfer leadership", "err", err)

@@ -44,7 +44,8 @@ func (c routerCalls) peerLobbies(q api.LobbyQuery) []api.Lobby {
 	return slices.Concat(lists...)
 }
 
-// routerHandlers returns the RPC handlers that tell other nodes whether a backend's tunnel is alive here, and list this node's lobbies.
+// routerHandlers returns the RPC handlers that tell other nodes whether a backend's tunnel is alive here, and list up to
+// api.MaxPeerLobbies of this node's lobbies of an app.
 func routerHandlers(router *edge.Router) []rpc.Handler {
 	encodedLobbies := rpc.Method[api.LobbyQuery, json.RawMessage]{Name: methodLobbies.Name} // EncodeLobbies limits the size
 	return []rpc.Handler{

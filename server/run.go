@@ -98,8 +98,8 @@ func (r runner) run(ctx context.Context) error {
 	})
 }
 
-// restartLoop calls runOnce, and calls it again with exponential backoff whenever it fails because the node lease expired.
-// Any other result ends the loop, and so does a stop request or a component that is stuck.
+// restartLoop calls runOnce, and calls it again whenever it fails because the node lease expired: at once the first time and after a run of
+// stableUptime, and otherwise with exponential backoff. Any other result ends the loop, and so does a stop request or a stuck component.
 func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested bool, err error)) error {
 	var nextWait time.Duration
 	for {

@@ -57,7 +57,7 @@ var units = []struct {
 	factor int
 }{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
 
-// String formats s in the largest unit that gives a whole number.
+// String formats s in the largest of the units GiB, MiB, KiB and B that gives a whole number, as in 512MiB.
 func (s Size) String() string {
 	for _, u := range units {
 		if f := u.factor; int(s) >= f && int(s)%f == 0 {

@@ -114,9 +114,9 @@ func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slo
 	return a.record(ctx, c, app.ID, log)
 }
 
-// find returns the listed app that has the declaration's ID. If the settings give no ID, find also searches by secret, by the recorded
-// ID and by name, because the operator may have changed the secret or the name. recorded is the ID that an earlier start has found,
-// or empty.
+// find returns the app in the table that has the declaration's ID, provided that it is listed, that is, was explicitly created. If the
+// settings give no ID, find then searches by secret, by the recorded ID and by name, because the operator may have changed the secret or
+// the name. recorded is the ID that an earlier start has found, or empty.
 func (a *App) find(table *placement.Table, recorded string) (placement.App, bool) {
 	candidates := []wire.AppID{a.id}
 	if !a.namesID {
@@ -157,7 +157,7 @@ func (a *App) recordName() string {
 
 func (a *App) secretHash() wire.AppID { return wire.AppIDOf(string(a.secret)) }
 
-// isRefusal reports whether the cluster has rejected a request, as opposed to being unable to answer.
+// isRefusal reports whether the cluster has rejected a request: err is a failure of the admin API with any code but Unavailable.
 func isRefusal(err error) bool {
 	failure, ok := errors.AsType[*admin.Failure](err)
 	return ok && failure.Code != admin.Unavailable.Name

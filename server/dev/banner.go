@@ -13,7 +13,7 @@ import (
 // HTTPSPort is the client port that is hard-coded in the Hathora SDKs.
 const HTTPSPort = "443"
 
-// Banner holds the facts that a node prints at startup.
+// Banner holds the facts that a dev node prints at startup: its addresses, its version, the dev app's route and a few of its settings.
 type Banner struct {
 	Addrs      map[string][]string // the bound addresses, by socket name
 	RemoteAddr string              // the client address for other devices, if the port is bound on all interfaces

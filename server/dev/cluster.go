@@ -75,7 +75,8 @@ func (c *Cluster) regionAt(ip string) string {
 	return ""
 }
 
-// RunBots waits until all nodes have started, and then runs the bots until ctx is canceled. If the bots fail, it logs a warning.
+// RunBots waits until all nodes have started, and then runs the bots until ctx is canceled. If the bots fail, it logs a warning and
+// returns, without restarting them.
 func (c *Cluster) RunBots(ctx context.Context, log *slog.Logger) {
 	var addrs []bots.Node
 	for _, started := range c.started {

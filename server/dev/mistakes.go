@@ -27,8 +27,8 @@ func (n *Node) warnOfMistypedSecret(id wire.BackendID) {
 	}
 }
 
-// warningTokens verifies clients' tokens, and logs a warning if a token has an unknown key or a wrong signature, or if its app has no
-// backend. Joins and creates over all transports pass through it.
+// warningTokens verifies clients' tokens, and logs a warning if a token has an unknown key or a wrong signature, or if it is valid but its
+// app, other than that of the bots, has no live backend. Joins and creates over all transports pass through it.
 type warningTokens struct {
 	entrance.Tokens
 	node *Node
@@ -102,7 +102,7 @@ func (c *adminConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// redirectBrowsers sends local browsers from "/" to the console.
+// redirectBrowsers wraps next in a handler that redirects to the console when a browser at a loopback address navigates to "/".
 func redirectBrowsers(next http.Handler, console string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		remote, _ := netip.ParseAddrPort(r.RemoteAddr)

@@ -27,7 +27,8 @@ func (n *Network) Get() admin.DevNetwork {
 	return n.settings
 }
 
-// Set changes the simulated lag, jitter and loss, also for the clients that are already connected. It fails if a value is out of range.
+// Set changes the simulated lag, jitter and loss, also for the clients that are already connected. Each direction gets half of the lag and
+// jitter, and the full loss. Set fails if lag or jitter is not between 0 and MaxLag, or loss not between 0 and 100 percent.
 func (n *Network) Set(to admin.DevNetwork) error {
 	maxMillis := float64(MaxLag.Milliseconds())
 	switch {

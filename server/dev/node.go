@@ -81,8 +81,8 @@ func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 }
 
 // ConfigureRouter relaxes the router's timeouts, so that a backend can pause in a debugger. It exempts loopback addresses from the limits,
-// and has the router only name a room that crashes its backends. It also makes the router warn of a backend that uses the wrong port or a
-// mistyped secret.
+// and has the router only name a room that crashes its backends, without containing it. It also makes the router warn of a backend that
+// uses the wrong port or a mistyped secret.
 func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	cfg.ExemptLoopback = true
 	cfg.WaitForDebugger = true
@@ -97,14 +97,16 @@ func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	}
 }
 
-// WrapTokens wraps the verifier of clients' tokens, so that it also logs warnings about their mistakes.
+// WrapTokens wraps the verifier of clients' tokens, so that it also logs a warning if a token has an unknown key or a wrong signature, or
+// if its app has no backend.
 func (n *Node) WrapTokens(tokens entrance.Tokens) entrance.Tokens { return warningTokens{tokens, n} }
 
 // ConfigureAPI exempts loopback addresses from the rate limit on logins.
 func (n *Node) ConfigureAPI(cfg *api.Config) { cfg.ExemptLoopback = true }
 
 // ConfigureClients exempts loopback clients from the limits, warns of connections to the wrong port, redirects local browsers from "/" to
-// the console, and adds the simulated bad network. With --room, it also applies the dev app's route to hosts that have none in the table.
+// the console, and adds the simulated bad network. With --room or --default-room, it also applies the dev app's route to hosts that have
+// none in the table, except for the requests that the node itself serves.
 func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
 	cfg.ExemptLoopback = true
 	deps.OnWrongPort = n.warnOfWrongPort

@@ -10,9 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Route is the dev app's route from --room. It applies to every host without a route of its own, because localhost is the only name
-// that resolves everywhere. The route therefore shares that host with the node. With the rule "host", it takes only the names under
-// .localhost.
+// Route is the dev app's route from --room, which finds the room of an HTTP request. It applies to every host without a route of its own,
+// because localhost is the only name that resolves everywhere. The node keeps its own paths on such a host. With the rule "host", the route
+// takes only the names under .localhost.
 type Route struct {
 	route *hostroute.Route
 	rules []string
@@ -68,7 +68,8 @@ func (r *Route) isForNode(path, query string) bool {
 		return nodePaths.MatchString(path)
 	}
 
-	// These requests also go to the node and not to the app: the redirect to the console, and the ping and the join of Hathora's clients.
+	// A request without a room goes to the node, and not to the app, if it is for one of the node's paths, for "/" or "/ws" without a query
+	// (the redirect to the console, and Hathora's ping), or has a token and one path segment (the join of Hathora's clients).
 	params, _ := url.ParseQuery(query) // malformed parameters are skipped
 	isRedirectOrPing := query == "" && (path == "/" || path == "/ws")
 	isHathoraJoin := params.Has("token") && strings.Count(path, "/") == 1
@@ -81,7 +82,8 @@ func (r *Route) NeedsToken() bool { return !r.route.ServerLogin }
 // HostPerRoom reports whether each room has a host under .localhost.
 func (r *Route) HostPerRoom() bool { return r.route.HostPerRoom }
 
-// Example returns the path and query that a client of the room "lobby" requests, with any header that it must send.
+// Example returns, for the banner, the path and query that a client of the room "lobby" requests. It includes token=TOKEN unless the app's
+// server checks logins, and ends with a phrase about the header if a header names the room.
 func (r *Route) Example() string {
 	target, header := "/", ""
 	if len(r.rules) > 0 && !r.route.HostPerRoom {

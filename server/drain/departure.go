@@ -71,14 +71,15 @@ func (d Departure) TakesClient(ownerNode wire.LeaseID) bool {
 	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
 }
 
-// TakesTunnel reports whether the node accepts a backend's tunnel. It refuses tunnels only while it misses its lease renewals.
+// TakesTunnel reports whether the node accepts a backend's tunnel. It refuses tunnels only while it misses its lease renewals and is not
+// overloaded.
 func (d Departure) TakesTunnel() bool { return d.dropout() == nil }
 
 // HearsLeader reports whether the node has just heard from the leader and misses no lease renewal. It implements edge.Gate.
 func (d Departure) HearsLeader() bool { return d.detector.HearsLeader() }
 
-// CheckReady reports the node as not ready if it misses its lease renewals while another node has renewed its own. If no other node has,
-// it returns nil, because load balancers could be left with no node.
+// CheckReady returns an error if the node misses its lease renewals, is not overloaded, and another node has renewed its own lease. If no
+// other node has, it returns nil, because load balancers could be left with no node.
 func (d Departure) CheckReady() error {
 	if out := d.dropout(); out != nil && out.PeerIsRenewed {
 		return errDroppedOut
@@ -86,7 +87,8 @@ func (d Departure) CheckReady() error {
 	return nil
 }
 
-// Run asks backends and clients to move to other nodes whenever this node misses its lease renewals, until ctx ends.
+// Run runs the detector of missed lease renewals until ctx ends. Whenever this node misses its renewals and is not overloaded, Run asks
+// backends and clients to move to other nodes.
 func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client.Server) error {
 	droppedOut := make(chan struct{}, 1)
 	var wg sync.WaitGroup

@@ -40,7 +40,7 @@ const (
 
 var errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel another node's drain")
 
-// Method is the RPC by which one node runs a step of an operator's drain, [Drainer.Step], on another.
+// Method is the RPC by which one node has another node run a step of an operator's drain, [Drainer.Step].
 var Method = rpc.Method[admin.NodeDrainRequest, Response]{Name: "drain", Bulk: true, ExtraTime: tunnel.MaxFinishTime}
 
 // Response is the state of a drain after a step, or the reason why the node refused the step.
@@ -98,7 +98,8 @@ func (d *Drainer) ForShutdown(ctx context.Context) {
 	defer requests.Wait()
 	requests.Go(func() { _ = d.Clients.Drain(clientCtx, 0) }) // likewise
 
-	// Drain backends last, so that they keep serving the clients that have not moved yet.
+	// Redirect the backends last, so that they keep serving the clients that have not moved yet. If no other node may take them, only let
+	// them finish their requests.
 	if d.mayHaveSuccessor() {
 		d.redirectTunnels(ctx, stop)
 		return
@@ -108,7 +109,8 @@ func (d *Drainer) ForShutdown(ctx context.Context) {
 	}
 }
 
-// mayHaveSuccessor reports whether another node may take the clients. It uses the table and gossip, so a shutdown waits for no RPC.
+// mayHaveSuccessor reports whether another node may take the clients: one that is live or suspect, is neither draining nor revoked, and has
+// no wrong clock. It uses the table and gossip, so a shutdown waits for no RPC.
 func (d *Drainer) mayHaveSuccessor() bool {
 	return slices.ContainsFunc(d.Cluster.Members(), func(m cluster.Member) bool { return m.Node != d.Node && mayTakeClients(m) })
 }
@@ -136,9 +138,9 @@ func (d *Drainer) redirectTunnels(ctx context.Context, stop owner.StopTime) {
 	}
 }
 
-// ForLeave marks the node as draining, and asks first the SDK clients and then the backends to move while the node still has its lease, so
-// that they keep their sessions. It then lets requests finish, within StopTime. It does nothing if no other node is ready. The returned
-// function cancels the drain.
+// ForLeave marks the node as draining, and asks the SDK clients to move. When they have left, or after leaveClientWait, it asks the
+// backends too. This happens while the node still has its lease, so that they keep their sessions. It also lets requests finish, within
+// StopTime. It does nothing if no other node is ready. The returned function cancels the drain.
 func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 	if !d.hasReadyPeer(ctx) {
 		return func() {}
@@ -166,8 +168,8 @@ func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 }
 
 // Step does one step of an operator's drain: it marks the node as draining, gives up any leadership and redirects some clients or one
-// backend, or it cancels the drain. It returns the drain's state, or a refusal if the node is stopping or no other node is ready. A dry run
-// changes nothing. The command line sends one request per step.
+// backend, or it cancels the drain. It returns the drain's state, or a refusal if the node is stopping, or if a new drain would begin
+// although no other node is ready. A dry run changes nothing. The command line sends one request per step.
 func (d *Drainer) Step(ctx context.Context, req admin.NodeDrainRequest) Response {
 	switch {
 	case errors.Is(d.Mark.Reason(), errStopping):

@@ -37,7 +37,7 @@ var tableKinds = map[placement.EventKind]string{
 }
 
 // TableChanged publishes an event for a change of a room or backend in the table. The event is local to this node, except that the leader
-// publishes an assignment, its end and a backend's end for the app's log. It is the callback of [history.New].
+// publishes an assignment, its end and a backend's end for the app's log, unless the app was deleted. It is the callback of [history.New].
 func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	e := Event{AppID: change.App, Scope: Local, Rooms: change.Backend.Rows, Draining: change.Backend.Draining, Event: admin.Event{
 		Time: time.Now(), Kind: tableKinds[change.Kind], Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause,
@@ -160,7 +160,8 @@ func (s *Source) Measured(m client.Measurement) {
 }
 
 // Disconnected publishes that a client has left, has lost a connection that it may resume, or was refused, with the close code and the
-// reason. It replaces a backend's own reason with a fixed text. A refusal for an unknown app stays local to this node.
+// reason. It replaces a backend's own reason with a fixed text. A refusal for an unknown app stays local to this node, and one without a
+// user names no room or backend.
 func (s *Source) Disconnected(d client.Disconnect) {
 	e := s.sessionEvent(admin.EventLeft, d.Time, d.SessionInfo)
 	e.Disconnect = &d

@@ -40,7 +40,8 @@ const (
 	Local
 )
 
-// Event extends [admin.Event] with details that are neither stored nor exported. The stream sets App and Text of a Logged event.
+// Event extends [admin.Event] with its scope, and with details that are neither stored nor exported, such as a join's timing, a session's
+// traffic and the record of a disconnect. The stream sets App and Text of a Logged event.
 type Event struct {
 	admin.Event
 	AppID wire.AppID
@@ -96,8 +97,8 @@ func (s *Stream) Subscribe(upTo Scope, receive func(Event)) {
 	s.subscribers = append(s.subscribers, subscriber{upTo, receive})
 }
 
-// Publish passes an event to the subscribers. If its user, room or backend has too many events in this minute, the event is only
-// Counted. The log gets one [admin.EventLimited] in place of all such events.
+// Publish passes an event to the subscribers of its scope. If a Logged event's user, room or backend has had too many in this minute, the
+// event is only Counted, which keeps it out of the log. The log gets one [admin.EventLimited] in place of all such events of that subject.
 func (s *Stream) Publish(e Event) {
 	s.mu.Lock()
 	subscribers := s.subscribers
@@ -132,8 +133,8 @@ func deliver(subscribers []subscriber, e Event) {
 	}
 }
 
-// count counts an event against its subject's limit for this minute. It returns at most 0 for an event within the limit, 1 for the
-// first event beyond it, and 2 for all later ones.
+// count counts an event against the limit of its user, room or backend for this minute. It returns at most 0 for an event within the
+// limit, 1 for the first event beyond it, and 2 for all later ones. Beyond maxLimitedSubjects in one minute, new subjects are not limited.
 func (s *Stream) count(e *Event) (excess int) {
 	if minute := s.now().Truncate(time.Minute); !minute.Equal(s.minute) {
 		s.minute = minute

@@ -42,7 +42,7 @@ func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomF
 }
 
 // IsSuperseded reports whether a room has worked since a failure in the given epoch: its next assignment began at least settleTime ago, or
-// a later one was released without a failure.
+// any assignment after that epoch was released without a failure.
 func IsSuperseded(assignments []admin.Assignment, epoch wire.Epoch, now time.Time) bool {
 	next, _ := findEpoch(assignments, uint64(epoch)+1)
 	return hasLasted(assignments[next:], settleTime, now)

@@ -176,8 +176,9 @@ func (h *History) recordFailure(e *placement.Event, at time.Time) {
 	}
 }
 
-// record adds an assignment to its room's history, or completes the one with the same epoch. If that exceeds a limit, it drops the
-// room's oldest assignment or an old room of the same app. A full node records nothing for an app that has no history yet.
+// record adds an assignment to its room's history, or completes the one with the same epoch. A room beyond its limit loses its oldest
+// assignment. If the app or the node is beyond its limit, the same app loses an old room, preferably one without a backend. A full node
+// records nothing for an app that has no history yet. An app that is not listed has lower limits for the node.
 func (h *History) record(e *placement.Event, a admin.Assignment) {
 	p := h.apps[e.App]
 	l := h.limits

@@ -32,8 +32,9 @@ func findEpoch(sorted []admin.Assignment, epoch uint64) (int, bool) {
 	return slices.BinarySearchFunc(sorted, epoch, func(a admin.Assignment, epoch uint64) int { return cmp.Compare(a.Epoch, epoch) })
 }
 
-// mergeAssignment inserts a into sorted, or adds its facts to the assignment with the same epoch. It keeps the earliest times,
-// because a node can apply an entry late but never early.
+// mergeAssignment inserts a into a list that is sorted by epoch, or adds its facts to the assignment with the same epoch, and returns the
+// list. It keeps a known cause and failure, the longest pause, and the earliest times, because a node can apply an entry late but never
+// early.
 func mergeAssignment(sorted []admin.Assignment, a admin.Assignment) []admin.Assignment {
 	i, found := findEpoch(sorted, a.Epoch)
 	if !found {

@@ -30,7 +30,8 @@ type OwnNames struct {
 }
 
 // ClusterHost returns a Host header that leads to the cluster: the client's header if it names the cluster, and otherwise the host of
-// --public-url, or else the preferred name with the client's port. It returns "" if no name is known.
+// --public-url, or else the preferred name with the client's port. A header with the name of --public-url also gets that URL's port. It
+// returns "" if no name is known.
 func (o OwnNames) ClusterHost(header string) string {
 	name := hostroute.HostOf(header)
 	_, listed := o.Hosts[name]
@@ -114,8 +115,8 @@ func (d *Directory) Find(header string) *hostroute.Route {
 	return i.findWildcard(host)
 }
 
-// findWildcard returns the nearest wildcard route above a host. The route also takes the names that are too deep to be a
-// room's, and refuses them, so that nothing else is served within its domain.
+// findWildcard returns the nearest wildcard route above a host, or nil. It also matches a host that is several labels below the wildcard,
+// and so names no room. The route refuses such a host later, so that nothing else is served within its domain.
 func (i *index) findWildcard(host string) *hostroute.Route {
 	for len(i.wildcards) > 0 && host != "" {
 		_, host, _ = strings.Cut(host, ".")
@@ -151,7 +152,7 @@ func (d *Directory) current() *index {
 }
 
 // parse builds the index of the table's routes, by host, by wildcard domain and by app. It skips, with a warning, invalid routes and
-// those for this node's own names, which another node with other flags may have accepted.
+// those for this node's own names, which another node with other flags may have accepted. The latter still count for their app's rules.
 func (d *Directory) parse(source *placement.Routes) *index {
 	i := &index{source: source, routes: map[string]*hostroute.Route{}, versions: map[string]uint64{}, apps: map[wire.AppID]hostroute.App{}}
 	i.wildcards = map[string]*hostroute.Route{}
@@ -183,7 +184,7 @@ func (d *Directory) parse(source *placement.Routes) *index {
 	return i
 }
 
-// sharedDomain returns the longest parent domain of a route's host that contains another app's host, or "".
+// sharedDomain returns the longest domain, out of a route's host and its parent domains, that contains another app's host, or "".
 func sharedDomain(r placement.Route, all []placement.Route) string {
 	domain := r.Host
 	isInDomain := func(other placement.Route) bool { return other.App != r.App && hostroute.Within(other.Host, domain) }

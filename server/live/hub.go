@@ -123,8 +123,8 @@ func (h *Hub) Run(ctx context.Context) error {
 	}
 }
 
-// dueFeeds returns the feeds that need an update, and whether each is watched, and marks them as observed now. It deletes the feeds of
-// unwatched apps.
+// dueFeeds returns the feeds that need an update, and whether each is watched, and marks them as observed now. A feed is due half an
+// interval after its last observation, or at once if it is watched and lacks a complete state. It deletes the feeds of unwatched apps.
 func (h *Hub) dueFeeds() map[*feed]bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

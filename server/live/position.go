@@ -47,8 +47,8 @@ var places = []struct {
 	{"ap asia apac", 1, 104},
 }
 
-// GuessPosition returns the latitude and longitude of the most specific place that the names mention, as in "fra1" or "us-east-2". It
-// returns nil if they mention no known place.
+// GuessPosition returns the latitude and longitude of a place that the names mention, as in "fra1" or "us-east-2", and prefers a city to a
+// larger area. It returns nil if they mention no known place.
 func GuessPosition(names ...string) *admin.Position {
 	words := strings.FieldsFunc(strings.ToLower(strings.Join(names, "-")), func(r rune) bool { return !unicode.IsLetter(r) })
 	text := "-" + strings.Join(words, "-") + "-"

@@ -80,7 +80,7 @@ func (r *Regions) Nodes() (out []dns.Node) {
 }
 
 // List returns the URL of one ready node per region, sorted by region, for GET /discovery/v2/ping. For the local region, it prefers this
-// node. The list is cached for dns.NodeCacheTTL.
+// node, whose URL it leaves empty without --dns-zone, for package api to fill in. The list is cached for dns.NodeCacheTTL.
 func (r *Regions) List() []api.Region {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -40,15 +40,15 @@ type settleRequest struct {
 // calls.
 type ownerCalls struct{ cluster *cluster.Node }
 
-// Move asks the owner node of a room's current backend to move the room, and waits for the result. If it fails with
-// [owner.ErrOtherStore] or [owner.ErrTargetSilent], another target may succeed.
+// Move asks the owner node of a room's current backend to move the room, and waits for the result, for up to Timeout plus the time in which
+// requests may finish. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent], another target may succeed.
 func (c ownerCalls) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout+methodMove.ExtraTime)
 	defer cancel()
 	return peers.CallOwner(ctx, c.cluster.Nodes(), from, methodMove, q)
 }
 
-// HandOver passes a moving room to the owner node of its target. It implements owner.Targets.
+// HandOver passes a moving room to the owner node of its target, and fails after handoverTimeout. It implements owner.Targets.
 func (c ownerCalls) HandOver(ctx context.Context, q owner.Handover) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
@@ -66,7 +66,7 @@ func (c ownerCalls) AwaitArrival(ctx context.Context, q owner.MoveRequest) error
 }
 
 // settle tells the target's owner node which backends an evacuated room must avoid for a while, and waits until the target has loaded
-// the room.
+// the room, for up to Timeout. If that node is too old to know the call, settle only waits for the load.
 func (c ownerCalls) settle(ctx context.Context, q settleRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()

@@ -18,7 +18,7 @@ const (
 	// maxWindow limits how many rooms of one backend move at the same time. Each moving room occupies a call between nodes.
 	maxWindow = 100
 	// The window is the number of rooms that may move at once. A room that its target loads within quickLoad widens it by quickGain, and
-	// a slower one by 1. So each step has four or two times the rooms of the last.
+	// a slower one by 1, unless the target is congested. So each round of moves has up to four or two times the rooms of the last.
 	quickLoad = 2 * time.Second
 	quickGain = 3
 	// A slow load of a room indicates a congested target if it takes more than congestionFactor times as long as a load without a queue.
@@ -50,15 +50,15 @@ type source interface {
 	load() uint32
 	// rooms returns the rooms that should leave, the most urgent first, or the reason why none can.
 	rooms(context.Context) ([]wire.RoomID, error)
-	// target returns a healthy backend for a room, or 0.
+	// target returns a healthy backend for a room, other than those in except, or 0 if there is none.
 	target(id wire.RoomID, except []wire.BackendID) wire.BackendID
 	// move assigns a room to a target. It then returns a function that waits until the target has loaded the room.
 	move(ctx context.Context, id wire.RoomID, to wire.BackendID) (awaitLoad func() error, err error)
 }
 
-// An evacuation moves the rooms off one backend. A target's health proves little, because the fault may be in a store that all
-// backends share, and may show only under load. So a window limits the moves in flight, and only successful loads widen it.
-// Only the goroutine of run uses the fields that change.
+// An evacuation moves the rooms off one failed backend. A target's health proves little, because the fault may be in a store that all
+// backends share, and may show only under load. So a window limits the moves in flight. Successful loads widen it, as does a wait of
+// stuckAfter, and failed loads narrow it. Only the goroutine of run uses the fields that change.
 type evacuation struct {
 	source      source       // constant, like the next two
 	log         *slog.Logger // names the backend

@@ -104,7 +104,8 @@ func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
 	return rooms, nil
 }
 
-// usedThenEmpty lists the failed backend's rooms that have clients, followed by its empty rooms if the backend has a store.
+// usedThenEmpty lists the failed backend's rooms that have clients. If the backend has a store, its empty rooms follow, except for those
+// whose rows are still tentative.
 func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
 	isUsed := map[wire.RoomID]bool{}
 	for _, r := range b.owner.Rooms(b.id) {

@@ -43,7 +43,7 @@ func (r awayRoom) region() appRegion { return appRegion{r.App, r.home} }
 type homecomingNode interface {
 	// listAway returns the rooms of the node's backends that run outside their home region and can be saved, the most urgent first.
 	listAway() []awayRoom
-	// healthy returns the backends of a region that want rooms.
+	// healthy returns an app's backends in a region that are neither gone, draining nor degraded, or none if the region has lost its nodes.
 	healthy(appRegion) []backendTunnel
 	// target chooses a backend for the room from the list among, or returns 0. arriving counts the rooms on their way to each backend.
 	target(r awayRoom, among []wire.BackendID, arriving map[wire.BackendID]int) wire.BackendID
@@ -87,7 +87,8 @@ func (h *homecoming) run(ctx context.Context) {
 	}
 }
 
-// step starts to move rooms back to their homes, as far as the limits, each room's delay and its home's healthy backends allow.
+// step starts to move rooms back to their homes, as far as the limits, each room's delay and its home's healthy backends allow. It first
+// drops the old records of past attempts, and updates which backends of each home have been healthy long enough.
 func (h *homecoming) step(ctx context.Context) {
 	away := h.node.listAway()
 

@@ -89,7 +89,7 @@ func (d *Dispatcher) ReturnHome(ctx context.Context) error {
 // ReturnFailure returns why this node has recently failed to return a room to its home, or nil.
 func (d *Dispatcher) ReturnFailure(key room.Key) error { return d.homecoming.lastFailure(key) }
 
-// CannotSave reports whether a backend has a tunnel to this node, and would lose the state of a room that moves.
+// CannotSave reports whether a backend has a tunnel to this node but does not save its rooms, so that a move would lose a room's state.
 func (d *Dispatcher) CannotSave(id wire.BackendID) bool { return cannotSave(d.owner.Tunnel(id)) }
 
 func cannotSave(t *owner.Tunnel) bool { return t != nil && !tunnel.SavesRooms(t.Conn) }
@@ -103,8 +103,8 @@ func (d *Dispatcher) Handlers() []rpc.Handler {
 	}
 }
 
-// Follow moves a room from a backend of this node to one in the region of its users, or fails with owner.ErrNoTarget if none there fits.
-// If an operator has set the room's home, that region also becomes its new home.
+// Follow moves a room from a backend of this node to one in the region of its users, within Timeout, or fails with owner.ErrNoTarget if
+// none there fits. If an operator has set the room's home, that region also becomes its new home.
 func (d *Dispatcher) Follow(ctx context.Context, q owner.FollowRequest) error {
 	to := d.followTarget(q)
 	if to == 0 {

@@ -83,9 +83,9 @@ func (r *regionTrial) observe(healthy []backendTunnel) {
 	}
 }
 
-// noteArrival lets more rooms return at once after a backend has loaded a returned room, and then also stores the time of that load. After
-// a failed load it allows one room fewer, and stops the returns to the region only when that leaves none, because a single failure may be
-// the room's own fault.
+// noteArrival lets quickGain more rooms return at once, up to maxReturns, after a backend has loaded a returned room, and then also stores
+// the time of that load. After a failed load it allows one room fewer, and stops the returns to the region only when that leaves none,
+// because a single failure may be the room's own fault. It ignores a failure while no backend of the region may get rooms anyway.
 func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
 	if loadErr == nil {
 		r.lastArrival[to] = time.Now()

@@ -40,8 +40,8 @@ func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placem
 	}
 }
 
-// HealthyTarget returns another healthy native backend for a room, not one of except, or 0. It prefers the version that the room has,
-// because its clients may be about to require it.
+// HealthyTarget returns another healthy native backend for a room, not one of except, or 0. It prefers the version of the room's current
+// backend, because the room's clients may be about to require it.
 func (t targets) HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
 	table := t.cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)

@@ -20,8 +20,8 @@ var (
 	methodProof = rpc.Method[owner.Proof, struct{}]{Name: "start-proof"}
 )
 
-// FreeTargets returns the other healthy backends with spare capacity for a room that has failed to start, the best first. Unlike
-// HealthyTarget, it does not prefer the room's version, which may be what is broken.
+// FreeTargets returns the other healthy backends with spare capacity, apart from those in except, for a room that has failed to start, the
+// best first. Unlike HealthyTarget, it does not prefer the room's version, which may be what is broken, unless that version is required.
 func (t targets) FreeTargets(key room.Key, except []wire.BackendID) (free []wire.BackendID) {
 	table := t.cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)

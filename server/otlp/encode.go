@@ -59,8 +59,8 @@ func (x *Exporter) envelope(signal, field string, items any) object {
 	}}}
 }
 
-// encodeMetrics converts Prometheus metrics to OTLP. It keeps their names, so that one dashboard works for both. It omits the only
-// summary, which has Go's garbage collection pauses.
+// encodeMetrics converts Prometheus gauges, counters and histograms to OTLP. It keeps their names, so that one dashboard works for both.
+// It omits values that are infinite or NaN, and the only summary, which has Go's garbage collection pauses.
 func encodeMetrics(families []*dto.MetricFamily, start, now time.Time) (metrics []object) {
 	for _, family := range families {
 		var points []object

@@ -166,7 +166,7 @@ func (x *Exporter) takeLocked() []admin.Event {
 }
 
 // requeue puts the events of a failed request back into the queue, before the newer ones. It drops and counts the events that are older
-// than retryEventsFor.
+// than retryEventsFor, and the newest ones if the queue or their app's share is full.
 func (x *Exporter) requeue(failed []admin.Event) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -91,7 +91,8 @@ func (x *Exporter) checkPartialSuccess(path string, response []byte) error {
 	return nil
 }
 
-// parseRetryAfter converts a Retry-After header, in seconds or as a date, to a wait of at most maxRetryAfter. Any other value gives 0.
+// parseRetryAfter converts a Retry-After header, in seconds or as a date, to a wait of at most maxRetryAfter. A past date gives a negative
+// wait, and any other value gives 0.
 func parseRetryAfter(value string) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
 		return min(time.Duration(seconds)*time.Second, maxRetryAfter)

@@ -130,8 +130,8 @@ func (a *app) receiveRefusal(report edge.ProcessReport, now time.Time) {
 	a.problems.add(problemOf(report, admin.ProblemAgentFull, "", now))
 }
 
-// receiveProof handles the report that a room has started on another agent. It counts the room's last failed start on the reported
-// agent as that agent's fault.
+// receiveProof handles the report that a room has started on another agent. It finds the room's last failed start on the agent that the
+// report names, if there is one, and counts it in a.faults as that agent's fault.
 func (a *app) receiveProof(report edge.ProcessReport, now time.Time) {
 	r := a.rooms.Find(report.Room)
 	if r == nil {
@@ -160,8 +160,8 @@ func (a *app) touch(id wire.RoomID) {
 	a.rooms.Touch(id, group)
 }
 
-// dropRoom forgets the app's least recently used room and its output. It takes a failed room if those outnumber the healthy ones,
-// and otherwise a healthy room.
+// dropRoom deletes the record and the output of the least recently used room among either the app's failed rooms, if those outnumber the
+// healthy ones, or otherwise its healthy rooms.
 func (a *app) dropRoom() {
 	larger := healthyRooms
 	if a.rooms.GroupLen(failedRooms) > a.rooms.GroupLen(healthyRooms) {

@@ -13,9 +13,10 @@ type Record struct {
 	Refusal   *admin.AgentRefusal
 }
 
-// Merge combines what several nodes know about a room's processes, and stores the last processes and any refusal by a full agent in the
-// room's explanation. It marks the processes whose end nobody will report as unknown, and adds to each assignment that an agent has given
-// up why it did. The explanation must already have its room and assignments. Merge takes ownership of records.
+// Merge combines what several nodes know about a room's processes, and stores the last maxProcesses in the room's explanation, with the
+// latest refusal by a full agent unless a process has started since. It marks the processes whose end nobody will report as unknown, and
+// adds to each assignment that an agent has given up why it did. The explanation must already have its room and assignments. Merge takes
+// ownership of records.
 func Merge(e *admin.RoomExplanation, records []Record) {
 	for _, record := range records {
 		for _, p := range record.Processes {
@@ -49,7 +50,7 @@ func RemoveOutput(e *admin.RoomExplanation) {
 }
 
 // mergeProcess appends a process to the list known, or updates the entry with the same ID. Two nodes report the same process if its agent
-// has changed nodes. A report of the process's end then wins, and otherwise the later report.
+// has changed nodes. A report of the process's end then wins, and otherwise the later report. The entry keeps the higher restart count.
 func mergeProcess(known []admin.RoomProcess, p admin.RoomProcess) []admin.RoomProcess {
 	i := slices.IndexFunc(known, func(other admin.RoomProcess) bool { return other.ID == p.ID })
 	if i < 0 {

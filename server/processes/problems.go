@@ -79,8 +79,8 @@ func (l problems) recent(now time.Time) (out []admin.ProcessProblem) {
 	return out
 }
 
-// Problems returns the recent crashes, failed starts and refusals of one app, or of all apps if only is nil. It counts them by app, kind
-// and reason.
+// Problems returns the crashes, failed starts and refusals of the last recentMinutes, for one app, or for all apps if only is nil. It
+// counts them by app, kind and reason, and returns at most the latest admin.MaxLiveFailures such entries.
 func (r *Registry) Problems(only *wire.AppID) []admin.ProcessProblem {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -18,7 +18,7 @@ const (
 	reportLifetime = 3 * time.Second
 )
 
-// demands holds the rooms, sessions and creations that wait for a backend, by app ID. It omits the apps that have none.
+// demands holds the numbers of rooms, sessions and creations that wait for a backend, by app ID. It omits the apps that have none.
 type demands = map[string]edge.Demand
 
 // report tells the leader what waits for a backend on one node, and may ask for the sum over all nodes.

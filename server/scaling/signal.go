@@ -9,8 +9,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// compute returns an app's load and how many backends it needs, given its live backends and what waits for one. It measures a backend as
-// placement does: by its rooms or by its reported load, whichever is higher.
+// compute returns an app's load and how many backends of average capacity it needs, given its live backends and the rooms that wait for
+// one. It measures a backend as placement does: by its rooms or by its reported load, whichever is higher. After a recent rejection, the
+// app needs at least one backend.
 func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 	s := admin.Scaling{WaitingSessions: demand.Sessions, WaitingCreates: demand.Creates, RecentlyRejected: demand.Rejected}
 	work := 1000 * float64(demand.Rooms+demand.Creates) // in thousandths of a room

@@ -27,8 +27,8 @@ func (w *Watcher) Handlers() []rpc.Handler {
 	})}
 }
 
-// announce tells all nodes that an app's store has been replaced by another, and ignores those that do not answer. A rollback to the former
-// store through such a node needs 'trunkline apps adopt-store'.
+// announce tells all nodes that an app's store has been replaced by another, and ignores those that do not answer within answerTimeout. A
+// rollback to the former store through such a node needs 'trunkline apps adopt-store'.
 func (w *Watcher) announce(ctx context.Context, r replacement) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

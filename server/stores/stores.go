@@ -26,7 +26,7 @@ const (
 )
 
 // Watcher watches the stores of this node's backends, and makes one with a new ID the store of its app. It does so only if no backend
-// serves the old ID, and the store contains the app's rooms or is the app's former store.
+// serves the old ID, and, unless AdoptsAny is set, only if the store contains the app's rooms or is the app's former store.
 type Watcher struct {
 	Cluster *cluster.Node
 	Router  *edge.Router
@@ -117,8 +117,9 @@ func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, conn tun
 	})
 }
 
-// examine asks a backend whether its store has the app's rooms, and makes it the app's store if so. It skips the question if the app's
-// former store is back, or AdoptsAny is set. It returns false if it must be retried.
+// examine asks a backend whether its store has the app's last stored rooms, and makes it the app's store if so. If the app's former store
+// is back, or AdoptsAny is set, it adopts the store without asking. It returns false if it must be retried, because the adoption has failed
+// or no answer came within answerTimeout.
 func (w *Watcher) examine(ctx context.Context, b placement.Backend, conn tunnel.Tunnel) bool {
 	app, _ := w.Cluster.Table().App(b.App)
 	if w.replacementOf(b.App) == (replacement{App: b.App, Former: b.Store, By: app.Store}) {
@@ -184,7 +185,7 @@ func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 		}
 	}
 
-	// Without epochs, most of the rooms must be present, because a store that was once deployed by mistake may have a few of the
-	// same names.
+	// Without a matching epoch, accept the store only if more than half of the asked rooms were counted, because a store that was once
+	// deployed by mistake may have a few of the same names.
 	return 2*present > len(asked)
 }

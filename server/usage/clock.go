@@ -46,7 +46,8 @@ func (c *clock) now() time.Time {
 	return c.current.last
 }
 
-// repeats reports whether the clock had already passed the moment t before its last jump.
+// repeats reports whether the moment t lies in one of the remembered spans before the clock's last jump, so that the clock has already
+// passed it once.
 func (c *clock) repeats(t time.Time) bool {
 	return slices.ContainsFunc(c.past, func(s span) bool { return !t.Before(s.first) && !t.After(s.last) })
 }

@@ -121,8 +121,8 @@ func (a *app) addRecent() {
 	a.recent = totals{}
 }
 
-// hash returns a 64-bit hash of an app's user, room or backend, which decides whether that is sampled. The hash includes the cluster's
-// secret key, so a client cannot influence the decision.
+// hash returns a 64-bit hash of an app's user, room or backend, which decides whether the sample of users and a thinned-out log include
+// it. The hash includes the cluster's secret key, so a client cannot influence the decision.
 func (r *Recorder) hash(app wire.AppID, subject, name string) uint64 {
 	b := append(append(make([]byte, 0, 192), r.cfg.Key[:]...), app[:]...)
 	sum := sha256.Sum256(append(append(b, subject...), name...))
@@ -133,8 +133,9 @@ func (r *Recorder) userHash(app wire.AppID, user string) uint64 {
 	return r.hash(app, events.OfUser, user)
 }
 
-// Record adds an event to its app's totals and, if its scope is [events.Logged], queues it for the app's log. It ignores the event if the
-// recorder has too many apps. The node subscribes Record to its event stream with the scope [events.Counted].
+// Record adds an event to its app's totals and, if its scope is [events.Logged], queues it for the app's log, unless too many bytes are
+// still unwritten. It ignores the event if the recorder has too many apps. The node subscribes Record to its event stream with the scope
+// [events.Counted].
 func (r *Recorder) Record(e events.Event) {
 	kind, name := e.Subject()
 	hash := r.hash(e.AppID, kind, name)
@@ -199,8 +200,8 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 
 func (a *app) count(e *events.Event, hash uint64) {
 	t := &a.recent
-	// Any event of an open session counts its user, because the session may have begun yesterday. With the server's own login, a
-	// session has no user.
+	// Add the user to the day's sample of users on any event of an open session, because the session may have begun yesterday. With the
+	// server's own login, a session has no user.
 	if e.User != "" && isOfOpenSession(e.Kind) {
 		a.addUser(hash)
 	}

@@ -45,7 +45,8 @@ func (s *store) budgetBytes(budget uint64) uint64 {
 	return uint64(s.maxBytes / dayBudgetDivisor)
 }
 
-// halvings returns how often the events of a daily budget were thinned by half. After N halvings, the log keeps one in 2^N users or rooms.
+// halvings returns how often the events of a daily budget were thinned by half, at most maxHalvings. After N halvings, the log keeps one in
+// 2^N users or rooms.
 func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
 	for r := range t.records(app, kindHalvings, budget, budget) {
 		halvings = max(halvings, int(r.Data[0]))
@@ -105,8 +106,9 @@ func (t tx) filter(r record) []byte {
 	return r.Data
 }
 
-// enforce keeps the usage file within its limits after a write. It applies pending deletions, drops the events of half the users or rooms
-// as often as a daily budget is exceeded, and deletes the oldest records if the file is too full.
+// enforce keeps the usage file within its limits after a write. It applies pending deletions, and drops the events of half the users or
+// rooms as often as a daily budget is exceeded, up to maxHalvings times. It then deletes old records if they take more than fillPercent of
+// the file's size limit.
 func (s *store) enforce(written []record) error {
 	for {
 		if err := s.applyRules(); err != nil {

@@ -34,7 +34,8 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 		a.addRecent()
 
 		t := &totals{}
-		// Emit the moves and failover gaps even while they are zero, because Prometheus sees an increase only after an earlier sample.
+		// Create the series of moves and failover gaps, so that they are emitted even while they are zero. Prometheus sees an increase only
+		// after an earlier sample.
 		t.of(seriesKey{metric: "moves"})
 		t.of(seriesKey{metric: "failover_gap"})
 		for _, from := range []*totals{&a.sinceStart, &a.gauges} {
@@ -81,7 +82,7 @@ func collectSeries(emit admin.Emit, name, app string, key seriesKey, c cells) {
 	case strings.HasSuffix(name, "_seconds"):
 		count := uint64(0)
 		for i := 1; i <= maxBucket; i++ {
-			// The bounds double from 0.64 ms to 42 s.
+			// Add up the stored buckets, and emit the running count only at bounds that double from 0.64 ms to 42 s.
 			if count += c.get(i); i%bucketsPerOctave == 0 && i >= 6*bucketsPerOctave && i <= 22*bucketsPerOctave {
 				emit(name+"_bucket", float64(count), append(labels, "le", strconv.FormatFloat(bucketEnd(float64(i))/1000, 'g', 7, 64))...)
 			}

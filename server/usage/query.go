@@ -101,8 +101,9 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 	return q, nil
 }
 
-// Usage returns the query's metrics for the whole cluster as time series by minute, hour or day, one for each metric, label and statistic.
-// The result also names the nodes that were silent, and whose records may be missing. A zero app selects all apps.
+// Usage returns the query's metrics, by default players and joins, for the whole cluster as time series by minute, hour or day, one for
+// each metric, label and statistic. The result also names the nodes that were silent, and whose records may be missing. A zero app selects
+// all apps. Usage fails if the query is invalid, or its result would be too large.
 func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuery) (admin.Usage, error) {
 	now := r.cfg.Now()
 	q, err := parseQuery(in, now)

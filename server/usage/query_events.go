@@ -138,8 +138,8 @@ func (f *eventFilter) newest(chunks []record) (events []admin.Event, more bool) 
 	return events[max(count-f.Limit, 0):], count > f.Limit
 }
 
-// next collects the matching events of one chunk after another, until it has reached the filter's limit. It advances the cursor past those
-// chunks, and reports whether chunks are left.
+// next collects the matching events of one whole chunk after another, until it has reached the filter's limit, which the last chunk may
+// exceed. It advances the cursor past those chunks, and reports whether chunks are left.
 func (f *eventFilter) next(chunks []record, c cursor) (events []admin.Event, more bool) {
 	for _, chunk := range chunks {
 		if len(events) >= f.Limit {

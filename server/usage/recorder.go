@@ -208,8 +208,8 @@ func (r *Recorder) flush(scope flushScope) error {
 		return err
 	}
 
-	// Only events and the last flush are published to all peers. Even an idle node rewrites its run and its gauges, and these records are
-	// small, so a query can fetch them when it needs them.
+	// Publish the records to all peers if they include events or this is the last flush, and otherwise only back them up. Even an idle node
+	// rewrites its run and its gauges, and these records are small, so a query can fetch them when it needs them.
 	if scope == flushLast || slices.ContainsFunc(records, func(r record) bool { return r.Kind == kindEvents }) {
 		r.topic.Publish()
 	} else if len(records) > 0 {
