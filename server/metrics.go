@@ -42,8 +42,8 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	}
 	collectLinks(emit, adminapi.Links(n.cluster, p.router))
 
-	// Emit the metrics per app last, so that the limit on series never omits those of the node. Those for autoscalers are left out while the
-	// node's cluster is not ready.
+	// Emit the metrics per app last, so that the limit on series never omits those of the node. Those for autoscalers are left out
+	// while the node's cluster is not ready.
 	if n.checkClusterReady() == nil { // an autoscaler must not act on a stale table
 		p.scaling.Collect(emit)
 	}

@@ -22,8 +22,8 @@ func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Director
 		for _, m := range c.Members() {
 			self := m.Lease == c.LeaseID()
 			isMember := !m.Revoked && m.Status != "left"
-			// List this node, and the others that are neither revoked nor have left, but omit any node without a lease. It may return, but its
-			// address may also have a new owner by then.
+			// List this node, and the others that are neither revoked nor have left, but omit any node without a lease. It may return,
+			// but its address may also have a new owner by then.
 			if m.Lease != 0 && (self || isMember) {
 				ready := m.Status == "live" && !m.Draining && !m.WrongClock
 				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: ready, RTT: m.RTT})
