@@ -8,10 +8,11 @@ import (
 
 // Owner is the user of an Account's memory, such as a connection. The Budget asks it for its backlog, and tells it when it is evicted.
 type Owner interface {
-	// Backlog returns the bytes of the shared messages that the owner still has to send. They are not charged to its account, but
-	// its eviction may free them. Backlog is called under the Budget's lock, so it must not take any lock.
+	// Backlog is called by the Budget to rank or evict the account, and returns the bytes of the shared messages that the owner still has to
+	// send. They are not charged to its account, but its eviction may free them. It runs under the Budget's lock, so it must take no lock.
 	Backlog() int64
-	// Evict must free all of the owner's memory. It is called at most once, in a goroutine of its own.
+	// Evict is called when the Budget has evicted the account, and must free all of the owner's memory. It is called at most once, in a
+	// goroutine of its own.
 	Evict()
 }
 
@@ -44,8 +45,8 @@ func (a *Account) Open(b *Budget) {
 // Budget returns the Budget in which the account was opened, which may be nil.
 func (a *Account) Budget() *Budget { return a.budget }
 
-// Charge counts n more bytes against the Budget. A negative n releases bytes. If the charge exhausts the Budget, this owner or
-// another may be evicted. A closed account ignores the charge, because nothing would release it.
+// Charge counts n more bytes against the Budget. A negative n releases bytes. If the charge exceeds the Budget, those that use the most are
+// evicted, which may include this owner. A closed account ignores the charge, because nothing would release it.
 func (a *Account) Charge(owner Owner, n int) {
 	b := a.budget
 	if b == nil || n == 0 {
@@ -71,7 +72,7 @@ func (a *Account) Charge(owner Owner, n int) {
 	}
 }
 
-// SetConsumer sets the consumer against whom the account's memory counts, including its earlier charges.
+// SetConsumer sets the consumer against whom the account's memory counts, and moves its earlier charges there, if it has a Budget.
 func (a *Account) SetConsumer(consumer ratelimit.Consumer) {
 	b := a.budget
 	if b == nil {

@@ -100,7 +100,7 @@ func (r *Route) HasPathRule() bool {
 
 type rule interface {
 	find(path, query string, header func(name string) string) (name string, ok bool)
-	// findsOther reports whether some server that follows the rule could find another room than the token's.
+	// findsOther is called by Guard.Allows, and reports whether a server that follows the rule could find another room than the token's in r.
 	findsOther(r *guardedRequest) bool
 }
 

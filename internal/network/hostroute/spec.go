@@ -82,8 +82,8 @@ func SpecOfRules(stored []string) (s Spec) {
 // joinedRules matches the start of a second rule after ";", "|" or "+", none of which is a valid separator.
 var joinedRules = regexp.MustCompile(`[;|+](path|query|header):`)
 
-// Parse builds the app's Route from the Spec with [New], but first refuses likely mistakes: several rules in one item, and a default room
-// with a dot segment. New must accept those, because stored routes may have them.
+// Parse builds the app's Route from the Spec with [New], but first refuses an invalid rule and two likely mistakes: several rules in one
+// item, and a default room with a dot segment. New must accept those mistakes, because stored routes may have them.
 func (s Spec) Parse(app wire.AppID) (*Route, error) {
 	for _, text := range s.Rules {
 		_, err := parseRule(text)

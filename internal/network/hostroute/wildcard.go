@@ -61,7 +61,8 @@ func ParseRouteHost(text string) (string, error) {
 	return host, nil
 }
 
-// Takes reports whether a route's host matches a name. A wildcard matches every name below its domain.
+// Takes reports whether a route's host matches a name. A plain host matches only itself, and a wildcard every name below its domain, at any
+// depth, but not that domain itself.
 func Takes(host, name string) bool {
 	domain, isWildcard := CutWildcard(host)
 	if !isWildcard {
@@ -70,7 +71,7 @@ func Takes(host, name string) bool {
 	return name != domain && Within(name, domain)
 }
 
-// IsLabel reports whether a name is one lower-case DNS label.
+// IsLabel reports whether a name is one lower-case DNS label: 1 to 63 letters, digits and hyphens, without a hyphen at either end.
 func IsLabel(name string) bool {
 	isOther := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' }
 	if name == "" || len(name) > maxLabel {

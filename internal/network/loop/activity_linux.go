@@ -11,7 +11,8 @@ const (
 	minActive      = 40
 )
 
-// activityMeter counts the sockets that have had events lately. While many have, a loop lets their input gather before its next turn.
+// activityMeter counts the different sockets that have had events in each activityPeriod. If the previous period had at least minActive, a
+// loop lets their input gather before its next turn.
 type activityMeter struct {
 	period  uint32
 	start   time.Time

@@ -23,6 +23,6 @@ type Config struct {
 	// KeepsProcessor lets the last loop wait without telling Go's scheduler, which saves two thread wake-ups for each wait. It needs a
 	// GOMAXPROCS above the number of cores.
 	KeepsProcessor bool
-	// OnPanic is called with the value of a panic in a Flusher. A reader must recover its own panics.
+	// OnPanic is called with the value of a panic that a loop has recovered in a Flusher. A reader must recover its own panics.
 	OnPanic func(any)
 }

@@ -227,8 +227,8 @@ func (g *Group) watchLocked() {
 	})
 }
 
-// checkLoops hands each loop to a new goroutine if its current reader was already running at the last check. It returns false if the
-// watchdog can end.
+// checkLoops is one check of the watchdog. It hands each loop to a new goroutine if its current reader was already running at the last
+// check. It returns false, which ends the watchdog, if there is no loop or the last one sleeps.
 func (g *Group) checkLoops() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -239,7 +239,8 @@ func (g *Group) checkLoops() bool {
 	return g.watched
 }
 
-// Close ends the loops, and waits for them. Call it after closing the sockets, and after their readers have ended.
+// Close makes Adopt fail from now on, wakes the loops so that they end, and waits for them and the watchdog. It closes no socket, so call
+// it after closing the sockets, and after their readers have ended.
 func (g *Group) Close() {
 	g.mu.Lock()
 	g.closed = true

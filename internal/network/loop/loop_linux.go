@@ -16,7 +16,7 @@ const (
 	fullBatch = 96 << 10
 	// longTurn is the duration that a loop's turn must exceed for the Group to start another loop.
 	longTurn = 2 * time.Millisecond
-	// shortWait is how long the last loop waits for input before it gives up its processor.
+	// shortWait is how long the last loop waits for input before it gives up its processor, and waits on without a timeout.
 	shortWait = 10 * time.Millisecond
 	// timerSlack is what the kernel adds to a sleep by default.
 	timerSlack = 50 * time.Microsecond
@@ -199,8 +199,8 @@ func (l *loop) nap(d time.Duration) {
 	}
 }
 
-// poll waits for epoll events, stores them in l.events, and returns their number. Only the last loop blocks. Any other loop that finds no
-// events ends, and poll then returns 0.
+// poll waits for epoll events, stores them in l.events, and returns their number. Only the last loop blocks, first for shortWait, and then
+// without a timeout, with the Group marked as sleeping. Any other loop that finds no events ends, and poll then returns 0.
 func (l *loop) poll() (n int) {
 	if !l.plan.isLast {
 		if n = l.wait(0); n > 0 {

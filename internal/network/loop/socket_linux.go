@@ -107,8 +107,8 @@ func (s *Socket) LeaveLoop() {
 	}
 }
 
-// FlushAfterTurn lets the loop that is running the socket's reader flush f at the end of its turn. Outside a loop, it flushes f at once.
-// The reader has queued size bytes on f. The dynamic type of f must be comparable.
+// FlushAfterTurn lets the loop that is running the socket's reader flush f at the end of its turn, or earlier once fullBatch bytes are
+// queued. Outside a loop, it flushes f at once. The reader has queued size bytes on f. The dynamic type of f must be comparable.
 func (s *Socket) FlushAfterTurn(f Flusher, size int) {
 	if l := s.loop.Load(); l == nil || !l.touch(s, f, size) {
 		f.Flush()

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// otherSeparators separate the entries of NO_PROXY for some programs, or are quotes that no shell has removed. Package
-// net/http would take them for part of a name.
+// otherSeparators are the characters that count like a comma in NO_PROXY: white space, semicolons and bars, which separate its entries for
+// some programs, and quotes that no shell has removed. Package net/http would take them for part of a name.
 const otherSeparators = " \t\r\n;|\"'"
 
 func withCommas(noProxy string) string {

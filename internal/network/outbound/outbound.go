@@ -50,8 +50,9 @@ func (d *Dialer) Dial(ctx context.Context, addr string, secure bool) (net.Conn, 
 	return d.Direct(ctx, addr)
 }
 
-// DialDirectFirst connects to addr for TLS, and tries the proxy only if the direct dial fails. After a slow failure it tries
-// both at once. After a direct success it never tries the proxy again, so that a node's outage costs no further time.
+// DialDirectFirst connects to addr for TLS, and tries the proxy of HTTPS_PROXY, if one applies, only if the direct dial fails. Once a
+// direct dial has failed slowly, later calls try both at once, and prefer the direct connection. Once one has succeeded, the Dialer's later
+// calls never try the proxy, so that a node's outage costs no further time.
 func (d *Dialer) DialDirectFirst(ctx context.Context, addr string) (net.Conn, error) {
 	variable, value := d.setting(addr, true)
 	if value == "" || d.directWorks.Load() {

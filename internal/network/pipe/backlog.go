@@ -151,9 +151,8 @@ func (l *backlog) takePiece() (p []byte, copied bool) {
 	return p, true
 }
 
-// checkOverdue reports whether the peer has missed its deadline for reading the backlog. Once the peer has read all bytes
-// that were due, a new deadline starts for the pending bytes. The peer gets the allowed time, plus extra time for large
-// messages.
+// checkOverdue reports whether the peer has missed its deadline for reading the backlog. If the peer has read all bytes that were due, it
+// returns false and starts a new deadline for the pending bytes: the allowed time, plus the time to read large messages at minReadRate.
 func (l *backlog) checkOverdue(pending int, allowed time.Duration) bool {
 	now := time.Now()
 	if l.bytesDue > 0 {

@@ -100,7 +100,8 @@ func NewConn(nc net.Conn, opt Options) *Conn {
 	return c
 }
 
-// SetLimits replaces all options except the Budget, for a connection that changes its purpose. No Writer may be in use.
+// SetLimits replaces MaxPending, WriteTimeout and MaxDelay, but not the Budget, for a connection that changes its purpose. MaxPending
+// defaults to 1 MiB and WriteTimeout to 10 s. No Writer may be in use.
 func (c *Conn) SetLimits(opt Options) {
 	if opt.MaxPending <= 0 {
 		opt.MaxPending = defaultMaxPending
@@ -170,8 +171,8 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 	return total, nil
 }
 
-// Charge counts n more bytes against the connection's budget. A negative n releases bytes. If the charge exhausts the budget, this
-// connection or another may be closed.
+// Charge counts n more bytes against the connection's budget. A negative n releases bytes. If the charge exceeds the budget, those that use
+// the most are evicted, which may close this connection with ErrMemory.
 func (c *Conn) Charge(n int) { c.account.Charge((*accountOwner)(c), n) }
 
 // SetConsumer sets the consumer against whom the connection's memory counts.
@@ -275,8 +276,8 @@ func (c *Conn) writeAll(p []byte, timeout time.Duration, simulated *netsim.Conn)
 	return nil
 }
 
-// OnDrained registers f to run whenever the queue of pending bytes becomes empty, and when the Conn closes. It replaces any
-// earlier callback. f must not block.
+// OnDrained registers f to run whenever queued bytes have all been written, and when the Conn closes, but not after a write that the kernel
+// accepts at once. It replaces any earlier callback. f must not block.
 func (c *Conn) OnDrained(f func()) {
 	c.mu.Lock()
 	c.onDrained = f
@@ -303,7 +304,7 @@ func (c *Conn) SetWriteDeadline(time.Time) error { return nil }
 // SetDeadline sets only the read deadline.
 func (c *Conn) SetDeadline(t time.Time) error { return c.SetReadDeadline(t) }
 
-// Close closes the connection immediately and discards pending bytes.
+// Close closes the connection immediately, discards pending bytes, calls any OnDrained callback, and returns its memory to the budget.
 func (c *Conn) Close() error { return c.fail(net.ErrClosed) }
 
 func (c *Conn) fail(cause error) error {

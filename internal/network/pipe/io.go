@@ -199,8 +199,8 @@ func (wouldBlock) Error() string   { return "pipe: would block" }
 func (wouldBlock) Timeout() bool   { return true }
 func (wouldBlock) Temporary() bool { return true }
 
-// Acquire locks the Writer and returns the current batch for appending. The caller must call Release and must not do I/O in
-// between. Use Grow before appending more than a few hundred bytes.
+// Acquire locks the Writer and returns the current batch for appending, in a buffer of which at least a quarter is free. The caller must
+// call Release and must not do I/O in between. Use Grow before appending more than a few hundred bytes.
 func (w *Writer) Acquire() []byte {
 	w.mu.Lock()
 	if w.buf == nil {
@@ -211,8 +211,8 @@ func (w *Writer) Acquire() []byte {
 	return w.buf
 }
 
-// Release makes b the current batch and unlocks the Writer. b must be the result of Acquire plus any appended bytes. If the
-// connection has failed, Release discards b.
+// Release makes b the current batch and unlocks the Writer, without flushing. b must be the result of Acquire plus any appended bytes. If
+// b is empty or the connection has failed, Release returns b to the pool instead.
 func (w *Writer) Release(b []byte) {
 	if w.err != nil || len(b) == 0 {
 		memory.ReturnBuffer(b)
@@ -222,8 +222,8 @@ func (w *Writer) Release(b []byte) {
 	w.mu.Unlock()
 }
 
-// Flush writes the batch, unless another goroutine is already flushing or the destination is full. It returns the
-// connection's first error.
+// Flush writes the batch, unless another goroutine is already flushing or the destination is full. It does not wait for a slow peer, so
+// bytes may still be unsent when it returns. It returns the connection's first error.
 func (w *Writer) Flush() error {
 	w.mu.Lock()
 	return w.flushAndUnlock()
@@ -297,8 +297,8 @@ func (w *Writer) isEmptyLocked() bool {
 	return len(w.buf) == 0 && (w.backlog == nil || w.backlog.remaining == 0 && len(w.backlog.nextInserts) == 0)
 }
 
-// skipAndUnlock ends a flush without writing and returns the Writer's error. If the Writer is paused, skipAndUnlock also
-// disconnects a peer that has fallen too far behind.
+// skipAndUnlock ends a flush without writing, unlocks w.mu and returns the Writer's error. If the Writer is paused, it also charges the
+// backlog to the budget, and disconnects a peer that has fallen too far behind or has been evicted.
 func (w *Writer) skipAndUnlock() error {
 	if w.paused {
 		return w.pauseAndUnlock()
@@ -411,8 +411,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.writeNow(p)
 }
 
-// WriteLayered writes p to upper, a layer over c such as *tls.Conn. It collects the resulting TLS records and passes them to
-// the kernel together, which saves system calls. The records must fit in MaxPending bytes.
+// WriteLayered writes p to upper, a layer over c such as *tls.Conn. If p exceeds one TLS record and no other write is under way, it collects
+// the records and passes them to the kernel together, which saves system calls. The records must fit in MaxPending bytes.
 func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	if len(p) <= maxTLSRecord {
 		return upper.Write(p)
@@ -461,7 +461,8 @@ func (c *Conn) writeNow(p []byte) (int, error) {
 	return c.enqueueAndUnlock(rest, len(p))
 }
 
-// tryWrite writes to the socket once and returns the unwritten bytes. If wait is set, it waits until the socket is writable.
+// tryWrite passes as much of p to the socket as the kernel accepts, and returns the unwritten bytes. If wait is set and the kernel accepts
+// nothing, it waits until the socket is writable or its write deadline passes.
 func (c *Conn) tryWrite(p []byte, wait bool) ([]byte, error) {
 	c.out = p
 	c.outErr = 0

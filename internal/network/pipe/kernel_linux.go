@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// unackedBytes returns how many bytes in the kernel's buffer the peer has not acknowledged.
+// unackedBytes returns how many bytes in the kernel's send buffer, sent or not, the peer has not acknowledged, or 0 without a socket.
 func (c *Conn) unackedBytes() int {
 	var n int32
 	if c.raw != nil {

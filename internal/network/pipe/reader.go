@@ -148,7 +148,7 @@ func (c *Conn) PeekByte() (_ byte, failed error) {
 	return b[0], nil
 }
 
-// IsTLS reports whether a connection that starts with the given byte uses TLS.
+// IsTLS reports whether a connection that starts with the given byte uses TLS, whose handshake record begins with 0x16.
 func IsTLS(first byte) bool { return first == 0x16 }
 
 // TakeSlot waits for one of the overload slots, which limit the work of admitting clients, and keeps it for the goroutine that reads the

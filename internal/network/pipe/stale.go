@@ -5,8 +5,8 @@ import "time"
 const (
 	// maxWait is how long an unreliable message may wait to be sent, once a connection has proved too slow.
 	maxWait = 100 * time.Millisecond
-	// minCatchUp is how long a connection with a short round trip may take to catch up after a burst. A slower connection gets two and
-	// a half round trips, in which TCP's slow start catches up with a new load.
+	// minCatchUp is the least time that a connection gets to catch up after a burst, before the filter drops messages. It gets two and a half
+	// round trips if that is longer, in which TCP's slow start catches up with a new load.
 	minCatchUp = 250 * time.Millisecond
 	// strictTime is how long the filter stays strict after a drop. A strict filter gives the connection no time to catch up.
 	strictTime = 5 * time.Second

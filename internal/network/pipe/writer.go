@@ -139,7 +139,8 @@ func (w *Writer) resume() {
 	_ = w.writeAndUnlock()
 }
 
-// releaseBacklog frees the backlog's buffers, shared messages and Budget charge. It runs after the last write or an error.
+// releaseBacklog frees the backlog's buffers, shared messages and Budget charge, takes its bytes off the Conn's pending count, and returns
+// it to its pool. It runs after the last write or an error.
 func (w *Writer) releaseBacklog() {
 	l := w.backlog
 	w.backlog = nil

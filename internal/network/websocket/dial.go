@@ -55,7 +55,7 @@ type HandshakeError string
 func (e HandshakeError) Error() string { return "invalid WebSocket handshake: " + string(e) }
 
 // Options are the optional settings of Dial and Upgrade: the request's headers, subprotocols and extensions, how to connect, and whether to
-// read a refusal in full.
+// read the headers and the body of a refusal.
 type Options struct {
 	Header   http.Header
 	Host     string // replaces the URL's host in the header Host
@@ -68,7 +68,7 @@ type Options struct {
 	ConnectTimeout time.Duration
 	// Dial, if set, opens the TCP connection, without ConnectTimeout.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// ReadRefusal makes Dial read the rest of a refusing response, and return a *Refusal.
+	// ReadRefusal makes Dial and Upgrade read a refusal's headers and up to 16 KiB of its body, for at most 500 ms, and return a *Refusal.
 	ReadRefusal bool
 }
 

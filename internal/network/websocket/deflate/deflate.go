@@ -32,9 +32,9 @@ var compressors = sync.Pool{New: func() any {
 	return w
 }}
 
-// Cache keeps the compressed form of recent pieces of messages, for at most cacheTime, so that equal pieces are compressed once. It
-// recognizes them by their content, because the broadcast of a server behind an agent arrives as one message for each client. It is safe
-// for concurrent use, and the zero value is ready.
+// Cache keeps the compressed form of recent pieces of messages, so that equal pieces of one app are compressed once. It drops the oldest
+// beyond maxCached, and empties itself cacheTime after its first entry. It recognizes pieces by their content, because the broadcast of a
+// server behind an agent arrives as one message for each client. It is safe for concurrent use, and the zero value is ready.
 type Cache struct {
 	mu     sync.Mutex
 	pieces map[pieceKey]*piece

@@ -28,7 +28,7 @@ const (
 	streamEnd = flushTail + "\x01" + flushTail
 )
 
-// MaxCompressed returns how large a message of size bytes can be in compressed form. Fixed codes take up to 9 bits for a byte.
+// MaxCompressed returns an upper bound for the compressed size of size bytes: an eighth more, as fixed codes take up to 9 bits, plus 64.
 func MaxCompressed(size int) int { return size + size/8 + 64 }
 
 // Inflater decompresses the messages of one sender. With context takeover, it keeps the end of the earlier messages, to which later ones

@@ -35,7 +35,8 @@ func Accept(offers string) string {
 	return ""
 }
 
-// ParseAnswer returns the Inflater for a server's answer to Offer, or nil if the answer is invalid.
+// ParseAnswer returns the Inflater for a server's answer to Offer, which keeps a window unless the answer has server_no_context_takeover.
+// It returns nil unless the answer is exactly one valid permessage-deflate option.
 func ParseAnswer(answer string) *Inflater {
 	options, wellFormed := httphead.ParseOptions([]byte(answer), nil)
 	if !wellFormed || len(options) != 1 {
