@@ -40,7 +40,8 @@ const (
 // sends no AgentHello.
 type AgentMode uint8
 
-// The values of the agent's flag --on-restart. An agent for Socket.IO always sends AgentReconnects.
+// An agent sends AgentKeeps if its clients stay connected when it restarts, and AgentReconnects if they must reconnect. The agent's flag
+// --on-restart chooses, but an agent for Socket.IO always sends AgentReconnects.
 const (
 	AgentKeeps AgentMode = 1 + iota
 	AgentReconnects

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// Limits for the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
+// Limits for the fields of the handshake and join bodies. All are sizes in bytes, except MaxHeld, which is a number of rooms.
 const (
 	MaxSecret      = 1 << 10
 	MaxBackendName = 256
@@ -130,7 +130,7 @@ type Held struct {
 	Epoch Epoch
 }
 
-// AppendHolds appends as many Hold frames as are needed to list the rooms in held.
+// AppendHolds appends to dst as many Hold frames as are needed to list each room's ID and epoch, with up to 2,048 rooms in a frame.
 func AppendHolds(dst []byte, held []Held) []byte {
 	for len(held) > 0 {
 		n := min(len(held), maxHolds)
@@ -327,7 +327,7 @@ func (b *JoinBody) Decode(p []byte) error {
 		RTTMs: r.U32(), Version: r.Field16(),
 	}
 
-	if len(r.Rest) > 2 { // an encoded region is longer than its length prefix
+	if len(r.Rest) > 2 { // read the optional region only if more than a length prefix is left
 		b.Region = r.Field16()
 	}
 	if len(r.Rest) > 2 {
@@ -365,7 +365,7 @@ func finish(r *unpack.Reader) error {
 	return nil
 }
 
-// MaxRoomRules is the size limit of JoinBody.RoomRules in bytes.
+// MaxRoomRules limits the bytes of JoinBody.RoomRules, the app's ID and routing rules that come with a token for a single room.
 const MaxRoomRules = 8 << 10
 
 // ErrRegion means that a client has named an invalid region as its room's home.

@@ -10,9 +10,9 @@ type AlarmKind uint32
 
 // The kinds of Alarm frames. A receiver ignores any other.
 const (
-	AlarmHold    AlarmKind = 1 + iota // the cluster must load the room again if it loses its backend. The node echoes the frame
-	AlarmReport                       // the room has committed this time
-	AlarmRest                         // the RoomRelease that follows leaves the room with this time
+	AlarmHold    AlarmKind = 1 + iota // asks for a reminder, so that the room is loaded again if it loses its backend. The node echoes it
+	AlarmReport                       // the room has committed an alarm with the frame's time to its store
+	AlarmRest                         // the RoomRelease that follows sets the room's reminder to this time, or removes it for 0
 	AlarmRefused                      // the node's answer to an AlarmHold that it cannot fulfil, with a reason
 	AlarmDeleted                      // the RoomRelease that follows ends a deleted room, whose name may then open in any region
 	AlarmRetry                        // with MoreRetries, before AlarmRest: the room's failed posts or alarm are due again at this time
@@ -60,7 +60,7 @@ const (
 // so that the agent can get a new room as soon as one ends, before its next report.
 const LoadNoPlace = 999
 
-// HealthOf returns "degraded" or "failed" for LoadDegraded and LoadFailed, and "" for any other.
+// HealthOf names the health that a backend's reported load stands for: "degraded" for LoadDegraded, "failed" for LoadFailed, otherwise "".
 func HealthOf(load uint32) string {
 	switch load {
 	case LoadDegraded:

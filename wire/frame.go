@@ -117,7 +117,7 @@ func appendFields(dst []byte, f *Frame, fields fieldSet) []byte {
 	return dst
 }
 
-// DecodeFirst decodes the first frame in b and returns its size. It returns 0 if the frame is incomplete.
+// DecodeFirst decodes the first frame in b into f, and returns its size, or 0 if the frame is incomplete. It fails for an invalid frame.
 func (f *Frame) DecodeFirst(b []byte) (n int, err error) {
 	body, n, err := SplitFrame(b, MaxFrame)
 	if n == 0 {
@@ -158,8 +158,8 @@ func (f *Frame) Decode(body []byte) error {
 	return f.decodePayload(rest, fields)
 }
 
-// decodeFields reads the fixed-size fields and returns the rest of b. The caller must ensure that b has at least
-// fields.minSize() bytes.
+// decodeFields reads the fixed-size fields that are in the set from b into f, and returns the rest of b. The caller must ensure that b has
+// at least fields.minSize() bytes.
 func (f *Frame) decodeFields(b []byte, fields fieldSet) []byte {
 	be := binary.BigEndian
 	if fields&fChannel != 0 {

@@ -17,7 +17,8 @@ const HTTPTransport = "http"
 // client's 16 KiB.
 const MaxHead = 20 << 10
 
-// ResponseWindow is the size of a response's unacknowledged messages at which a backend waits for an Ack.
+// ResponseWindow is how many bytes of a response's messages may be unacknowledged before a backend waits for an Ack. It may grow to
+// MaxWindow.
 const ResponseWindow = 512 << 10
 
 // These codes end a session that has a RequestHead. No WebSocket close frame carries them.
@@ -95,7 +96,7 @@ const (
 	RequestRepeated                           // a backend may have handled this request with an Idempotency-Key already
 	RequestAgentPath                          // the client came to /agent/, and Headers has only the subprotocols that it offers
 	RequestWake                               // a GET loads the room for its alarm, and a POST has posts; no request handler sees it
-	RequestStreamed                           // the body follows in several messages; see FeatureProxy
+	RequestStreamed                           // the body follows in several messages; only a backend with FeatureProxy gets such a request
 	RequestExtended                           // the client's node takes interim responses and trailers
 )
 

@@ -149,7 +149,7 @@ type BatchedPost struct {
 	Data   []byte
 }
 
-// Size returns the size of the encoded post.
+// Size returns how many bytes the post takes in an encoded batch: its data, and 28 for its number, time and length.
 func (p *BatchedPost) Size() int { return 8 + 8 + 8 + 4 + len(p.Data) }
 
 // PostBatch is the body of the request that carries one room's posts to another. It has the sender's ID and name, and the posts.
@@ -175,7 +175,8 @@ func (b *PostBatch) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode parses a batch of posts from a request's body. It rejects an empty batch and posts out of order. The posts' data aliases p.
+// Decode parses a batch of posts from a request's body. It rejects an empty or truncated batch, posts out of order, a counter of 0, a
+// negative time and an invalid name of the sender. The posts' data aliases p.
 func (b *PostBatch) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = PostBatch{Sender: RoomID(r.U64()), Name: string(r.Field8())}

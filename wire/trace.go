@@ -30,7 +30,7 @@ const (
 
 	TraceNote             // user is the part of a note that begins at the offset index
 	TraceUnstarted        // no client has reached the room, which has tried the Backends in user for index milliseconds
-	TraceStays            // the answer if the room does not move
+	TraceStays            // O's answer to TraceUnstarted if the room does not move
 	TraceStarted          // the room has started in index milliseconds, after it failed on the Backends in user
 	TraceStartedElsewhere // O passes TraceStarted on to each of those backends, with the same index
 )

@@ -49,7 +49,7 @@ func WaitingHead() RequestHead {
 // GiveUp selects the unsent posts that an operator tells a room to drop: those to one target, up to a given counter.
 type GiveUp struct {
 	Target string // a name or an ID
-	UpTo   uint64 // WaitingPosts.First or Last, so that a repeated request gives up no further post
+	UpTo   uint64 // the counter of the last post to drop: WaitingPosts.First or Last, so that a repeated request drops no more
 }
 
 // GiveUpHead returns the head of the wake request that makes a room drop its unsent posts to one target, up to a counter. The room first

@@ -152,7 +152,7 @@ const (
 	ClientPong byte = 1
 )
 
-// AppendClientData appends a TCP client's data frame to dst.
+// AppendClientData appends a legacy TCP client's data frame to dst: a u32 length, the kind ClientData and the payload.
 func AppendClientData(dst, payload []byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, ClientData)

@@ -97,8 +97,8 @@ func finishFrame(dst []byte, start int) []byte {
 	return dst
 }
 
-// FrameSize returns the total size of the frame at the start of b, or 0 if b has fewer than 4 bytes. It returns ErrTooBig if
-// the frame would exceed MaxFrame.
+// FrameSize returns the total size of the frame at the start of b, including its length prefix, or 0 if b has fewer than 4 bytes. It
+// returns ErrTooBig if the frame would exceed MaxFrame, which the first byte already shows.
 func FrameSize(b []byte) (int, error) {
 	if len(b) < 4 {
 		if len(b) > 0 && b[0] != 0 {
@@ -192,7 +192,7 @@ func decodeStore(body []byte, hasData bool) (StoreFrame, error) {
 
 func (f *StoreFrame) decodeUser(b []byte) (rest []byte, err error) {
 	user, n, err := ParseString(b, len(b))
-	if err != nil || n == 0 { // the length exceeds the frame
+	if err != nil || n == 0 { // the user's length is invalid, or exceeds the frame
 		return nil, ErrShort
 	}
 	f.User = user
