@@ -33,7 +33,7 @@ func (u Uplink) AlarmRetry(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRetry, at))
 }
 
-// ReportDeletion tells the node that the room has been deleted, so that the room's next Release ends it for that reason.
+// ReportDeletion tells the node, before Release, that the room has been deleted, so that the table forgets the room's home.
 func (u Uplink) ReportDeletion() {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmDeleted, 0))
 }

@@ -12,7 +12,7 @@ func (u Uplink) Accept() {
 }
 
 // Refuse rejects a room that the backend cannot create or load, and removes the room from the tunnel unless it has queued frames. The node
-// closes the room's sessions with the given code.
+// then fails a pending creation. After a failed load, it moves the room, or closes its sessions with the given code.
 func (u Uplink) Refuse(code wire.Code, reason string) {
 	u.room.sendFrame(&wire.Frame{
 		Type: wire.RoomRefuse, Room: u.room.id, Epoch: u.room.epoch, Code: code, Payload: []byte(reason),
