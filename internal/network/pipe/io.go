@@ -411,8 +411,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.writeNow(p)
 }
 
-// WriteLayered writes p to upper, a layer over c such as *tls.Conn. If p exceeds one TLS record and no other write is under way, it collects
-// the records and passes them to the kernel together, which saves system calls. The records must fit in MaxPending bytes.
+// WriteLayered writes p to upper, a layer over c such as *tls.Conn. If p exceeds one TLS record and no other write is under way, it
+// collects the records and passes them to the kernel together, which saves system calls. The records must fit in MaxPending bytes.
 func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	if len(p) <= maxTLSRecord {
 		return upper.Write(p)
