@@ -34,7 +34,8 @@ function isFar(node, connection) {
 }
 
 /**
- * Fetches a URL's JSON, or undefined on failure, and records the round trip in its Gauge. If a room has just asked, it reuses that answer.
+ * Fetches a URL's JSON, or undefined on failure or after ROUND. For the status "ok" it records the round trip in the Gauge, and otherwise
+ * marks the node as having been down. If a room has just asked, it reuses that answer.
  * @param {string} url
  * @returns {Promise<any>}
  */
@@ -89,7 +90,8 @@ export function seeker(nodes, move) {
       const displaced = isNearer(homeRTT, connection.leastRTT), given = addresses(nodes);
       if (!open || connection.leastRTT < NEAR || Date.now() - began > (displaced ? LONG_SEARCH : SEARCH)) return;
 
-      // Fetch the regions, because requests to a DNS name keep reaching the far node, and `auto` has missed regions that were down.
+      // If the client has had a nearer node, or its list is from `auto`, fetch the regions' URLs as further candidates. Requests to a DNS
+      // name keep reaching the far node, and `auto` has missed regions that were down.
       if (displaced || nodes.nearest) ask(own + "/discovery/v2/ping").then((list) => regions = urlsOf(list, own)).catch(() => {});
 
       // Drop nodes known to be far, unless the client has had a nearer one. A node that was down stays, since it looks far while busy.

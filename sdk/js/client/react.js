@@ -32,7 +32,7 @@ class Session {
   #room;
   /** Tells React of a new state. @type {(() => void) | undefined} */
   #notify;
-  /** Messages sent before React subscribed, as by the effect of a child. @type {(string | ArrayBufferView)[]} */
+  /** Up to MAX_EARLY messages sent before React subscribed, as by a child's effect. @type {(string | ArrayBufferView)[]} */
   #early = [];
 
   /** @param {UseRoomOptions} options */

@@ -41,7 +41,7 @@ const USER_TOKEN_SECONDS = 3600;
 
 /**
  * Runs handlers as the backend of a new app on a real node, until the test ends, and resolves with the TestApp once the backend is ready.
- * If there is a handler `save`, the default store is in memory.
+ * If there is a handler `save`, the default store is in memory. It rejects if fake timers are on, or the backend is not ready in time.
  * @template [RoomData=any]
  * @param {TestContext} t the argument of the test's function
  * @param {Handlers<RoomData> | ((access: Access) => Handlers<RoomData>)} handlers a function is called again after each crash
@@ -224,6 +224,7 @@ export class TestApp {
 
   /**
    * Runs a function between two handlers of a room, which is loaded if necessary. It commits the room, and returns the function's result.
+   * If the function throws, the call rejects with that exception, and the room goes on.
    * @template T @param {string} room @param {(room: Room<RoomData>) => T} action @returns {Promise<Awaited<T>>}
    */
   async do(room, action) {
@@ -286,7 +287,7 @@ export class TestApp {
 
   /**
    * Waits until each post of the app's rooms has been handled or given up, and that is committed. This includes the posts of resting and
-   * deleted rooms, and those that the handlers make meanwhile.
+   * deleted rooms, and those that the handlers make meanwhile. It rejects after the option `timeout`.
    */
   async awaitPosts() {
     this.#stage.checkOpen();

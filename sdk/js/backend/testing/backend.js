@@ -109,22 +109,25 @@ export class TestBackend {
   }
 
   /**
-   * Waits until the node has received everything that the finished handlers have sent. The node would otherwise blame those handlers for
-   * repeated crashes, and refuse their players. It waits for two reads, because the first may carry data from before this call.
+   * Waits, within the test's timeout, until the relay has passed on all that the finished handlers have sent. The node would otherwise
+   * blame those handlers for repeated crashes, and refuse their players. It waits for two reads, because the first may carry older data.
    */
   async flush() {
     const reads = this.#relay.reads + 2;
     await this.#journal.until("the backend's heartbeat", () => this.#relay.reads >= reads);
   }
 
-  /** Sends a new marker to each connected player, and waits until all have it, and so have all that the backend has sent before. */
+  /** Sends a new marker to each connected player, and waits up to the test's timeout until all have it, and so all earlier messages. */
   async deliver() {
     this.#roster.markers.latest++;
     for (const session of this.#connected.keys()) this.#sendMarker(session);
     await this.#journal.until("a tick's messages to reach the players", () => this.#roster.hasMarker);
   }
 
-  /** Sends the latest marker to one of the kit's players. Clients that the test has connected itself get none. @param {Session} session */
+  /**
+   * Sends the latest marker, if there is one yet, to one of the kit's players. Clients that the test has connected itself get none.
+   * @param {Session} session
+   */
   #sendMarker(session) {
     const { markers } = this.#roster;
     if (markers.latest && this.#roster.has(session.user)) session.send(markers.encode());

@@ -51,7 +51,7 @@ function runNode(program) {
 
   const flags = ["--bind-addr=127.0.0.1", "--tls=off", "--no-quic", "--usage=off", "--drain=0s", "--log-level=error"];
   const addresses = PORTS.map((port) => `--${port}-addr=127.0.0.1:0`);
-  // Omit the TRUNKLINE_ variables, which would configure the node.
+  // Start `trunkline dev` without the environment's TRUNKLINE_ variables, which would configure the node.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TRUNKLINE_")));
   const node = spawn(program, ["dev", `--ports-file=${portsFile}`, ...flags, ...addresses], { env, windowsHide: true });
 

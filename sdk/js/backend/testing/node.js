@@ -17,7 +17,10 @@ const POLL_MS = 5;
 /** @type {Promise<Ports> | undefined} */
 let running;
 
-/** Starts the node unless it is running, and resolves with its ports. The node ends with this process, and does not keep it alive. */
+/**
+ * Starts the node unless it is running, and resolves with its ports. It rejects if the node fails, or is not ready after START_MS. The node
+ * ends with this process, and does not keep it alive.
+ */
 export function sharedNode() {
   running ??= startNode();
   return running;

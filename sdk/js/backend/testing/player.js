@@ -44,7 +44,11 @@ export class Roster {
     this.#players.push({ user, session });
   }
 
-  /** Reports whether the handlers have seen each join, drop and leave of a user, or else of all players. @param {string} [only] */
+  /**
+   * Reports whether the handlers have seen each join, drop and leave of the user `only`, or else of all players: no player is connecting, and
+   * the handlers count as many connected sessions for each user as the test does.
+   * @param {string} [only]
+   */
   isSettled(only) {
     const seen = this.#connectedUsers();
     return this.#players.filter(({ user }) => only === undefined || user === only).every(({ user, session }) => {
@@ -76,7 +80,10 @@ export class Roster {
   }
 }
 
-/** A user's client in one room, as returned by `join`. It reconnects only when the test says so. */
+/**
+ * A user's client in one room, as returned by `join`. It reconnects only when the test says so. Each of its waits rejects after the option
+ * `timeout`.
+ */
 export class Player {
   /** @type {Buffer[]} */
   #messages = [];
@@ -128,7 +135,8 @@ export class Player {
   }
 
   /**
-   * Waits for the next unread message, and returns it. With `match`, it skips messages until one matches. It rejects if the session ends.
+   * Waits for the next unread message, and returns it. With `match`, it skips messages until one matches. It rejects if the session ends
+   * first, or after the option `timeout`.
    * @param {string | RegExp | object | ((message: any) => unknown)} [match] a function, a pattern for the text, or an equal message
    * @returns {Promise<any>}
    */
@@ -148,7 +156,11 @@ export class Player {
     return found;
   }
 
-  /** Sends a message, and waits until the backend has handled and committed it, or has closed the session. @param {unknown} message */
+  /**
+   * Sends a message, and waits until the backend has handled and committed it, has given it up, or has closed the session. It rejects if
+   * the player is dropped or already closed.
+   * @param {unknown} message
+   */
   async send(message) {
     this.#checkOpen("send");
     if (this.#session.status === "dropped") throw new Error(`send: ${quote(this.user)} is dropped; call reconnect first, or use post`);
@@ -158,7 +170,7 @@ export class Player {
   }
 
   /**
-   * Sends a message without waiting. A dropped player keeps a reliable one until it reconnects.
+   * Sends a message without waiting. A dropped player keeps a reliable one until it reconnects, and discards an unreliable one.
    * @param {unknown} message @param {{ unreliable?: boolean }} [options]
    */
   post(message, options = {}) {

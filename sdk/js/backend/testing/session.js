@@ -119,14 +119,17 @@ export class ClientSession {
     this.#endsUnreliably = true;
   }
 
-  /** Asks the backend to acknowledge all messages so far. An unreliable one gets no acknowledgement, so a reliable marker follows it. */
+  /**
+   * Asks the backend to acknowledge all messages so far, if the session is connected. An unreliable message gets no acknowledgement, so if
+   * the last one was unreliable, it first sends a reliable marker.
+   */
   flush() {
     if (this.status !== "connected") return;
     if (this.#endsUnreliably) this.send(this.#markers.encode());
     if (!this.isFlushed) this.askForAck();
   }
 
-  /** Whether the backend has handled all of this session's messages. It is also true while the session cannot send. */
+  /** Whether each reliable message of this session is acknowledged or lost. It is also true while the session is not connected. */
   get isFlushed() {
     return this.status !== "connected" || this.completed >= this.#lastSent;
   }

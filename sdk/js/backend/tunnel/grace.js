@@ -71,8 +71,8 @@ export class GraceFitter {
   }
 
   /**
-   * Returns the grace period for a round trip: the least period if two round trips fit into it, and otherwise three, rounded up to STEP_MS.
-   * The third leaves space for growth.
+   * Returns the grace period for a round trip: the least period if two round trips fit into it, and otherwise the time of three round
+   * trips, rounded up to a multiple of STEP_MS. The third leaves space for growth.
    * @param {number} roundTrip
    */
   #needed(roundTrip) {

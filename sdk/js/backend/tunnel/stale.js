@@ -111,8 +111,8 @@ export class StaleFilter {
   }
 
   /**
-   * Reports whether the oldest heartbeat has been unanswered for too long. The wait is measured up to the second newest heartbeat instead
-   * of the current time, because answers are not read while a handler blocks the process.
+   * Reports whether the oldest open heartbeat has waited longer than a round trip plus the time to catch up. The wait is measured up to the
+   * second newest heartbeat instead of the current time, because answers are not read while a handler blocks the process.
    */
   #isBehind() {
     const waited = (this.#heartbeats.at(-2)?.at ?? 0) - this.#heartbeats[0].at;
