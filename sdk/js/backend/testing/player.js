@@ -45,8 +45,8 @@ export class Roster {
   }
 
   /**
-   * Reports whether the handlers have seen each join, drop and leave of the user `only`, or else of all players: no player is connecting, and
-   * the handlers count as many connected sessions for each user as the test does.
+   * Reports whether the handlers have seen each join, drop and leave of the user `only`, or else of all players: no player is connecting,
+   * and the handlers count as many connected sessions for each user as the test does.
    * @param {string} [only]
    */
   isSettled(only) {
