@@ -30,7 +30,8 @@ type Case struct {
 	TraceFor time.Duration
 }
 
-// TryAt returns when the room's suspect call may run again, on a backend that has been up since the given time.
+// TryAt returns when the room's suspect call may run again: one probation after the last crash or after upSince, the start of the room's
+// backend, whichever is later.
 //
 // A crash proves nothing while several suspects run, so the suspects of one crash start at different times. The one that had started
 // last goes first, and the others are spread over half a probation. Each crash that leaves them undecided doubles these times.
@@ -45,8 +46,8 @@ func (c *Case) TryAt(upSince time.Time) time.Time {
 	return upSince.Add(wait)
 }
 
-// Postpones reports whether a join or a request must wait until the room's suspect call may run again, at Case.TryAt. The zero Call stands
-// for anything else that loads the room.
+// Postpones reports whether a join or a request must wait until Case.TryAt, because it is the room's suspect call or because the whole
+// room waits. The zero Call stands for anything else that loads the room.
 //
 // The whole room waits if the suspect is its load or its alarm, or if two crashes in a row have hit its calls. One crash during a
 // tick or a save is too common for that.

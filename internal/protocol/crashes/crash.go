@@ -38,7 +38,7 @@ const (
 	rare = 10
 )
 
-// End describes when and how a backend has crashed or fallen silent, for [Trace.Crash].
+// End describes when and how a backend has crashed or fallen silent, and whether [Trace.Crash] may blame a call for it.
 type End struct {
 	At           time.Time      // when the backend crashed or fell silent
 	Blocked      bool           // it fell silent
@@ -194,7 +194,8 @@ func (r *roomAtCrash) isDoubtful(now time.Time) bool {
 }
 
 // failTry counts a crash during the next run of the room's suspect against the room, and marks the running call as fatal. If that call is
-// not the suspect itself, no earlier crash points to it, so only its handler is recorded as fatal, which quarantines the room.
+// a message, join or request other than the suspect, no earlier crash points to it. Only its handler is then recorded as fatal, which
+// quarantines the room.
 func (r *roomAtCrash) failTry(end End) {
 	fatal := r.call
 	if !r.suspects(fatal) && fatal.hasSource() {
@@ -217,8 +218,9 @@ func suspectAll(rooms []*roomAtCrash, end End) {
 	}
 }
 
-// blameIfSudden counts a crash against the room if it came just after the start of the room's call. At maxBlames, a call that no backend
-// repeats, such as a tick, is marked as fatal. That catches a handler that crashes only now and then, and so passes each single try.
+// blameIfSudden counts a crash against the room if it came just after the start of a call whose handler rarely runs, unless
+// end.OnlySuspects is set. At maxBlames, a call that no backend repeats, such as a tick, is marked as fatal. That catches a handler that
+// crashes only now and then, and so passes each single try.
 func (r *roomAtCrash) blameIfSudden(end End) {
 	if end.OnlySuspects || !r.looksFatal(end.At) {
 		return

@@ -82,8 +82,8 @@ type entry struct {
 	expires   time.Time // TTL after the room's last report
 }
 
-// Add queues a crash report, or a part of one, without the records that exceed the Log's limits. It then applies the app's queued reports
-// whose backends are gone, and drops those whose backends have returned.
+// Add queues a crash report, or a part of one, and cuts off its last records if they exceed the Log's limits. A first record with a fatal
+// call may exceed them. Add then applies the app's queued reports whose backends are gone, and drops those whose backends have returned.
 func (l *Log) Add(report Report, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

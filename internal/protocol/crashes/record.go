@@ -100,13 +100,13 @@ func (r *Record) HasFatalCall() bool { return r.Fatal[0] != Call{} }
 // HasSuspect reports whether a call of the room was running in a crash, and has not run to its end since.
 func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
 
-// HasBlocked reports whether the room has blocked a backend, so that a backend which it blocks again may end its own process. A load
-// counts only if it is fatal, because the first load of each process may compute for long.
+// HasBlocked reports whether a backend has fallen silent at the start of the room's suspect call. A backend that the room blocks again may
+// then end its own process. A load counts only if the room has a fatal call, because the first load of each process may compute for long.
 func (r *Record) HasBlocked() bool {
 	return r.Blocked && (r.Suspect.Handler != wire.HandlerLoad || r.HasFatalCall())
 }
 
-// IsTry reports whether c is another run of the room's suspect.
+// IsTry reports whether c is another run of the room's suspect call: an equal call, or any alarm if the suspect is an alarm.
 func (r *Record) IsTry(c Call) bool { return r.suspects(c) }
 
 func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Suspect) }
@@ -125,9 +125,9 @@ func (r *Record) IsRefusing(now time.Time) bool {
 	return isInEffect && (r.Quarantined || slices.ContainsFunc(r.Fatal[:], isJoinOrRequest))
 }
 
-// Refuses reports whether a backend must not get the call, because the call is known to crash backends or the room is quarantined. The
-// zero Call stands for the whole room. A backend is exempt only if it has joined after the fatal call was found, and its version has not
-// crashed. If another version alone sufficed, each version that runs side by side would lose a backend.
+// Refuses reports whether a backend must not get the call, because it is a fatal call with a source or the room is quarantined. It is true
+// only while IsRefusing holds. The zero Call stands for the whole room. A backend is exempt only if it has joined after the fatal call was
+// found, and its version has not crashed. If another version alone sufficed, each version that runs side by side would lose a backend.
 func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now time.Time) bool {
 	if !r.IsRefusing(now) {
 		return false

@@ -71,8 +71,8 @@ func (t *Trace) findOrAdd(id wire.RoomID) *room {
 	return t.rooms[id]
 }
 
-// Start records that a handler call has started. It reports whether the call may be a suspect, which is so if the room had one when its
-// trace began. It ignores a room that is not traced.
+// Start makes c the room's running call, and stores its start time and its place in the order of starts. It reports whether the call may
+// be a suspect, which is so if the room had one when its trace began. It ignores a room that is not traced.
 func (t *Trace) Start(id wire.RoomID, c Call, now time.Time) (maybeSuspect bool) {
 	r := t.rooms[id]
 	if r == nil {
@@ -85,8 +85,8 @@ func (t *Trace) Start(id wire.RoomID, c Call, now time.Time) (maybeSuspect bool)
 	return r.hadSuspect
 }
 
-// End records that the room's running call has ended, adds its duration to its handler's total, and returns the call. If maybeSuspect is
-// true, the caller must pass the call to Record.CallEnded.
+// End marks the room as idle, adds the duration of the call that was running to its handler's total, and returns that call, or the zero
+// Call if none was. maybeSuspect is true if the room had a suspect when its trace began. The caller must then call Record.CallEnded.
 func (t *Trace) End(id wire.RoomID, now time.Time) (ended Call, maybeSuspect bool) {
 	r := t.rooms[id]
 	if r == nil || !r.isRunning() {

@@ -76,7 +76,7 @@ func (b *ToBackend) Start(next uint64) {
 	b.acked.Store(b.sent)
 }
 
-// Next returns the number of the message that the backend expects.
+// Next returns the number of the client's message that the backend expects next, which is the one after the last sent.
 func (b *ToBackend) Next() uint64 { return b.sent + 1 }
 
 // InFlight returns the first unacknowledged message, and how many messages are in flight.
@@ -119,8 +119,8 @@ const (
 	Unrepeatable             // an agent's server may have them, and the next server would handle them again
 )
 
-// Settle decides what becomes of the unacknowledged messages when a path has ended: Close if they cannot be repeated safely, and otherwise
-// None. Those written to a legacy backend count as acknowledged. Those that stay in flight await Retry.
+// Settle decides what becomes of the unacknowledged messages when a path has ended: Close if there are any and fate is Unrepeatable, and
+// otherwise None. Those written to a legacy backend count as acknowledged. Those that stay in flight await Retry.
 func (b *ToBackend) Settle(fate Fate) Decision {
 	if fate == Written {
 		b.acked.Store(b.sent)
@@ -230,7 +230,7 @@ func (c *ToClient) Start(client Client, seen uint64, state Numbering) {
 func (c *ToClient) enter(state Numbering)   { c.state.Store(uint32(state)) }
 func (c *ToClient) is(state Numbering) bool { return c.state.Load() == uint32(state) }
 
-// Delivered returns the number of the last message for the client. It is lock-free.
+// Delivered returns the sequence number of the last reliable message that was passed on to the client or reported as lost. It is lock-free.
 func (c *ToClient) Delivered() uint64 { return c.delivered.Load() }
 
 // TakesAcks reports whether the backend keeps its messages until they are acknowledged. It is lock-free.
@@ -347,7 +347,7 @@ func (c *ToClient) Open(backend Backend, resumed bool) Decision {
 // PathLost remembers the way in which the session's ended path may have lost messages, so that the next path can settle that loss.
 func (c *ToClient) PathLost(how Loss) { c.losses |= how }
 
-// WasUnreachable reports whether the last path has ended without the owner node's last frames.
+// WasUnreachable reports whether the session's path has ended because the owner node fell silent, and the session has not reopened since.
 func (c *ToClient) WasUnreachable() bool { return c.losses&Unreachable != 0 }
 
 // Reopen switches the session to a new path and its kind of backend. moved tells whether the room has a new epoch, in which the messages

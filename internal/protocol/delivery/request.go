@@ -2,7 +2,8 @@ package delivery
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// MaxLostAttempts limits the attempts that end without a response. It is low, because the request itself may be crashing its backends.
+// MaxLostAttempts is how many attempts that a handler may have seen can end without a response before the request fails. It is low,
+// because the request itself may be crashing its backends.
 const MaxLostAttempts = 3
 
 // Idempotence says whether a second backend may handle a request that a first one may have handled.
@@ -65,7 +66,7 @@ func (q *Request) Opened() { q.attempt.opened = true }
 // Sent counts one message of the attempt's body, up to 2. An upgrade counts as sent when it is opened.
 func (q *Request) Sent() { q.attempt.sent = min(q.attempt.sent+1, 2) }
 
-// Answered records that the client has the head of a final response.
+// Answered marks that the client has the head of a final response. A later failure then aborts the response, and is never repeated.
 func (q *Request) Answered() { q.answered = true }
 
 // BodyDropped marks that the node no longer has the whole body that the client has sent, so that the request is not repeated.
@@ -77,8 +78,8 @@ func (q *Request) BodyEvicted() {
 	q.bodyEvicted = true
 }
 
-// LacksOnlyMemory reports whether nothing but BodyEvicted has kept Ended from repeating the request. The client then learns that
-// cause instead of the close code.
+// LacksOnlyMemory reports whether no handler has seen the last attempt, but the request cannot be repeated because its body was dropped to
+// free memory. The client then learns that cause instead of the close code.
 func (q *Request) LacksOnlyMemory() bool { return q.unhandled && q.bodyEvicted }
 
 // MayBeDuplicate reports whether a handler may already have seen a request with an Idempotency-Key. It then needs wire.RequestRepeated.

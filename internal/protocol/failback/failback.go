@@ -26,7 +26,7 @@ type Wait struct {
 // Length returns First, doubled for each setback, but at most Max.
 func (w *Wait) Length() time.Duration { return backoff.Doubled(w.First, w.setbacks, w.Max) }
 
-// SetBack doubles the wait, because a return has failed.
+// SetBack counts one failed return, which doubles the wait up to Max.
 func (w *Wait) SetBack() { w.setbacks++ }
 
 // Returned records the time of a successful return to the preferred place. The return is in effect until Lost is called.

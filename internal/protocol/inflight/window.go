@@ -31,7 +31,7 @@ type Window struct {
 	Initial int
 	// Grows lets the window grow up to wire.MaxWindow.
 	Grows bool
-	// Headroom is added to the size of a distant receiver's window.
+	// Headroom is the number of bytes that a distant receiver's window gets beyond twice what was acknowledged in the last round trip.
 	Headroom int
 
 	size      int // may be below Initial, which then applies

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timeSuspended returns how long the machine has been suspended since it booted. A pause between the two readings makes the
-// result too small, so it uses the largest of three.
+// timeSuspended returns how long the machine has been suspended since it booted: the lead of a clock that always runs over one that stops
+// in a suspension. A pause between the readings of the two makes the result too small, so it uses the largest of three tries.
 func timeSuspended() (suspended time.Duration) {
 	for range 3 {
 		var always, awake unix.Timespec

@@ -29,7 +29,8 @@ func (p Permit) Expired() <-chan struct{} {
 	return p.Node.Expired()
 }
 
-// Wait blocks until the permit is valid. It returns false if done is closed first.
+// Wait returns true at once if the permit is valid. Otherwise it blocks until the node's lease is valid again, and does not notice a new
+// waiver. It returns false if done is closed first.
 func (p Permit) Wait(done <-chan struct{}) bool { return p.Held() || p.Node.Wait(done) }
 
 // Grant returns the duration of a lease for a backend of the app: longest, or the rest of the node's lease if that is shorter. An exempt

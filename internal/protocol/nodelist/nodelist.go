@@ -19,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// rttStep is the difference up to which two nodes count as equally near. SDKs spread over such nodes.
+// rttStep is the unit to which round trips are rounded down when nodes are sorted. SDKs spread over nodes that are then equally near.
 const rttStep = 20 * time.Millisecond
 
 // Node is one node of the cluster: its addresses, whether it is this node, whether it is ready, and the round trip to it.

@@ -56,7 +56,7 @@ func (s *Schedule) Next(limit time.Duration) (addr string, wait time.Duration) {
 	return s.Rotate(), wait
 }
 
-// Rotate returns the next address without counting an attempt.
+// Rotate returns the next address and moves on to the one after it, in a circle, without counting an attempt.
 func (s *Schedule) Rotate() string {
 	addr := s.addrs[s.index]
 	s.index = (s.index + 1) % len(s.addrs)
@@ -75,8 +75,8 @@ func (s *Schedule) Reset() {
 	s.delay = MinDelay / 2
 }
 
-// Follow adjusts the schedule for a close code's reconnect policy. ReconnectNow retries the same address, and ReconnectLater
-// ends the round.
+// Follow adjusts the schedule for a close code's reconnect policy. ReconnectNow retries the same address, and ReconnectLater ends the
+// round, so that the next attempt comes after a delay. Other policies change nothing.
 func (s *Schedule) Follow(policy wire.Reconnect) {
 	switch policy {
 	case wire.ReconnectNow:

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// generationSize is the least number of names that a Directory keeps of rooms that are no longer in use.
+// generationSize is how many names of rooms that are no longer in use fill one of a Directory's two maps for them. Older ones are dropped.
 const generationSize = 20_000
 
 // Directory has the name of each room that is in use on a node, and of the rooms that were used last. It is safe for concurrent use,

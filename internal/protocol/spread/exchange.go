@@ -115,8 +115,8 @@ func (e *exchange) pushAll() error {
 	return nil
 }
 
-// pullAll fetches and stores the records that the peer has and this node lacks, page by page. Only one pull of a topic runs at a time.
-// pullAll compares the two nodes' vectors before it waits for its turn, so that a dead peer delays no other pull.
+// pullAll compares the two nodes' vectors, and then fetches and stores the records that the peer has and this node lacks, page by page.
+// Only one pull of a topic fetches at a time. pullAll compares before it waits for its turn, so that a dead peer delays no other pull.
 func (e *exchange) pullAll() error {
 	log := e.topic.log
 	seen, err := log.Vector()

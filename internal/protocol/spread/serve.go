@@ -41,8 +41,9 @@ func decode(message []byte, head any) (data []byte, err error) {
 	return data, nil
 }
 
-// Serve answers a peer's request to compare sequence numbers, to pull this node's records, or to store the records that it pushes.
-// It returns the encoded response, or an error if this node does not know the peer's current start yet.
+// Serve answers a peer's request to compare sequence numbers, to pull this node's records, or to store the records that it pushes. If a
+// push leaves a gap, Serve drops it and starts a pull. It returns the encoded response, which says so if this node lacks the topic. It
+// fails if this node does not know the peer's current start yet, for an invalid request, and if the log fails.
 func (n *Node) Serve(peer string, message []byte) ([]byte, error) {
 	var req request
 	data, err := decode(message, &req)

@@ -29,7 +29,7 @@ const (
 // Vector holds the highest known sequence number of each origin.
 type Vector map[uint64]uint64
 
-// Page is a batch of a log's records that is small enough for one call to a peer.
+// Page is a batch of a log's records that is small enough for one call to a peer. More is set if further records follow.
 type Page struct {
 	Data []byte // empty if there is nothing to copy
 	Last uint64 // the highest sequence number of the log's own origin in Data, or 0
@@ -43,7 +43,7 @@ type Log interface {
 	// Seen returns the highest sequence number that the log knows of an origin.
 	Seen(origin uint64) uint64
 	Vector() (Vector, error)
-	// Read returns the records after seen, in the order of each origin. Unless all is set, it reads only its own origin.
+	// Read returns one page of the records after seen, in the order of each origin. Unless all is set, it reads only its own origin.
 	Read(seen Vector, all bool) (Page, error)
 	// Write stores the data of a peer's page. It must accept records that it already has.
 	Write(peer string, data []byte) error

@@ -40,9 +40,9 @@ func SyncDir(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// isSharedByRoot reports whether root owns the file, and lets only the primary group of this unprivileged process read it.
-// Kubernetes mounts secrets that way, and cannot give them another owner. The group may also be root's, because the
-// access list by which systemd passes a credential shows as that group's permission.
+// isSharedByRoot reports whether this process is not root's, while root owns the file, nobody may write it, and besides root only its group
+// may read it. That group must be this process's primary one: Kubernetes mounts secrets that way, and cannot give them another owner. It
+// may also be root's, because the access list by which systemd passes a credential shows as that group's permission.
 func isSharedByRoot(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && onlyGroupReads(info.Mode(), int(stat.Uid), int(stat.Gid), os.Geteuid(), os.Getegid())

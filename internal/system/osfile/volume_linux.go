@@ -2,8 +2,8 @@ package osfile
 
 import "golang.org/x/sys/unix"
 
-// isOnReadOnlyVolume reports whether a file is on a read-only mount. A read-only root does not count, because systemd's ProtectSystem
-// shows a service the machine's ordinary files in that way.
+// isOnReadOnlyVolume reports whether a file is on a read-only mount. If the root is read-only too, the file must be on another device,
+// because systemd's ProtectSystem shows a service the machine's ordinary files in that way.
 func isOnReadOnlyVolume(path string) bool {
 	return isReadOnly(path) && (!isReadOnly("/") || deviceOf(path) != deviceOf("/"))
 }

@@ -42,8 +42,8 @@ type Group struct {
 	stopped bool
 }
 
-// Stop terminates all children and waits for them to exit. It kills any child that is still running after 3 seconds. Afterwards, the group
-// starts no further child.
+// Stop closes each child's standard input, sends it SIGTERM, and waits for all to exit. It kills any child that is still running after
+// 3 seconds. Afterwards, the group starts no further child.
 func (g *Group) Stop() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -84,10 +84,10 @@ func (p *Process) Signal(s syscall.Signal) {
 	}
 }
 
-// Kill sends SIGKILL without waiting for the child to exit.
+// Kill sends SIGKILL to the child and its process group, without waiting for the child to exit.
 func (p *Process) Kill() { p.Signal(syscall.SIGKILL) }
 
-// Terminate closes the child's standard input and sends SIGTERM.
+// Terminate closes the child's standard input, and sends SIGTERM to the child and its process group. It does not wait for the exit.
 func (p *Process) Terminate() {
 	if p.Stdin != nil {
 		p.Stdin.Close()

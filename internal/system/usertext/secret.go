@@ -22,8 +22,9 @@ type Secret struct {
 	Bytes string
 }
 
-// ReadSecret reads a file with a secret. It rejects files that are empty, or accessible to other users without being a container's
-// secret. If the file is read but its text cannot be decoded, ReadSecret returns the undecoded secret in Raw together with the error.
+// ReadSecret returns the secret in a file of at most 1 MiB, as clean text and in its raw forms. It rejects files that are empty, or
+// accessible to other users without being a container's secret. If the file is read but its text cannot be decoded, ReadSecret returns the
+// undecoded secret in Raw together with the error.
 func ReadSecret(path string) (Secret, error) {
 	data, err := osfile.ReadSecret(path, maxSecretFileBytes)
 	if err != nil {

@@ -69,7 +69,7 @@ func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '
 // Trim removes white space, byte order marks and zero-width spaces from both ends of s.
 func Trim(s string) string { return strings.TrimFunc(s, isBlank) }
 
-// List trims the items, and returns those that are not empty.
+// List returns a new slice of the items after Trim, without those that are then empty.
 func List(items []string) []string {
 	list := items[:0:0]
 	for _, item := range items {
