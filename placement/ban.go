@@ -111,7 +111,8 @@ func compareBans(a, b Ban) int {
 	return cmp.Or(bytes.Compare(a.App[:], b.App[:]), strings.Compare(a.User, b.User))
 }
 
-// PutBan creates or replaces a user's ban. The outcome is Full if the table would exceed MaxBans or MaxBansPerApp.
+// PutBan creates or replaces a user's ban. The outcome is Full if the table would exceed MaxBans or MaxBansPerApp, NoApp if the app is
+// unknown or being deleted, and Refused for an empty user or below banLevel.
 type PutBan struct{ Ban }
 
 func (*PutBan) Kind() Kind { return KindPutBan }

@@ -36,8 +36,8 @@ func (c *Candidate) RoomCapacity() int { return int(cmp.Or(c.Capacity, defaultCa
 // HasCapacity reports whether the backend is below its capacity.
 func (c *Candidate) HasCapacity() bool { return c.utilization() < 1000 }
 
-// betterThan reports whether c has a lower utilization than d. Ties go to the lower ratio of rooms to capacity, and then to
-// the older backend.
+// betterThan reports whether backend c has a lower utilization than d. Ties go to the lower ratio of rooms to declared capacity, where an
+// undeclared one counts as 1, and then to the older backend.
 func (c *Candidate) betterThan(d *Candidate) bool {
 	if a, b := c.utilization(), d.utilization(); a != b {
 		return a < b
@@ -206,7 +206,7 @@ func (t *Table) AtRoomLimit(app wire.AppID, room wire.RoomID) bool {
 	return e != nil && !e.deleting && e.atRoomLimit(room)
 }
 
-// Candidates appends the live backends of an app to dst, oldest first.
+// Candidates appends a Candidate for each live backend of an app to dst, oldest first. It leaves Pending and ReportedLoad at 0.
 func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
 	c, done := t.readLock()
 	defer done()

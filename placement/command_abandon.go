@@ -6,8 +6,8 @@ import "github.com/trunkline-edge/trunkline/wire"
 // room. If the create then fails, Abandon removes the row.
 const FinalCreateLevel = 5
 
-// Abandon removes the row of a room whose create has failed, together with its reminder. Unlike Release, it leaves no memo and no
-// home. The outcome is Stale if the row has another epoch. Removing a missing row succeeds.
+// Abandon removes the row of a room whose create has failed, together with its reminder. Unlike Release, it writes no memo, and drops a
+// home that only this create has given the room. The outcome is Stale if the row has another epoch. Removing a missing row succeeds.
 type Abandon struct {
 	App   wire.AppID
 	Room  wire.RoomID

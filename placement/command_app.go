@@ -217,8 +217,8 @@ func (t *Table) AnyAppServesWithoutQuorum() bool {
 // FillKeyLevel is the feature level that adds FillKey.
 const FillKeyLevel = 3
 
-// FillKey stores the public key of a secret that the table knows only by its hash. The outcome is Stale unless
-// App.LacksKey reports true for the secret.
+// FillKey stores the public key of an app's secret that the table knows only by its hash, and gives a listed app a new version. The outcome
+// is NoApp for an unknown app, and Stale unless App.LacksKey reports true for the secret.
 type FillKey struct {
 	App    wire.AppID
 	Secret Secret

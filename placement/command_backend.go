@@ -10,7 +10,7 @@ import (
 
 // Register attaches a backend to a node. If a live backend has the same name and incarnation, it keeps its rows and its Gen
 // increases. Otherwise Register adds a backend whose ID is the index of the log entry. An unknown app is created with
-// App.Listed unset.
+// App.Listed unset. The outcome is Stale if the node's lease has ended, and Full if a new backend would exceed MaxBackends.
 type Register struct {
 	App         wire.AppID
 	Key         [32]byte // public token key, stored only if Register creates the app
@@ -110,8 +110,8 @@ func (g *Register) reattach(c *tableState, slot uint32, version string, attempt 
 	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node, Known: true}
 }
 
-// MarkGone records that a backend has ended, so that its rooms can move to other backends. The rows themselves are not
-// rewritten. The outcome is Stale if the backend has another Gen, and NoBackend if it is already gone.
+// MarkGone marks a backend as gone, so that its rooms can move to other backends, and removes it if it has no rows. The rows themselves are
+// not rewritten. The outcome is Stale if the backend has another Gen, and NoBackend if it is unknown or already gone.
 type MarkGone struct {
 	Backend wire.BackendID
 	Gen     wire.Gen // must match the backend's current Gen
@@ -226,8 +226,8 @@ func (g *RegisterVersioned) apply(c *tableState, index uint64) Result {
 // AttemptsLevel is the feature level from which the table orders the registrations of a backend.
 const AttemptsLevel = 2
 
-// RegisterAttempt is a RegisterVersioned for a backend that numbers its registrations. Attempt becomes the backend's Gen. The
-// outcome is Stale if a later attempt is registered.
+// RegisterAttempt registers a backend as RegisterVersioned does, for a backend that numbers its registrations. Attempt becomes the
+// backend's Gen. The outcome is Stale if this attempt or a later one is registered already.
 //
 // A slow node may commit a registration that the backend has abandoned. Without the number, that node would become the owner
 // node and free the backend's rooms. Meanwhile the node with the tunnel could still renew the backend's lease.
@@ -265,7 +265,7 @@ const (
 	EndShutdown                      // the backend announced its shutdown
 )
 
-// EndBackend is a MarkGone with a reason. The table does not store the reason, and only passes it to its observer.
+// EndBackend marks a backend as gone, as MarkGone does, and says why. The table only passes the reason to its observer, and stores none.
 type EndBackend struct {
 	MarkGone
 	Reason EndReason

@@ -23,8 +23,8 @@ func (c *tableState) endNodeLeases(id string, at int64) {
 	c.endLeases(at, func(s *Lease) bool { return s.Node == id })
 }
 
-// BindNode pins a node's public key. If the node has no open lease, Key replaces any previously pinned key. The outcome is
-// Denied if the node is revoked, or has an open lease and a different pinned key.
+// BindNode pins a node's public key, and adds the node to the table if it is unknown. If the node has no open lease, Key replaces any
+// previously pinned key. The outcome is Denied if the node is revoked, or has an open lease and a different pinned key.
 type BindNode struct {
 	NodeID string
 	Key    [32]byte // SHA-256 of the node's public key, never zero
@@ -50,8 +50,8 @@ func (b *BindNode) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: outcome}
 }
 
-// Revoke ends a node's leases and bans the node until Unbind. The node keeps its pinned key. The outcome is Stale for an
-// unknown node.
+// Revoke ends a node's leases, so that its backends are gone, and bans the node until Unbind. The node keeps its pinned key. The outcome is
+// Stale for an unknown node.
 type Revoke struct {
 	NodeID string
 	At     int64 // the proposer's Unix time

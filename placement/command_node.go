@@ -93,7 +93,7 @@ func (o *OpenLease) apply(c *tableState, index uint64) Result {
 }
 
 // EndLease ends a node lease and marks the attached backends as gone. It also retires the lease's token keys, releases its
-// locks and discards its remembered request results.
+// locks and discards its remembered request results. The outcome is Stale if the lease is not open.
 type EndLease struct {
 	Lease wire.LeaseID
 	At    int64 // the proposer's Unix time
@@ -151,8 +151,8 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 	}
 }
 
-// PutKey publishes the public key that verifies a node's tokens. The outcome is Stale if the ID already belongs to a
-// different key, or if the lease has ended.
+// PutKey publishes the public key that verifies a node's tokens, under that node's lease. The outcome is Stale if the ID already belongs to
+// a different key, or if the lease has ended, and Full if a new key would exceed MaxKeys.
 type PutKey struct {
 	ID     string
 	Public [32]byte

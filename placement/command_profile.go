@@ -21,7 +21,7 @@ func (c ClusterInfo) ChosenProfile() uint8 {
 // HasLongerLeases reports whether nodes may still hold longer leases than the leader grants.
 func (c ClusterInfo) HasLongerLeases() bool { return c.Profile != c.ChosenProfile() }
 
-// profileLevel returns the feature level that c.Profile needs, or 0.
+// profileLevel returns the feature level that introduced c.Profile if that is an interim state, and otherwise 0.
 func (c ClusterInfo) profileLevel() uint16 {
 	switch c.Profile {
 	case LeavingMultiRegion:
@@ -61,7 +61,7 @@ func (s *SetProfile) apply(c *tableState, _ uint64) Result {
 }
 
 // FinishProfile changes LeavingMultiRegion to OneRegion, and ShorteningLeases to MultiRegion. The leader commits it when every longer
-// lease has expired.
+// lease has expired. The outcome is Stale for any other profile.
 type FinishProfile struct{}
 
 func (*FinishProfile) Kind() Kind { return KindFinishProfile }

@@ -13,7 +13,7 @@ const (
 )
 
 // Create adds a row that assigns a new room to a live backend, and returns its epoch. The outcome is Stale if the room already has a row,
-// and Full if the app is at its room limit.
+// NoBackend if the backend is gone or belongs to another app, and Full if the app is at its room limit.
 type Create struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -143,8 +143,8 @@ func (f *Confirm) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Remove deletes a row that is pending, tentative or free. The outcome is Stale for any other row, or if Epoch does not
-// match. Removing a missing row succeeds.
+// Remove deletes a row that is pending or tentative, or whose backend is gone. It leaves a memo if the row was confirmed or the room has a
+// reminder. The outcome is Stale for any other row, or if Epoch does not match. Removing a missing row succeeds.
 type Remove struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -166,8 +166,9 @@ func (m *Remove) apply(c *tableState, index uint64) Result {
 	return c.removeRow(m.App, row, known, leavesMemo, m.Epoch, index)
 }
 
-// Release deletes the row of a room that its backend has given up, and leaves a memo unless the row was pending. Unlike Remove, it takes a
-// row in any state. The outcome is Stale if the row has another epoch.
+// Release deletes the row of a room that its backend has given up. Unless the row was pending, it leaves a memo of the room's version and
+// store, and keeps its home. Unlike Remove, it takes a row in any state. The outcome is Stale if the row has another epoch. Releasing a
+// missing row succeeds.
 type Release struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -234,9 +235,9 @@ func (u *Untaint) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Claim gives a room back, in a new epoch, to a native backend that still has the room in memory. The claim succeeds if the row's backend
-// is gone and the row's epoch equals Held. It also succeeds, and adds a row, if the row is missing and Held belongs to an earlier cluster
-// generation.
+// Claim gives a room back, in a new epoch, to a native backend that still has the room in memory, and confirms its row. The claim succeeds
+// if the row's backend is gone and the row's epoch equals Held. It also succeeds, and adds a row, if the row is missing, Held belongs to an
+// earlier cluster generation, and the app is below its room limit.
 type Claim struct {
 	App     wire.AppID
 	Room    wire.RoomID

@@ -33,7 +33,8 @@ func (g *RegisterStored) apply(c *tableState, index uint64) Result {
 	return result
 }
 
-// FillStore records the store of a backend that has registered below MemosLevel. The outcome is NoBackend if the backend is gone.
+// FillStore records the store of a backend that has registered below MemosLevel, unless it has one. It then gives that store to an app that
+// has none, and marks the app as having rooms without memos. The outcome is NoBackend if the backend is gone.
 type FillStore struct {
 	Backend wire.BackendID
 	Store   wire.StoreID

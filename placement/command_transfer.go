@@ -51,8 +51,8 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Epoch: c.assignRow(t.App, row, slot, index)}
 }
 
-// ReleaseAttached is a Release that a backend has requested on its tunnel of generation Gen. The outcome is Stale if the backend
-// has reattached, because it may then have loaded the room again.
+// ReleaseAttached deletes a room's row as Release does, for a backend that has asked for that on its tunnel of generation Gen. The outcome
+// is Stale if the backend has reattached, because it may then have loaded the room again.
 type ReleaseAttached struct {
 	Release
 	Gen wire.Gen

@@ -113,7 +113,7 @@ func (c *tableState) dropApp(e *appEntry) {
 
 // retireIfUnused removes an unlisted app that has no backends or rows left. An app with a login configuration, reminders, a store, memos or
 // homes is marked as idle instead, so that these keep working. Above maxIdle such apps, those idle longest are evicted. An unused app that
-// is being deleted is always removed.
+// is being deleted is removed whatever it has, and an app that is in use or already idle is left alone.
 func (c *tableState) retireIfUnused(e *appEntry) {
 	switch {
 	case !e.isUnused() || e.idleSince != 0:

@@ -48,7 +48,8 @@ type Ask struct {
 	Asker       Asker
 }
 
-// Home returns the home of a room, whether or not the room has a row.
+// Home returns the home of a room, whether or not the room has a row. That is its recorded home, or else the region of its row's backend,
+// or else the zero Home.
 func (t *Table) Home(app wire.AppID, room wire.RoomID) Home {
 	c, done := t.readLock()
 	defer done()
@@ -67,8 +68,9 @@ func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
 	return cmp.Or(e.homes[row.room].Home, Home{Region: c.backends.get(row.backend).Region})
 }
 
-// Destination returns the region in which a room should get its next backend, and the home that the room then has. It chooses between
-// the room's recorded home, the region in which the room last ran, and the regions in ask.
+// Destination returns the region in which a room should get its next backend, and the home that the room then has. A room with a row goes
+// to its home, and one of which nothing is known to the home or region in ask. For a released room, who asks and who has chosen the home
+// decide between its recorded home, the region in which it last ran, and the regions in ask.
 func (t *Table) Destination(app wire.AppID, room wire.RoomID, ask Ask) (region string, home Home) {
 	c, done := t.readLock()
 	defer done()

@@ -109,8 +109,8 @@ func (c *tableState) putRoute(route Route) Outcome {
 	return Done
 }
 
-// PutRoute creates or replaces a route of a listed app, and ignores Route.Version. The outcome is Stale if the route has a
-// [Routes.Rival], and Full at MaxRoutes.
+// PutRoute creates or replaces a route, with the entry's index as its Version. The outcome is NoApp unless the app is listed, Stale if the
+// route has a [Routes.Rival], and Full if a new route would exceed MaxRoutes.
 type PutRoute struct{ Route }
 
 func (*PutRoute) Kind() Kind { return KindPutRoute }

@@ -77,8 +77,8 @@ type snapshotApp struct {
 	ok bool
 }
 
-// Snapshot returns the current state of the table. Shards are copied on write, so the cost of the call is independent of the
-// number of rows. Reminders, memos and homes are copied at once.
+// Snapshot returns an immutable view of the table's current state. Shards are copied on write, so the cost of the call is independent of
+// the number of rows. The rest, including all reminders, memos and homes, is copied at once under the table's lock.
 func (t *Table) Snapshot() *Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -341,7 +341,7 @@ type sectionWriter struct {
 	buf []byte
 }
 
-// buffer returns a reusable buffer for the next section's payload.
+// buffer returns an empty slice for the next section's payload, which reuses the memory of the last one.
 func (o *sectionWriter) buffer() []byte { return o.buf[:0] }
 
 func (o *sectionWriter) writeSection(tag byte, payload []byte) {

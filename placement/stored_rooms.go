@@ -7,8 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// LastStoredRooms returns up to n of the rooms in an app's store. Rooms with a row come first, with their epoch. Released rooms follow
-// with epoch 0, since the table does not know their epochs. Within each group, the latest rooms come first. It scans the whole table.
+// LastStoredRooms returns up to n of the rooms in an app's store. Rooms with a confirmed row come first, with their epoch. Rooms that have
+// only a memo follow with epoch 0, since the table does not know their epochs. Within each group, the latest rooms come first. It scans the
+// whole table.
 func (t *Table) LastStoredRooms(app wire.AppID, n int) []wire.Held {
 	entry, _ := t.App(app)
 	hasStore := map[wire.BackendID]bool{}

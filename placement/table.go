@@ -95,8 +95,8 @@ func (t *Table) Lookup(app wire.AppID, room wire.RoomID) (Row, bool) {
 // Index returns the index of the last applied entry.
 func (t *Table) Index() uint64 { return t.index.Load() }
 
-// Changed returns a channel that is closed when the next entry has been applied. Call it before reading the table, to avoid
-// missing a change.
+// Changed returns a channel that is closed when the next entry has been applied or a snapshot restored. Call it before reading the table,
+// to avoid missing a change.
 func (t *Table) Changed() <-chan struct{} {
 	t.mu.RLock() // each join from another node calls Changed, and a writer would make all readers wait
 	changed := t.changed
@@ -129,8 +129,8 @@ func (t *Table) WaitIndex(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// Changes appends all changes with an index greater than since to dst, in order. The table keeps the last 65,536 changes,
-// and Restore discards them. If ok is false, some changes are missing and the caller must rescan the table.
+// Changes appends all changes with an index greater than since to dst, in order. The table keeps the last 65,536 changes, and Restore
+// discards them. If some of those asked for are missing, Changes appends none and ok is false. The caller must then rescan the table.
 func (t *Table) Changes(since uint64, dst []Change) (changes []Change, ok bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -164,7 +164,8 @@ func (c *tableState) applyCommand(cmd Command, index uint64) Result {
 	return r
 }
 
-// endGroup ends the current Request. It stores the results of any newly applied commands, for replay on a retry.
+// endGroup ends the current Request. If its commands were newly applied and its lease is still open, endGroup stores their results under
+// that lease, for replay on a retry.
 func (c *tableState) endGroup() {
 	g := c.group
 	c.group = requestGroup{}

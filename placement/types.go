@@ -85,7 +85,8 @@ type ClusterInfo struct {
 	Incarnation [16]byte
 }
 
-// A profile selects timeouts that suit the cluster's network latency.
+// These are the values of ClusterInfo.Profile. A profile selects timeouts that suit the cluster's network latency. The last two are
+// interim states, while longer leases expire.
 const (
 	OneRegion uint8 = iota
 	MultiRegion
@@ -105,7 +106,7 @@ type Key struct {
 	Retired int64
 }
 
-// NodeOfKey returns the node that has published the token key with the given ID, which has the form NODE.BOOT.
+// NodeOfKey returns the node that has published a token key: the part of the key's ID, NODE.BOOT, before its last dot, or "" without one.
 func NodeOfKey(id string) string { return id[:max(0, strings.LastIndexByte(id, '.'))] }
 
 // Switch is a boolean setting that can defer to the node's default.
@@ -211,7 +212,8 @@ type Change struct {
 	Kind    ChangeKind
 }
 
-// These constants limit the size of entries and of the table. Apply rejects a whole entry if one of its fields is too long.
+// These constants limit the size of an entry and of its fields in bytes, and the numbers of secrets, keys, rooms, records and locks. Apply
+// rejects a whole entry if one of its fields is too long.
 const (
 	MaxEntry        = 256 << 10 // maximum size of a log entry, in bytes
 	MaxBackendName  = 256

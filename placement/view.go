@@ -137,9 +137,9 @@ func (t *Table) HasHadApps() bool {
 // maxMergedLogin limits the total size of the configurations that Login merges, in bytes.
 const maxMergedLogin = 4 * MaxLogin
 
-// Login returns the login configuration of an app as a JSON object, or nil. AppSettings.PinnedLogin takes precedence.
-// Otherwise Login merges the configurations of the newest live backends, and the newer backend wins a conflict. If no
-// backend is live, Login uses the configuration of the last backend to leave.
+// Login returns the login configuration of an app as a JSON object, or nil. It returns AppSettings.PinnedLogin if that is set. Otherwise
+// it merges the top-level keys of the newest live backends' configurations, as many as fit in maxMergedLogin, and the newer backend wins a
+// conflict. If no backend is live, Login uses the configuration of the last backend to leave.
 func (t *Table) Login(app wire.AppID) json.RawMessage {
 	c, done := t.readLock()
 	e := c.appIndex.find(app)
