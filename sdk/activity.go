@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// tickWindow is the minimum length of each window in which a tickMeter counts ticks. sdk/js/backend/room/activity.js is the twin of
-// this file.
+// tickWindow is the minimum length of each window in which a tickMeter counts ticks. sdk/js/backend/room/activity.js is the JavaScript
+// version of this file.
 const tickWindow = 2 * time.Second
 
 // roomActivity measures a room's ticks, and counts the failures that the room survives. The node asks for both when an operator

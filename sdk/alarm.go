@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxCrashRetries is the number of failed runs after which the alarm is dropped if another run crashes its backend.
+	// maxCrashRetries is the number of failed runs after which the alarm is dropped if another run crashes its backend. If the run only
+	// fails, the alarm must also have been failing for retryTime.
 	maxCrashRetries = 6
 	// alarmClockCheck is the longest wait of an alarm's timer, because a timer misses steps of the wall clock and system suspensions.
 	alarmClockCheck = 10 * time.Second
@@ -77,8 +78,8 @@ func (r *Room) Alarm() time.Time {
 	return time.Time{}
 }
 
-// callAlarm runs Handlers.Alarm. It returns nil if the handler succeeds, or if it fails and Handlers.Error lets the room go on. Otherwise
-// it returns the handler's error or panic.
+// callAlarm runs Handlers.Alarm, and passes its error or panic to Handlers.Error. It returns nil if the handler succeeds, or if it fails
+// and Handlers.Error lets the room go on. Otherwise it returns the handler's error or panic.
 func (r *Room) callAlarm(info AlarmInfo) error {
 	err := r.failures.call(wire.HandlerAlarm, nil, func() error { return r.handlers().Alarm(r, info) })
 	switch {
@@ -199,9 +200,9 @@ var errCrashed = errors.New("the handler has crashed or blocked its backend")
 
 func (a *roomAlarm) retryKey() retryKey { return retryKey{room: a.id, handler: wire.HandlerAlarm} }
 
-// recordFailure stores a failed alarm with one more retry for the reloaded room, or drops it if it has failed for too long. It also starts
-// this process's pause before the retry, and logs the failure. The stored time is that of the alarm's first failure, so any other process
-// finds the alarm due.
+// recordFailure stores a failed alarm with one more retry for the reloaded room, or drops it if it has failed for retryTime and in more
+// than maxCrashRetries runs. It also starts this process's pause before the retry, and logs the failure. The stored time is that of the
+// alarm's first failure, so any other process finds the alarm due.
 func (a *roomAlarm) recordFailure(failed store.Alarm, cause error) {
 	runs := int(failed.Retries) + 1
 	next := store.Alarm{Time: failed.Time, Retries: uint8(min(runs, math.MaxUint8))}
@@ -251,14 +252,15 @@ func (a *roomAlarm) restUntil() rest {
 	return rest{due: a.saved.Time}
 }
 
-// isDue reports whether the alarm would run now in a room that is active.
+// isDue reports whether the room has an alarm and its handler, and the alarm's time and any pause before a retry have passed.
 func (a *roomAlarm) isDue() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.current.Time != 0 && a.handlers().Alarm != nil && a.left() <= 0
 }
 
-// committed notes after each commit which alarm the store has. It reports a changed time to the node, and sets the timer again.
+// committed is called after each commit with the alarm that the store now has, and remembers it as saved. It reports a changed alarm's time
+// to the node, and sets the timer again.
 func (a *roomAlarm) committed(alarm store.Alarm) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -307,8 +309,8 @@ func (a *roomAlarm) keepsRoom() bool {
 	return a.saved.Time != 0 && a.current.Time != 0 && (a.reminder.state != reminderPinned || a.left() < alarmNear)
 }
 
-// schedule sets a timer for the room's alarm, or has the room's worker run the alarm if it is due. It only stops the timer while the
-// alarm cannot run. The caller holds a.mu.
+// schedule sets a timer for the room's alarm, which calls schedule again after at most alarmClockCheck, or has the room's worker run the
+// alarm if it is due. While the alarm cannot run, it only stops the timer. The caller holds a.mu.
 func (a *roomAlarm) schedule() {
 	stopTimer(a.timer)
 	if !a.canRun() {
@@ -327,8 +329,9 @@ func (a *roomAlarm) schedule() {
 	}
 }
 
-// update asks for the commit of an alarm that has changed or become due, and sets the timer of one that is not due. If the alarm is ready,
-// it takes a checkpoint, waits for the backend's lease and runs Handlers.Alarm. It runs on the room's worker.
+// update marks the room as changed if its alarm has changed, and sets the timer of an alarm that is not due. It hurries the commit if the
+// alarm is due, or is new and has no reminder yet. If the alarm is ready, it takes a checkpoint, waits for the backend's lease and runs
+// Handlers.Alarm. It runs on the room's worker.
 func (a *roomAlarm) update() {
 	st := a.stored
 	a.mu.Lock()

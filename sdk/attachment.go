@@ -66,8 +66,8 @@ func newAttachment(b *Backend, a *registered) *attachment {
 	return att
 }
 
-// serve handles incoming frames until the tunnel closes. Canceling ctx notifies the node of the shutdown and closes the
-// tunnel.
+// serve runs controlLoop and handles incoming frames until the tunnel closes, and returns the tunnel's error. Canceling ctx starts the
+// shutdown, which notifies the node, finishes the open requests and commits the rooms before it closes the tunnel.
 func (att *attachment) serve(ctx context.Context) error {
 	var loop sync.WaitGroup
 	loop.Go(func() { att.controlLoop(ctx, att.ended) })
@@ -252,8 +252,8 @@ func (att *attachment) Acked(channel uint32, seq uint64) {
 	}
 }
 
-// Repeat queues the resend of a session's messages from seq on. The room's worker performs it, because the resend may wait for the
-// tunnel.
+// Repeat is called when the node asks for a session's messages to its client again, from seq on. It queues that resend for the room's
+// worker, because the resend may wait for the tunnel. It ignores a channel that has no session.
 func (att *attachment) Repeat(channel uint32, seq uint64) {
 	if in := att.inputs[channel]; in != nil {
 		att.enqueue(in.session.room, event{kind: evRepeat, session: in.session, channel: channel, seq: seq}, nil)
@@ -346,10 +346,10 @@ func (in *inboundChannel) unlink() (latest *inboundChannel) {
 	return in.session.newestChannel
 }
 
-// Released evicts a room after the node has confirmed its release.
+// Released is called when the node has confirmed a room's release. It evicts the room from memory, and ends its uplink.
 func (att *attachment) Released(id wire.RoomID, epoch wire.Epoch) { att.evict(id, epoch) }
 
-// NotOwner evicts a room that now belongs to another backend.
+// NotOwner is called when the node says that a room belongs to another backend. It evicts the room from memory, and ends its uplink.
 func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.evict(id, epoch) }
 
 // CreateCanceled evicts and deletes a room whose creator will not learn its ID.
@@ -437,8 +437,8 @@ func (att *attachment) sendNotice(n tunnel.Notice) {
 	att.scheduleFlush()
 }
 
-// Noticed handles a notice from the node. It answers a request for a room's activity or for a check, takes a part of a note, wakes those
-// who wait to hear that a room stays, and tells the agent to stop a room's process or that a room has started elsewhere.
+// Noticed handles a notice from the node. Depending on its type, it answers a request for a room's activity or for a check, takes a part of
+// a note, wakes those who wait to hear that a room stays, or tells the agent to stop a room's process or that a room has started elsewhere.
 func (att *attachment) Noticed(n tunnel.Notice) {
 	switch n := n.(type) {
 	case tunnel.AskActivity:

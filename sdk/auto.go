@@ -34,8 +34,8 @@ type regionFinder struct {
 	known  regionList // all regions that any node has listed; the nearerFinder also probes them
 }
 
-// findFirstNode asks the configured addresses for the regions, and returns the address of the nearest one for the first join, so that a new
-// room starts in the client's region. It returns "" if no address answers within firstMeasureTimeout.
+// findFirstNode asks the configured addresses for the regions in staggered attempts, and returns the address of the nearest region for the
+// first join, so that a new room starts in the client's region. It returns "" if no address lists the regions within firstMeasureTimeout.
 func (r *regionFinder) findFirstNode(ctx context.Context, configured []string) string {
 	ctx, cancel := context.WithTimeout(ctx, firstMeasureTimeout)
 	defer cancel()
@@ -99,8 +99,8 @@ func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest st
 	return best.String(), true
 }
 
-// regionList holds the addresses of the regions that a client has learned of. It keeps those that a later list omits, because a node
-// is missing from the list while it restarts. It is safe for concurrent use.
+// regionList holds the addresses of up to maxRegions regions that a client has learned of, and drops those listed longest ago. It keeps
+// those that a later list omits, because a node is missing from the list while it restarts. It is safe for concurrent use.
 type regionList struct {
 	mu    sync.Mutex
 	addrs []string // at most maxRegions different URLs, the most recently listed last; guarded by mu
@@ -121,7 +121,8 @@ func (r *regionList) list() []string {
 	return slices.Clone(r.addrs)
 }
 
-// fetchRegions queries the node at u and returns the address of one node in each region.
+// fetchRegions gets the list of regions from /discovery/v2/ping of the node at u, within measureTimeout. It returns the URL of one node in
+// each region, with u's scheme and, unless the region names its own, u's path prefix.
 func (r *regionFinder) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, err error) {
 	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: r.dialer.TLSFor(u)}}
 	defer client.CloseIdleConnections() // also cancels an unfinished dial
