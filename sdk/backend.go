@@ -28,8 +28,8 @@ const (
 	// dialTimeout limits the total time for a client's dial and handshake. It is also the upper bound for a backend's dial
 	// timeout.
 	dialTimeout = 10 * time.Second
-	// initialDialTimeout is the timeout of a backend's first dial. The timeout for dialing plus registering is twice this
-	// value. It must stay below 7.5 seconds, the time after a node failure at which a backend loses its rooms.
+	// initialDialTimeout is the timeout of a backend's first dial, and the lower bound for later ones. The timeout for dialing plus
+	// registering is twice this value. That must stay below 7.5 seconds, the time after a node failure at which a backend loses its rooms.
 	initialDialTimeout = 3 * time.Second
 	defaultRejoinWait  = 10 * time.Second
 )
@@ -147,8 +147,9 @@ func (b *Backend) Run(ctx context.Context) error {
 	return b.run(serving)
 }
 
-// run dials the nodes in turn and serves each tunnel until it ends, and returns when ctx ends or a node rejects the backend for good.
-// It also runs the load sampler and the store's checks, and evicts all rooms before it returns.
+// run dials the nodes in turn with a backoff, and serves each tunnel until it ends. It returns nil when ctx ends, and an error when a node
+// rejects the backend for good. It also runs the load sampler and the store's checks. Before it returns, it evicts all rooms and waits
+// for their workers.
 func (b *Backend) run(ctx context.Context) error {
 	b.workers.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
 	defer b.workers.Wait()

@@ -16,7 +16,7 @@ import (
 
 const (
 	samplesPerKind = 8
-	// The search for a sample of the stored rooms ends after maxSampleReads rooms, or after maxSampleTime.
+	// The search for a sample of the stored rooms ends after it has read maxSampleReads rooms, or after maxSampleTime.
 	maxSampleReads = 500
 	maxSampleTime  = 5 * time.Second
 )
@@ -98,7 +98,8 @@ func (r *Room) saveForCheck() checkResult {
 }
 
 // sampleStore returns, for a rollout's check, the IDs of a random sample of the stored rooms that have content, with at most samplesPerKind
-// rooms of each kind. If it cannot list the rooms, it reports the store as unreadable. It never writes to the store.
+// rooms of each kind and wire.MaxSample in all. It stops searching after maxSampleReads rooms or maxSampleTime, and skips rooms that it
+// cannot read. If it cannot list the rooms, it reports the store as unreadable. It never writes to the store.
 func (b *Backend) sampleStore(ctx context.Context) checkResult {
 	if b.cfg.Store == nil {
 		return checkResult{}

@@ -87,7 +87,7 @@ type ClientConfig struct {
 	OnMessage func(data []byte)
 	// OnConnected is called each time the client connects.
 	OnConnected func(c Connected)
-	// OnGap is called when messages may have been lost. The application should reload the room's state.
+	// OnGap is called when messages from or to the backend may have been lost. The application should reload the room's state.
 	OnGap func(g Gap)
 	// OnWaiting is called when the room has handled no messages for about half a second, although the client is connected. It is
 	// called again when the reason changes, and with wire.NotWaiting when the room runs or the client has reconnected. Send keeps

@@ -95,7 +95,8 @@ func (s *gaugeSet) acquire(target nodeTarget) *nodeGauge {
 	return g
 }
 
-// release gives up the set's use of its gauges. It removes those that no other client uses from sharedGauges, and closes their connections.
+// release gives up the set's use of its gauges. It removes those that no other client uses from sharedGauges, and closes their idle
+// connections in the background.
 func (s *gaugeSet) release() {
 	sharedGauges.mu.Lock()
 	defer sharedGauges.mu.Unlock()
@@ -122,7 +123,8 @@ func newNodeGauge(dialer *dial.Dialer, target nodeTarget) *nodeGauge {
 	return g
 }
 
-// read probes the node and returns the result. If another client has just probed the node, read returns that result instead.
+// read probes the node, one caller at a time, and stores and returns the result. If the last probe has ended less than three quarters of
+// nearer.Interval ago, read returns that result instead. If ctx ends first, the node counts as not ready.
 func (g *nodeGauge) read(ctx context.Context) probeResult {
 	select {
 	case g.turn <- struct{}{}:
@@ -143,8 +145,8 @@ func (g *nodeGauge) read(ctx context.Context) probeResult {
 	return result
 }
 
-// probe checks whether the node is ready, and measures the round trip. The TCP port has no /readyz route, so there a node counts as
-// ready if it accepts a connection. Before the client moves, a trial tests a real connection to the node.
+// probe checks within nearer.Interval whether the node's /readyz route answers "ok", and measures the round trip. The TCP port has no such
+// route, so there a node counts as ready if it accepts a connection. Before the client moves, a trial tests a real connection to the node.
 func (g *nodeGauge) probe(ctx context.Context) probeResult {
 	ctx, cancel := context.WithTimeout(ctx, nearer.Interval)
 	defer cancel()

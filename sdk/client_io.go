@@ -27,7 +27,7 @@ type outbox struct {
 
 	mu               sync.Mutex // guards the fields below
 	controlFrames    []byte     // whole frames that wait for the next batch
-	unreliableFrames []byte     // the same for unreliable messages; emptied when a message would take it beyond maxUnreliableBytes
+	unreliableFrames []byte     // frames of unreliable messages that wait; emptied if a new one would take it beyond maxUnreliableBytes
 	seq              uint64     // number of the last unreliable message; each connection starts at 1
 }
 
@@ -35,7 +35,7 @@ func (o *outbox) wake() {
 	chans.Wake(o.ready)
 }
 
-// sendControl queues a control frame ahead of all messages.
+// sendControl queues a control frame ahead of all messages, and wakes writeLoop.
 func (o *outbox) sendControl(f *wire.Frame) {
 	o.mu.Lock()
 	o.controlFrames = wire.AppendFrame(o.controlFrames, f)
@@ -51,8 +51,8 @@ func (o *outbox) sendHeartbeat() time.Duration {
 	return time.Duration(o.queue.largestSent()) * time.Second / slowestUpload
 }
 
-// sendUnreliable sends data as a datagram if possible, and otherwise queues it for the stream. If the queue is full, data
-// replaces all queued unreliable messages.
+// sendUnreliable gives data the next unreliable sequence number, and sends it as a datagram if possible. Otherwise it queues data for the
+// stream. If that queue is full, data replaces all queued unreliable messages.
 func (o *outbox) sendUnreliable(data []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

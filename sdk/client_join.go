@@ -90,8 +90,8 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 	}
 }
 
-// recordFailure adjusts the backoff to the close code of a failed connect, and reports whether the client may retry. If the token was
-// rejected and TokenSource is set, the client retries once with a new token.
+// recordFailure adjusts the backoff to the close code of a failed connect, and reports whether the client may retry, which it always may
+// if err has no close code. If the token was rejected and TokenSource is set, it resets the backoff for one retry with a new token.
 func (s *nodeSearch) recordFailure(err error) (mayRetry bool) {
 	closed, ok := errors.AsType[*CloseError](err)
 	if !ok {

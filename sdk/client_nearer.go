@@ -61,8 +61,8 @@ func (n formerNode) isAt(t nodeTarget) bool {
 }
 
 // start looks for a nearer node in the background, unless StayAtNode is set, and closes conn once such a node has the session. The returned
-// function ends the search, remembers conn's node if it is the nearest so far, and returns the new connection or nil. That function may be
-// called more than once.
+// function ends the search, remembers conn's node if it is the nearest so far, and returns the new connection. Without one, it reports the
+// loss of conn to h.returnWait and returns nil. That function may be called more than once.
 func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func() *connection) {
 	if h.cfg.StayAtNode {
 		return func() *connection { return nil }
@@ -163,8 +163,9 @@ func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 	return targets
 }
 
-// probe measures the round trips to the current node and to the other nodes that are due, and records the results in survey. While the
-// session cannot move without loss, probe skips the other nodes, and records them as not ready.
+// probe measures the round trips to the current node and to the other nodes that are due and not plainly far, and records the results in
+// survey. While the session cannot move without loss, or the current node is near enough, it records the other nodes as not ready without
+// probing them. A target that once led to a nearer node also counts as not ready until it is nearer again.
 func (h *nearerFinder) probe(ctx context.Context, conn *connection, survey *nearer.Survey[nodeTarget], gauges *gaugeSet) {
 	now := time.Now()
 	due := survey.Due(now, h.candidates(conn), conn.leastRTT)

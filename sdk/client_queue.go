@@ -123,7 +123,7 @@ func appendMessage(b []byte, m *pendingMessage) []byte {
 	return wire.AppendFrame(b, &f)
 }
 
-// largestSent returns the size of the largest pending message that this connection has sent.
+// largestSent returns the payload size of the largest pending message that this connection has sent, or 0 if there is none.
 func (q *sendQueue) largestSent() (size int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -145,7 +145,8 @@ func (q *sendQueue) acknowledge(seq uint64) {
 	q.markCompleted(seq)
 }
 
-// resendFrom queues message seq and all later messages for resending. It returns false if message seq is no longer pending.
+// resendFrom queues message seq and all later messages for resending, and wakes the connection's writer. It returns false and does nothing
+// if message seq is no longer pending.
 func (q *sendQueue) resendFrom(seq uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -203,8 +204,8 @@ func (q *sendQueue) askForAck() {
 	}
 }
 
-// announce returns the number of the first message that a new connection will send. The queue keeps the messages from there on until
-// startAt or withdraw, even if the current connection acknowledges them.
+// announce returns the number of the first message that a new connection will send: the oldest pending one, or else the next one. The queue
+// keeps the messages from there on until startAt or withdraw, even if the current connection acknowledges them.
 func (q *sendQueue) announce() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()

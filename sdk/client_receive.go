@@ -24,9 +24,10 @@ type receiver struct {
 	lastUnreliable uint64     // the highest number of an unreliable message on this connection; guarded by callbackMu while it has readers
 }
 
-// begin makes the receiver expect message down, the first that a new connection's node will send. seen is the last received message that
-// the connection's Connect frame reported. The result skipped covers the messages between the two. renumbered is true if the previous
-// connection has switched to another backend's sequence numbers since Connect.
+// begin makes the receiver expect message down, the first that a new connection's node will send, and resets the numbering of unreliable
+// messages. seen is the last received message that the connection's Connect frame reported. The result skipped covers the messages between
+// the two. If the previous connection has delivered more since Connect, the receiver keeps its position, and skipped is zero. renumbered is
+// true if the previous connection has switched to another backend's sequence numbers since Connect.
 func (r *receiver) begin(seen, down uint64) (skipped Gap, renumbered bool) {
 	renumbered = !sameNumbering(seen, r.last.Load())
 	// Continue at message down, unless the previous connection has delivered more messages since Connect. The node's reply is then
@@ -109,7 +110,7 @@ func (r *receiver) readDatagrams(t dial.Datagrams) {
 	}
 }
 
-// deliverUnreliable passes f to OnMessage, unless a newer unreliable message has already been delivered.
+// deliverUnreliable passes the payload of f to OnMessage, unless this or a newer unreliable message has already been delivered.
 func (r *receiver) deliverUnreliable(f *wire.Frame) {
 	r.callbackMu.Lock()
 	defer r.callbackMu.Unlock()

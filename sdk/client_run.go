@@ -277,8 +277,8 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 	}
 }
 
-// startRenewal gets a new token from TokenSource in the background, and sends it to the node on the open connection. It only logs a
-// failure, and does nothing without TokenSource or while a renewal runs.
+// startRenewal gets a new token from TokenSource in the background, within dialTimeout, and sends it to the node on the open connection. It
+// only logs a failure, and drops a token above wire.MaxToken. It does nothing without TokenSource or while a renewal runs.
 func (c *Client) startRenewal(ctx context.Context, conn *connection, out *outbox, wg *sync.WaitGroup) {
 	if c.cfg.TokenSource == nil {
 		return
@@ -303,8 +303,8 @@ func (c *Client) startRenewal(ctx context.Context, conn *connection, out *outbox
 	})
 }
 
-// watchNodes tells the client's list of nodes that a node has accepted the client, and asks that node for the addresses of the cluster. If
-// the node lacks that feature, it clears the learned addresses instead.
+// watchNodes tells the client's list of nodes that a node has accepted the client, which ends its search and its avoidance of nodes. It
+// then asks that node for the addresses of the cluster. If the node lacks that feature, it clears the learned addresses instead.
 func (c *Client) watchNodes(conn *connection, out *outbox) {
 	c.join.nodes.Accepted()
 	if conn.features&wire.FeatureNodes == 0 {

@@ -57,8 +57,8 @@ func (k *tokenKeeper) current() string {
 	return cmp.Or(k.last, cleanText(k.fixed))
 }
 
-// mayReplace reports whether the client may retry with a new token after a rejection. It may if it has a TokenSource, unless such a retry
-// was just rejected too.
+// mayReplace reports whether the client may retry with a new token after a rejection. It may if it has a TokenSource, and no earlier token
+// was rejected since the last served connection.
 func (k *tokenKeeper) mayReplace() bool { return k.source != nil && !k.rejected }
 
 // UserOf returns the user ID in a token from [API.Login] or [IssueToken], or "" if the token is malformed. A backend sees the same ID

@@ -94,7 +94,8 @@ type trial struct {
 }
 
 // run opens a second connection, to target, and returns it if it is nearer than the current one and can replace it without loss. Meanwhile
-// the current connection acknowledges no messages. After a failure, run undoes that and the send queue's announcement.
+// the current connection acknowledges no messages. After a failure, run lets it acknowledge again, withdraws the send queue's announcement,
+// and drops the acknowledged messages that the queue has kept for the second connection.
 func (t *trial) run(ctx context.Context, target nodeTarget) (_ *connection, err error) {
 	t.current.delaysAcks.Store(true) // the backend must keep the messages that the new node will ask for
 	t.next, err = t.join.connectTo(ctx, target)
@@ -134,8 +135,8 @@ func (t *trial) confirm(ctx context.Context) error {
 	return nil
 }
 
-// measure polls the new node until it reports the session as movable, with a round trip that is clearly shorter than the current node's.
-// It fails after trialSamples movable answers without such a round trip.
+// measure polls the new node every trialPoll until it reports the session as movable, with a round trip that is clearly shorter than the
+// current node's. It fails after trialSamples movable answers without such a round trip, if a question fails, or if ctx ends.
 func (t *trial) measure(ctx context.Context) error {
 	for samples := 0; samples < trialSamples; {
 		movable, err := t.ask()

@@ -83,8 +83,9 @@ func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 	c.reg.BackendName = cmp.Or(c.reg.BackendName, hex.EncodeToString(c.reg.Incarnation[:]))
 }
 
-// register dials addr, or a learned node in its place, registers the backend there within the timeouts of retry, and returns the accepted
-// tunnel. It calls onConnected before it sends the registration, and gives up if that returns an error.
+// register dials addr, or a learned node in its place, registers the backend there, and returns the accepted tunnel. The dial may take
+// retry.timeout, and both steps together twice that. register calls onConnected before it sends the registration, and gives up if that
+// returns an error. After a failure that follows the dial, refusedBy decides whether to avoid the node.
 func (c *connector) register(ctx context.Context, addr string, retry *dialSchedule, onConnected func(net.Conn) error) (*registered, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()

@@ -40,7 +40,7 @@ func (r *Room) Delete() error {
 	return nil
 }
 
-// closeDeleted sends a deleted room's last acknowledgements, and closes its sessions. It runs on the room's worker.
+// closeDeleted sends a deleted room's last acknowledgements, and closes its sessions with CodeRoomNotFound. It runs on the room's worker.
 func (r *Room) closeDeleted() {
 	r.worker.sendAcks()
 	r.deletion.closeSessions(&r.sessions)

@@ -18,7 +18,8 @@ const maxUrgentBackoff = 500 * time.Millisecond
 // dialSchedule decides which address a backend dials next, after what delay, and with what timeout.
 type dialSchedule struct {
 	*redial.Schedule
-	// timeout limits each dial. It doubles after each failed round of addresses, up to dialTimeout, in case the network or DNS is slow.
+	// timeout limits each dial. It doubles after a failed round of addresses, up to dialTimeout, in case the network or DNS is slow, unless
+	// the backend has rooms and has reached a node in that round. A successful registration sets it anew, from the duration of its dial.
 	timeout time.Duration
 	urgent  bool // the backend has rooms
 	reached bool // a node has accepted a TCP connection in the current round

@@ -146,7 +146,7 @@ func (x *exchange) describe(status int, endless bool) {
 	x.endless = endless && x.readOnly
 }
 
-// end ends the request, and closes its channel with the given code. Only the first call has an effect.
+// end closes the request's channel with the given code, cancels its context and fails its upload. Only the first call has an effect.
 func (x *exchange) end(code wire.Code) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

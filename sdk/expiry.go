@@ -10,7 +10,7 @@ const (
 	// idleRelease is the time without a request or a commit after which the backend releases a stored room that only requests have
 	// loaded. BackendConfig.ReleaseAfter replaces it, if that is set.
 	idleRelease = time.Minute
-	// minUseCheck is the shortest pause before a room that cannot be released is checked again.
+	// minUseCheck is the lower bound for the pause before a room that has callers or pending work is checked for release again.
 	minUseCheck = 100 * time.Millisecond
 )
 

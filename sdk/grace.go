@@ -60,8 +60,8 @@ func (g *backendGrace) fit(tun *tunnel.Attachment, replace chan struct{}) {
 	})
 }
 
-// next returns the grace period for the next registration: the one fitted to the round trip, or else the configured one. The lease from a
-// tunnel that is still open must end within that period.
+// next returns the grace period for the next registration: the one fitted to the round trip, or else the configured one, which is 0 for the
+// node's own. The lease from a tunnel that is still open must end within that period.
 func (g *backendGrace) next() time.Duration {
 	return cmp.Or(time.Duration(g.fitted.Load()), g.configured)
 }

@@ -48,7 +48,8 @@ type event struct {
 // and skips sessions that closed before joining.
 const backlogThreshold = 1024
 
-// maxUnreliableBytes is the number of queued bytes above which unreliable messages are dropped.
+// maxUnreliableBytes is the number of queued bytes above which unreliable messages are dropped: a room's inbox drops the new message, and a
+// client's outbox the queued ones.
 const maxUnreliableBytes = 64 << 10
 
 // maxSpareArena is the capacity in bytes of the largest payload buffer that a room keeps for reuse.
@@ -101,7 +102,8 @@ func (in *inbox) trim() {
 	}
 }
 
-// take removes and returns the queued events. If there are none, the room becomes idle, and its worker must stop taking events.
+// take removes and returns the queued events, and puts the spare batch in their place. If there are none, ok is false: the room becomes
+// idle, and its worker must stop taking events.
 func (in *inbox) take() (b batch, ok bool) {
 	in.running = len(in.events) > 0
 	if in.running {

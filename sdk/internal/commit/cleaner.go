@@ -21,7 +21,7 @@ type cleaner struct {
 	files   []obsoleteFile // oldest first
 	running bool           // a goroutine is in run
 	err     error          // why the last run has stopped
-	changed chans.Signal   // follows each deletion
+	changed chans.Signal   // is broadcast after each try to delete a file
 }
 
 type obsoleteFile struct{ folder, name string }

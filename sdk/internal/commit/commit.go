@@ -29,14 +29,14 @@ import (
 type Commits interface {
 	// Changed counts a change of the given kind, which says that the room may differ from its last checkpoint and needs a commit.
 	Changed(kind Change)
-	// After calls finish with true when the changes so far are committed, or with false when they never will be. finish may run on the
-	// commit's goroutine.
+	// After calls finish with true when the changes so far are committed, which may be at once, or with false when they never will be. It
+	// does not wait, and finish may run on the commit's goroutine.
 	After(finish func(saved bool))
 	// Advance takes the result of a finished commit, and starts or schedules the next. It does not block, except in an abandoned room, where
 	// it tries one last commit and then fails all waiters.
 	Advance()
-	// Close is the last call, for a room that is gone. Depending on how, it tries to commit the last changes, deletes the room from the
-	// store, or does neither. Each function from After that is still waiting then gets false.
+	// Close is the last call, for a room that is gone. Depending on how, it makes one try to commit the last changes, deletes the room from
+	// the store, or does neither, and blocks until that has ended. Each function from After that is still waiting then gets false.
 	Close(how Ending)
 
 	Duplicates
@@ -62,10 +62,10 @@ type Duplicates interface {
 	// RecordMessage stores seq as the client's last handled message for the next commit, and reports whether its handler should run. It
 	// should not for a duplicate, nor for a message that has failed before. An unreliable message always runs, and is not stored.
 	RecordMessage(client ClientKey, seq uint64) bool
-	// RecordFailure adds a message to the stored list of failed ones, so that the next backend skips it when it repeats the uncommitted
-	// messages.
+	// RecordFailure adds a reliable message to the stored list of failed ones, so that the next backend skips it when it repeats the
+	// uncommitted messages. The list keeps only the newest MaxFailedMessages.
 	RecordFailure(client ClientKey, seq uint64)
-	// HasFailed reports whether a backend has called RecordFailure for a message.
+	// HasFailed reports whether a message is in the list of failed ones, to which this or an earlier backend has added it with RecordFailure.
 	HasFailed(client ClientKey, seq uint64) bool
 }
 
@@ -87,7 +87,7 @@ type Pacing interface {
 	Ticked(late time.Duration)
 
 	// Pause blocks and commits the room while it is too far ahead of its commits for its next event: no commit has succeeded within
-	// Config.PauseAfter, or the sender of next has too many uncommitted bytes. It reports whether it has waited.
+	// Config.PauseAfter, or, in a room without ticks, the sender of next has too many uncommitted bytes. It reports whether it has waited.
 	Pause(now time.Time, next Message) (waited bool)
 	// AdvanceWithoutLease is for a worker that waits for its lease. It calls Advance only if something waits for a commit or the backend is
 	// stopping, so that Content.Save does not run otherwise. The returned channel is signaled when the worker should call again.
@@ -101,8 +101,8 @@ type Leaving interface {
 	Abandon()
 	// SaveWithRetries blocks the room and tries a commit every second, until its changes are committed or the room is abandoned or gone.
 	SaveWithRetries()
-	// DelayRelease sleeps before the release of an abandoned room that has been opened several times without a commit, and for longer with
-	// each such time. Its next backend gets the same messages, and would fail at once.
+	// DelayRelease sleeps before the release of an abandoned room that has been opened several times without a commit. The sleep doubles with
+	// each such time, from a second up to maxReleaseDelay. The room's next backend gets the same messages, and would fail at once.
 	DelayRelease()
 }
 
@@ -171,7 +171,7 @@ type Room interface {
 	// AwaitReminder blocks the commit's goroutine until the cluster would load the room for an alarm or posts, or has refused to.
 	AwaitReminder() error
 
-	// Committed is called after each commit, with the state that the store then has.
+	// Committed is called after each successful commit, even one that needed no write, with the state that the store then has.
 	Committed(state *store.State)
 	// Deleted is called once, after the room's deletion from the store.
 	Deleted()
@@ -179,7 +179,7 @@ type Room interface {
 	Rejected()
 	// Unsavable tells the room that it was abandoned, because saving its content keeps failing.
 	Unsavable()
-	// GiveUp releases an abandoned room.
+	// GiveUp is called when the room is abandoned and so can never commit again. The room must then release itself.
 	GiveUp()
 }
 

@@ -26,7 +26,8 @@ import (
 // The calls that block the room until a commit has ended come last. sdk/js/backend/commit/commits.js is this file's twin.
 
 const (
-	// maxRejections is how many commits in a row the bucket may reject before the room asks for another backend.
+	// maxRejections is how many commits in a row a healthy bucket may reject before the room asks for another backend, unless other rooms
+	// share the fault.
 	maxRejections = 4
 	// sharedFaultTime is how long a rejected room keeps retrying on this backend after the retry of another rejected room has succeeded.
 	sharedFaultTime = 10 * time.Second
@@ -216,7 +217,7 @@ func (c *Committer) Stop() <-chan struct{} {
 	return c.stopped
 }
 
-// wake makes the worker call Advance, even while it waits for the lease. Any goroutine may call it.
+// wake signals c.woken and calls Room.Wake, so that the worker calls Advance even while it waits for the lease. Any goroutine may call it.
 func (c *Committer) wake() {
 	chans.Wake(c.woken)
 	c.room.Wake()
@@ -610,7 +611,8 @@ func (c *Committer) RewriteTombstone() {
 // IsDeleted reports whether the store has carried out the room's deletion.
 func (c *Committer) IsDeleted() bool { return c.deleted }
 
-// HasFolder reports whether any backend has stored the room, even if it was deleted since. No commit may be in flight.
+// HasFolder reports whether the room has a folder in the store, as it has once any backend has stored it, even after a deletion. No commit
+// may be in flight.
 func (c *Committer) HasFolder() bool { return c.writer.opened() }
 
 // KnowsAlarm reports whether the store certainly has the alarm of the last commit, which is so if nothing is uncommitted and the room has a

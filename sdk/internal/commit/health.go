@@ -99,8 +99,9 @@ func (h *storeHealth) checkPassed() {
 	h.worksLocked()
 }
 
-// callSucceeded ends the store's failure if a room's call of the kind that failed in the last check has succeeded. Waiting for the next
-// check could take long, because that check may be queued behind the rooms' calls.
+// callSucceeded counts the store as working again if a room's call of the kind that failed in the last check has succeeded. The health is
+// then no longer Failed, but stays Degraded for recoverAfter. Waiting for the next check could take long, because that check may be queued
+// behind the rooms' calls.
 func (h *storeHealth) callSucceeded(kind callKind) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -50,8 +50,9 @@ func (s *storeIdentity) remember(room wire.RoomID, epoch wire.Epoch) {
 	s.opened = s.opened[:min(len(s.opened), maxSampleRooms)]
 }
 
-// confirm reads the file store/id, and fails if bucket is another store, or a closed one. If the file is missing from a store that shows
-// earlier use, confirm writes it again. wanted is the room that is about to be opened, if any.
+// confirm reads the file store/id, and fails if bucket is another store, or a closed one. A changed ID passes if the store still has a
+// known room. If the file is missing from a store that shows earlier use, confirm writes it again. wanted is the room that is about to be
+// opened, if any.
 func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted ...wire.Held) error {
 	data, err := bucket.Read(ctx, storeFolder, idFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -92,8 +93,8 @@ func (s *storeIdentity) restoreID(ctx context.Context, bucket store.Bucket, want
 	return err
 }
 
-// requireEarlierUse returns errStoreChanged unless the bucket contains an intact room or the folder of the ID file. A directory keeps
-// that folder when the file is deleted.
+// requireEarlierUse returns errStoreChanged unless the bucket contains the folder of the ID file, or an intact room among its first
+// maxSampleRooms rooms. A directory keeps that folder when the file is deleted.
 func (s *storeIdentity) requireEarlierUse(ctx context.Context, bucket store.Bucket) error {
 	folders, err := s.folders.Folders(ctx)
 	if err != nil || slices.Contains(folders, storeFolder) {

@@ -42,7 +42,8 @@ func isRecent(entry *store.Request) bool {
 }
 
 // addKeys returns a new list of the listed and the added keyed requests, in which entries without a time get the current one. It drops
-// entries beyond the budget for keys, at most dropsPerKey for each added one, and clears responses beyond the budget for their bytes.
+// entries beyond the budget for keys, at most dropsPerKey for each added one, and clears responses beyond the budget for their bytes. In
+// both cases, a caller with too large a share loses first, and otherwise the oldest entry does.
 func addKeys(listed, added []store.Request) []store.Request {
 	keys := keyBudget{limit: maxKeys, floor: 16, ceiling: 4 * maxKeys, cost: func(*store.Request) int { return 1 }}
 	responses := keyBudget{

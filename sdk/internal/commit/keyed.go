@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// keyedRequests holds the last requests of a room that had an Idempotency-Key, oldest first.
+// keyedRequests holds the last requests of a room that had an Idempotency-Key, oldest first, so that a duplicate can be recognized.
 type keyedRequests struct {
 	listed []store.Request // the requests up to the last started commit, which shares the array, so the slice is never modified in place
 	added  []store.Request // the later ones
@@ -23,7 +23,8 @@ func (k *keyedRequests) find(key [16]byte) *store.Request {
 	return nil
 }
 
-// list moves the n oldest requests of k.added to k.listed, which commits store, and drops the keys and responses that no longer fit.
+// list moves the n oldest requests of k.added to k.listed, which commits store. If that exceeds the budgets, addKeys drops keys and
+// responses, first those of a caller with too large a share, and otherwise the oldest.
 func (k *keyedRequests) list(n int) {
 	if n > 0 {
 		k.listed = addKeys(k.listed, k.added[:n])

@@ -212,14 +212,16 @@ func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 	}
 }
 
-// RequestCheck makes the next check of the store write a file, and run even if the backend has no rooms. An idle monitor starts it at once.
+// RequestCheck makes the next check of the store write a file, and run even if the backend has no rooms. A monitor that has skipped its
+// last check starts this one at once.
 func (m *StoreMonitor) RequestCheck() {
 	m.requested.Store(true)
 	chans.TrySend(m.due, struct{}{})
 }
 
-// pause waits until the next check is due, and returns false if ctx ends. It ends early for the first check after a room's call has failed
-// or is slow, and for the first one on request. The pause grows while checks hang, because each call to a hung mount keeps a thread.
+// pause waits for checkInterval until the next check is due, and returns false if ctx ends. Unless the last check wrote, it ends early when
+// a room's call has failed or is slow, or when the node requests a check of an idle monitor. The pause grows while checks of an unhealthy
+// store hang, because each call to a hung mount keeps a thread.
 func (m *StoreMonitor) pause(ctx context.Context, wrote bool) bool {
 	pause := checkInterval
 	due := m.due
@@ -245,7 +247,7 @@ func (m *StoreMonitor) pause(ctx context.Context, wrote bool) bool {
 	}
 }
 
-// requestWrite makes the next check write a file, and start early.
+// requestWrite makes the next check of the store write a file. That check starts early, unless the last one was due to write a file too.
 func (m *StoreMonitor) requestWrite() {
 	m.mustWrite.Store(true)
 	chans.TrySend(m.due, struct{}{})

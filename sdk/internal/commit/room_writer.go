@@ -76,7 +76,8 @@ func (w *roomWriter) commit(state store.State) error {
 	return w.write(func(ctx context.Context) error { return w.writer.Commit(ctx, state) })
 }
 
-// delete writes the room's tombstone. It returns only when the room's other files are gone, because they contain the room's data.
+// delete writes the room's tombstone, and then waits until the room's other files are gone, because they contain the room's data. It fails
+// if the write or one of those deletions fails.
 func (w *roomWriter) delete(remains store.Remains) error {
 	if err := w.write(func(ctx context.Context) error { return w.replaceTombstone(ctx, remains) }); err != nil {
 		return err

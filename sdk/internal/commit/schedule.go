@@ -74,7 +74,7 @@ func (s *commitSchedule) received(client ClientKey, size int) {
 // ignore saveEvery.
 func (s *commitSchedule) expectAck(client ClientKey) { s.awaited = s.awaited || s.unsaved[client] > 0 }
 
-// ticked adds a tick's delay to the moving average of lateness, which spaces the room's commits further apart.
+// ticked adds a tick's delay, capped at a tenth of MaxSpacing, to the moving average of lateness. A high average spaces commits apart.
 func (s *commitSchedule) ticked(late time.Duration) {
 	s.lateness += (min(late, MaxSpacing/10) - s.lateness) / 16
 }

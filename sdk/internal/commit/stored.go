@@ -51,7 +51,7 @@ type checkpoint struct {
 	newKeys int         // how many of keyedRequests.added it includes
 }
 
-// restore initializes the room with the state that the store had when the room was opened.
+// restore initializes the committed state, the checkpoint, the keys and the handled messages from what the store had at the room's opening.
 func (st *storedRoom) restore(state store.State) {
 	st.committed = state
 	st.hasState = state.Content != nil
@@ -189,7 +189,7 @@ func (st *storedRoom) RecordMessage(client ClientKey, seq uint64) bool {
 	return !failed
 }
 
-// LastHandled yields each client's last handled message.
+// LastHandled yields each remembered client with the sequence number of its last handled message, in no particular order.
 func (st *storedRoom) LastHandled(yield func(client ClientKey, seq uint64) bool) {
 	for client, last := range st.handled.last {
 		if !yield(client, last.seq) {

@@ -16,7 +16,7 @@ const (
 	headStart = 250 * time.Millisecond
 	// avoidWait is how long a dial that has reached an avoided node waits for a connection to another node. See Nodes.Avoid.
 	avoidWait = 500 * time.Millisecond
-	// searchStagger is the time after which a search also dials its next address.
+	// searchStagger is how long a search among the learned nodes waits for its dials before it also dials the next address.
 	searchStagger = 150 * time.Millisecond
 	// avoidedStagger replaces searchStagger before a search dials the first address that was passed to Nodes.Avoid.
 	avoidedStagger = time.Second
@@ -100,7 +100,7 @@ func (n *Nodes[T]) Forget(addr netip.AddrPort) {
 	n.avoided = without(n.avoided, addr)
 }
 
-// Avoid makes later dials prefer other nodes to the learned address addr, until Accepted is called.
+// Avoid makes later dials prefer other nodes to addr, until Accepted is called. It ignores an address that is not among the learned ones.
 func (n *Nodes[T]) Avoid(addr netip.AddrPort) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -131,7 +131,8 @@ func without(addrs []netip.AddrPort, drop ...netip.AddrPort) []netip.AddrPort {
 	return slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return slices.Contains(drop, a) })
 }
 
-// Dial connects to addr. It returns a connection to a learned node instead if addr fails, is slow, or leads to an avoided node.
+// Dial connects to addr. If addr fails, takes longer than headStart or leads to an avoided node, it also searches among the learned nodes,
+// and returns the connection to one of those if that comes in time. Otherwise it returns the result of addr.
 func (n *Nodes[T]) Dial(ctx context.Context, addr string) Result[T] {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

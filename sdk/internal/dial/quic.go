@@ -150,8 +150,8 @@ func (t *quicTransport) newMark() mark {
 
 func (t *quicTransport) packetsReceived() uint64 { return t.conn.ConnectionStats().PacketsReceived }
 
-// requestPing asks the monitor goroutine to ping the node. Without these pings, a client that only reads would not detect a
-// dead node until the next heartbeat.
+// requestPing asks the monitor goroutine to ping the node. It is called after each read and each datagram. Without these pings, a client
+// that only reads would not detect a dead node until the next heartbeat.
 func (t *quicTransport) requestPing() {
 	chans.Wake(t.pingRequests)
 }

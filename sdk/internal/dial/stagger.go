@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// StaggerDelay is how long a node has to answer before a client tries the next one too.
+// StaggerDelay is how long a configured address has to answer before a client dials the next one too.
 const StaggerDelay = 500 * time.Millisecond
 
 // Staggered calls try for the first address, and concurrently for one more after each StaggerDelay. At the first success, it cancels the

@@ -48,7 +48,7 @@ type Transport interface {
 
 // Datagrams carries single frames beside a transport's stream.
 type Datagrams interface {
-	// SendDatagram queues a frame without blocking. It returns false if the frame is too large.
+	// SendDatagram queues a frame without blocking, and drops it if the queue is full. It returns false only if the frame is too large.
 	SendDatagram(f *wire.Frame) bool
 	// ReceiveDatagram blocks until a datagram arrives, and returns its bytes. It returns an error once the connection closes.
 	ReceiveDatagram() ([]byte, error)
@@ -177,7 +177,7 @@ func extendWriteDeadline(s socket) error {
 	return s.SetWriteDeadline(time.Now().Add(writeTimeout))
 }
 
-// writeAll writes b in chunks. Each chunk gets a new deadline, so that a large message does not time out on a slow network.
+// writeAll writes b in chunks of up to maxWrite bytes. Each gets a new deadline, so that a large message survives a slow network.
 func writeAll(s socket, b []byte) error {
 	for part := range slices.Chunk(b, maxWrite) {
 		if err := extendWriteDeadline(s); err != nil {

@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	// A node's distance is the shortest round trip among this number of probes, so that slow answers do not make the node look far.
+	// A node's distance is the shortest round trip among its last samples successful probes, so that slow answers do not make it look far.
 	samples = 8
 	// enoughSamples is the number of probes that IsPlainlyFar requires before it calls a node far.
 	enoughSamples = 3
-	// A node that is no nearer, or not ready, is probed again after a fraction of the time that it has been in that state. A busy node
-	// looks far too, so the first pauses are short.
+	// A node that is no nearer, or not ready, is probed again after a fraction of the time that it has been in that state, up to a longest
+	// pause. Each line has the divisor and that limit. A busy node looks far too, so the first pauses are short.
 	farShare, maxFarPause         = 2, 30 * time.Minute
 	failureShare, maxFailurePause = 16, 30 * time.Second
 )
@@ -81,7 +81,7 @@ func (s *Survey[A]) Record(now time.Time, addr A, ready bool, roundTrip time.Dur
 	c.probedAt = now
 }
 
-// IsPlainlyFar reports whether a node has always been ready, and no nearer in several probes. addr must come from Due.
+// IsPlainlyFar reports whether a node was ready in every probe, and no nearer in at least enoughSamples of them. addr must come from Due.
 func (s *Survey[A]) IsPlainlyFar(addr A) bool {
 	c := s.nodes[addr]
 	return c.far && !c.wasDown && len(c.roundTrips) >= enoughSamples

@@ -12,7 +12,7 @@ const (
 	// Beyond maxSenders, a room forgets the senders whose last post has arrived over senderMemory ago.
 	maxSenders   = 4096
 	senderMemory = 10 * time.Minute
-	// maxClockLead is how far a sender's clock may be ahead of its target's.
+	// maxClockLead is how far ahead of the target's clock a post's time may be and still count as its arrival. A later time is capped.
 	maxClockLead = time.Minute
 )
 
@@ -63,7 +63,7 @@ func (l *Senders) Check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool,
 }
 
 // Record stores a post's number and outcome as the last of its sender, so that Check recognizes a duplicate. It makes that sender the most
-// recent one, and forgets old senders beyond maxSenders.
+// recent one. Beyond maxSenders, it forgets the oldest senders, but none whose last post has arrived within senderMemory.
 func (l *Senders) Record(sender wire.RoomID, post *wire.BatchedPost, outcome wire.PostOutcome, now time.Time) {
 	l.renew(store.Sender{Room: sender, Last: post.Number, Outcome: outcome}, post, now)
 }

@@ -42,7 +42,7 @@ func (m *Buffer) Renumber() {
 // First returns the sequence number of the oldest kept message, or of the next message if none is kept.
 func (m *Buffer) First() uint64 { return m.last + 1 - uint64(m.count) }
 
-// Last returns the sequence number of the last message.
+// Last returns the sequence number of the last added message or gap, even if the buffer no longer keeps it.
 func (m *Buffer) Last() uint64 { return m.last }
 
 // Acked returns the sequence number of the last acknowledged message.
@@ -61,7 +61,7 @@ func (m *Buffer) AddGap() {
 	m.last++
 }
 
-// Add numbers a message and keeps a copy. It drops the oldest messages while the size exceeds limit.
+// Add gives a message the next sequence number and keeps a copy. While the size exceeds limit, it drops the oldest messages, even this one.
 func (m *Buffer) Add(data []byte, limit int) {
 	switch {
 	case limit == 0 && m.count == 0:
