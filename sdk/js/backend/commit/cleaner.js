@@ -13,7 +13,7 @@ export class Cleaner {
   #bucket;
   /** The files that wait for their deletion, oldest first. @type {{ folder: string, name: string }[]} */
   #files = [];
-  /** The deletion of the oldest file. @type {Promise<void> | undefined} */
+  /** The running deletion of the oldest file, or undefined if none runs. @type {Promise<void> | undefined} */
   #running;
 
   /** @param {Bucket} bucket */

@@ -12,13 +12,13 @@ import { nthPause } from "../pacing/backoff.js";
 /** @import { State } from "../store/store.js" */
 /** @import { Commit, StoredRoom } from "./stored.js" */
 
-/** How many commits in a row the bucket may reject before the room asks for another backend. */
+/** How many commits in a row a healthy bucket may reject before the room asks for another backend, unless others share the fault. */
 const MAX_REJECTIONS = 4;
 /** After another room's retried commit has succeeded, a room with rejected commits waits this long before it asks for another backend. */
 const SHARED_FAULT_MS = 10_000;
 /** How many commits in a row may fail without a fault of the bucket before the room is reloaded. */
 const MAX_INVALID_SAVES = 5;
-/** How long a commit that is due waits for further handlers to share it. */
+/** The longest time that a due commit waits behind the room's queued tasks, so that it covers their changes too. */
 const MAX_COMMIT_DELAY_MS = 100;
 /** The longest backoff of a room that fails before it commits. It is below the node's timeout for a move. */
 const MAX_RELEASE_DELAY_MS = 8000;
@@ -59,7 +59,7 @@ export class Committer {
   }
 
   /**
-   * Calls `finish` with true when the room's changes so far are committed, or with false when they never will be.
+   * Calls `finish` with true when the room's changes so far are committed, which may be at once, or with false when they never will be.
    * @param {(saved: boolean) => void} finish
    */
   after(finish) {
@@ -67,7 +67,7 @@ export class Committer {
     else finish(true);
   }
 
-  /** Lets the next commit start as soon as none is in flight. */
+  /** Makes the next commit urgent and schedules it, so that it is queued as soon as none is in flight. */
   hurry() {
     this.#schedule.urgent = true;
     this.advance();
@@ -166,7 +166,7 @@ export class Committer {
 
   /**
    * Waits for the commit in flight, and then commits the room repeatedly, for as long as `isAhead` holds and changes are uncommitted. It
-   * passes each failure to `#handleFailure`, and sleeps until the time of the retry.
+   * passes each failure to `#handleFailure`, and then sleeps until the time of the retry.
    * @param {() => boolean} isAhead
    */
   async #commitWhile(isAhead) {
@@ -235,7 +235,8 @@ export class Committer {
 
   /**
    * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it tries once to
-   * commit the last checkpoint, and then waits with backoff if the room has failed on several backends without a commit.
+   * commit the last checkpoint. If the room has been opened several times without a commit, it then waits with a backoff of up to
+   * MAX_RELEASE_DELAY_MS, unless the room is gone or the backend is stopping.
    */
   async saveForRelease() {
     const stored = this.#stored;
@@ -265,8 +266,9 @@ export class Committer {
   }
 
   /**
-   * Replaces the room and its alarm in the store with a tombstone, which keeps the unsent posts, the recent senders and the recent keys,
-   * and then confirms the waiters. It also fences a backend that has yet to make the room's first commit.
+   * Waits for the commit in flight, replaces the room and its alarm in the store with a tombstone, and then confirms the waiters. The
+   * tombstone keeps the unsent posts, the recent senders and the recent keys, and also fences a backend that has yet to make the room's
+   * first commit. It makes one try, and rejects if that fails.
    */
   async delete() {
     await this.#flight?.catch(ignore);

@@ -8,8 +8,8 @@
 export const DEGRADED = 2 ** 32 - 2, FAILED = 2 ** 32 - 1;
 
 /**
- * How long a backend keeps its rooms after a failed check, counted from the check's start and from its end. If the store fails for all
- * backends, this gives each of them time to report the failure.
+ * How long a backend keeps its rooms after a failed check, counted from the check's start and from its end. The later of the two times
+ * applies. If the store fails for all backends, this gives each of them time to report the failure.
  */
 const FAIL_AFTER_MS = 3000, FAIL_AFTER_HANG_MS = 2000;
 /**
@@ -47,7 +47,7 @@ export class StoreHealth {
     this.#log = log;
   }
 
-  /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
+  /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
   get load() {
     if (!this.#degraded) return performance.now() > this.#doubtAt ? DEGRADED : 0;
     return performance.now() >= (this.#failsAt ?? Infinity) ? FAILED : DEGRADED;

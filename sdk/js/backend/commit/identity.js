@@ -39,8 +39,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Reads the file store/id, and throws if the bucket is another store or a closed one. If the file is missing from a store that shows
-   * earlier use, it writes the file again.
+   * Reads the file store/id, and throws if the bucket is another store or a closed one. A changed ID passes if the store still has a known
+   * room. If the file is missing from a store that shows earlier use, it writes the file again.
    * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened
    */
   async confirm(bucket, room) {
@@ -51,7 +51,8 @@ export class StoreIdentity {
   }
 
   /**
-   * Writes the missing ID file again. It throws instead if the bucket shows no earlier use, like the empty directory below a lost mount.
+   * Writes the missing ID file again, and logs a warning. It throws instead if the bucket has no known room and shows no other earlier use,
+   * like the empty directory below a lost mount.
    * @param {CheckedBucket} bucket @param {KnownRoom[]} wanted
    */
   async #restoreID(bucket, wanted) {
@@ -82,7 +83,8 @@ export class StoreIdentity {
 }
 
 /**
- * Reports whether the bucket contains an intact room or the ID's folder. A directory keeps that folder when the ID file is deleted.
+ * Reports whether the bucket contains the ID's folder, or an intact room among its first MAX_SAMPLE_ROOMS rooms. A directory keeps that
+ * folder when the ID file is deleted. The result is false for a bucket that cannot list its folders.
  * @param {CheckedBucket} bucket
  */
 async function wasUsed(bucket) {

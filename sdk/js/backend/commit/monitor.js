@@ -20,7 +20,7 @@ export { DEGRADED, FAILED } from "./health.js";
 
 /** The pause between two checks, and the age at which a room's call counts as slow. */
 const CHECK_INTERVAL_MS = 1000;
-/** How long a check waits while no call makes progress. The time is counted in steps, so a blocked event loop does not look like a hang. */
+/** How long a check waits while no call makes progress. It is counted in steps, so a blocked event loop does not look like a hang. */
 const HANG_AFTER_MS = 5500, HANG_STEP_MS = 250;
 /** A room's call to the store times out after HUNG_CALL_MS if a check has failed meanwhile, and otherwise after MAX_CALL_MS. */
 const HUNG_CALL_MS = 10_000, MAX_CALL_MS = 60_000;
@@ -81,7 +81,7 @@ export class StoreMonitor {
     allowPeeks(this, (...args) => this.#createAndPeek(...args));
   }
 
-  /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
+  /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
   get health() {
     return this.#health.load;
   }
@@ -200,8 +200,9 @@ export class StoreMonitor {
   }
 
   /**
-   * Waits until the next check is due. The pause ends early for the first check after a room's call has failed or is slow, and for the
-   * first check that the node requests. The pause grows while checks hang, because each call to a hung mount occupies a thread.
+   * Waits for CHECK_INTERVAL_MS until the next check is due. Unless the last check wrote, the pause ends early when a room's call has
+   * failed or is slow, or when the node requests a check of an idle monitor. The pause grows while checks of an unhealthy store hang,
+   * because each call to a hung mount occupies a thread.
    * @param {boolean} wrote whether the last check has tried to write @returns {Promise<void>}
    */
   #pause(wrote) {
@@ -274,7 +275,8 @@ export class StoreMonitor {
 
   /**
    * Runs a room's call and returns its result, which counts as evidence that the store works. If the call is slow or fails, it requests a
-   * check that writes. It throws the call's error, or a HangError if it hangs. A Writer expects that a hung call may still take effect.
+   * check that writes. It throws the call's error, or a HangError after MAX_CALL_MS, or after HUNG_CALL_MS if a check has failed meanwhile.
+   * A Writer expects that a hung call may still take effect.
    * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
    */
   async #watchRoomCall(kind, call) {

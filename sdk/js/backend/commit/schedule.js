@@ -24,7 +24,7 @@ export class CommitSchedule {
   urgent = false;
   /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
   retryAt;
-  /** When the room must pause, because no commit has succeeded within `pauseAfter` of a commit's start. */
+  /** When the room must pause unless a commit succeeds: `pauseAfter` after the first start since the last success, or else Infinity. */
   pauseAt = Infinity;
 
   #saveEvery;
@@ -62,7 +62,7 @@ export class CommitSchedule {
     return this.#changedAt + SAVE_INTERVAL_MS;
   }
 
-  /** Adds a tick's delay to the moving average of lateness, which spaces the commits further apart. @param {number} late */
+  /** Adds a tick's delay, up to a cap, to the moving average of lateness. A high average spaces commits apart. @param {number} late */
   ticked(late) {
     this.#lateness += (Math.min(late, MAX_SPACING_MS / 10) - this.#lateness) / 16;
   }
@@ -110,7 +110,7 @@ export class CommitSchedule {
     this.pauseAt = Math.min(this.pauseAt, now + this.#pauseAfter);
   }
 
-  /** Forgets the changes, the unsaved messages and the waiting clients that have made a commit due. */
+  /** Resets all that has made a commit due: the urgency, a client's wait, the time of the first change, and the clients' unsaved bytes. */
   clear() {
     this.urgent = false;
     this.#awaited = false;

@@ -9,7 +9,7 @@ export const NEAR_MS = 10;
 export const INTERVAL_MS = 2000;
 /** A backend returns to a node that has been ready for STEADY_MS plus a random part of SPREAD_MS, so that not all return at once. */
 const STEADY_MS = 7000, SPREAD_MS = 4000;
-/** A return that lasts for less than LASTING_MS doubles STEADY_MS, at most MAX_DOUBLINGS times. */
+/** Each return that fails, or lasts for less than LASTING_MS, doubles STEADY_MS, at most MAX_DOUBLINGS times. */
 const LASTING_MS = 120_000, MAX_DOUBLINGS = 5;
 /** The number of probes whose shortest round trip counts, so that slow answers do not make a node look far. */
 const SAMPLES = 8;
@@ -24,7 +24,7 @@ const FAILURE_SHARE = 16, MAX_FAILURE_PAUSE_MS = 30_000;
  */
 export const isNearer = (a, b) => b - a > Math.max(NEAR_MS, b / 5);
 
-/** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
+/** Returns the time from a tunnel's start to its first probes: 0.5 to 1.5 INTERVAL_MS, at random, as backends lose a node together. */
 export const firstDelay = () => INTERVAL_MS * (0.5 + Math.random());
 
 /**
@@ -115,7 +115,7 @@ export class Survey {
     Object.assign(node, { ready, far, probedAt: now });
   }
 
-  /** Returns the shortest recent round trip to a node. @param {string} address */
+  /** Returns the shortest round trip of a node's last successful probes, or Infinity if there are none. @param {string} address */
   roundTrip(address) {
     return Math.min(...this.#nodes.get(address)?.roundTrips ?? []);
   }

@@ -23,7 +23,7 @@ const UNCLAIMED_MS = 2000;
  * @property {boolean} learned
  */
 
-/** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
+/** Settles like `work`, or resolves with undefined after `ms` milliseconds. @template T @param {number} ms @param {Promise<T>} work */
 export async function waitAtMost(ms, work) {
   let timer;
   /** @type {Promise<undefined>} */
@@ -107,7 +107,10 @@ class Search {
     this.cancel();
   }
 
-  /** Hands over the connection that the search has found, and ends the search. Without a connection yet, it returns undefined. */
+  /**
+   * Hands over the connection that the search has found, or undefined if that has closed since, and ends the search. Without a connection
+   * yet, it returns undefined, and the search goes on.
+   */
   take() {
     const found = this.#found;
     if (!found) return;
@@ -205,8 +208,9 @@ export class NodeDialer {
   }
 
   /**
-   * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node. If
-   * there is no connection at all, it resolves with the target's error.
+   * Connects to a target. If the target fails, takes longer than HEAD_START_MS or leads to an avoided node, it also searches among the
+   * learned nodes, and returns the connection to one of those if that comes in time. Otherwise it resolves with the target's connection or
+   * error.
    * @param {Target} target
    * @param {number} timeout
    * @returns {Promise<Dialed | Error>}

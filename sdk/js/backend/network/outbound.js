@@ -60,7 +60,8 @@ export async function secure(socket, host, options, signal) {
 }
 
 /**
- * Sends a CONNECT or an upgrade request. It resolves with the response, and leaves the bytes after an acceptance in the socket.
+ * Sends a CONNECT or an upgrade request over a socket. It resolves with the response, even a refusal. After an acceptance, the bytes that
+ * follow the response stay in the socket.
  * @param {Duplex} socket @param {http.RequestOptions} options @returns {Promise<http.IncomingMessage>}
  */
 export function exchange(socket, options) {
@@ -150,8 +151,9 @@ export class Outbound {
   }
 
   /**
-   * Connects for TLS, and tries the proxy only if the direct dial fails. After a slow failure it tries both at once. After a direct
-   * success it never tries the proxy again, so that a node's outage costs no further time.
+   * Opens the TCP connection for a TLS session directly, and tries the proxy, if one applies, only if that fails. Once a direct dial has
+   * failed slowly, later calls try both at once. After a direct success it never tries the proxy again, so that a node's outage costs no
+   * further time.
    * @param {Endpoint} endpoint @param {AbortSignal} signal
    */
   async dialDirectFirst(endpoint, signal) {

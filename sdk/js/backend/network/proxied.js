@@ -46,7 +46,7 @@ class OutboundAgent extends http.Agent {
 
 const MAX_AGENTS = 16;
 /**
- * The agents for the most recent sets of TLS options, newest first. A connection is reused only with the options that have verified it.
+ * The agents for the last MAX_AGENTS sets of TLS options, newest first. A connection is reused only with the options that verified it.
  * @type {{ tls: ConnectionOptions, plain: OutboundAgent, secure: OutboundAgent }[]}
  */
 const agents = [];
@@ -77,7 +77,7 @@ function agentFor(url, tls = {}) {
 
 /**
  * Works like `fetch`, with the tunnel's rules for proxies and with TLS options. It calls the runtime's `fetch` on Bun, or if neither is
- * needed. Otherwise it sends the request with node:http, and follows redirects itself.
+ * needed. Otherwise it buffers the request's body, sends the request with node:http, and follows up to MAX_REDIRECTS redirects itself.
  * @param {URL} url @param {RequestInit} init @param {ConnectionOptions} [tls] it applies only to the URL's origin @returns {Promise<Response>}
  */
 export async function fetchThroughProxy(url, init, tls, redirects = 0) {
