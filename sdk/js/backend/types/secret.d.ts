@@ -11,8 +11,8 @@ export declare function readSecret(text: string, exact?: boolean): string[];
 /** The warning that a secret was used without its stray white space or encoding marks. */
 export declare const SECRET_WAS_CLEANED: string;
 /**
- * For each secret's text, the reading with which a backend of this process last attached. `issueToken` contacts no node, so it uses the
- * same reading in order to sign for the same app.
+ * For each secret's text that has several readings, the one with which a backend of this process last attached. `issueToken` contacts
+ * no node, so it uses the same reading in order to sign for the same app.
  * @type {Map<string, string>}
  */
 export declare const attachedReadings: Map<string, string>;

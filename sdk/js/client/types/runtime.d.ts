@@ -12,7 +12,8 @@ export declare function quotaError(message: string): DOMException | (Error & {
     name: string;
 });
 /**
- * Describes a failed connection. A browser hides the cause, so an untrusted certificate looks like a node that is down.
+ * Returns a text that says that a node cannot be reached, or quotes its certificate error. For an HTTPS node without a known cause, it adds
+ * that the certificate may be untrusted, because in a browser that looks like a node that is down.
  * @param {string} node
  * @param {string} [cause] the runtime's error text. In Node, it names a timeout or a code such as ECONNREFUSED
  */

@@ -11,11 +11,11 @@ export declare class Committer {
     /** @param {RoomState} room @param {StoredRoom} stored @param {Router} router */
     constructor(room: RoomState, stored: StoredRoom, router: Router);
     /**
-     * Calls `finish` with true when the room's changes so far are committed, or with false when they never will be.
+     * Calls `finish` with true when the room's changes so far are committed, which may be at once, or with false when they never will be.
      * @param {(saved: boolean) => void} finish
      */
     after(finish: (saved: boolean) => void): void;
-    /** Lets the next commit start as soon as none is in flight. */
+    /** Makes the next commit urgent and schedules it, so that it is queued as soon as none is in flight. */
     hurry(): void;
     /**
      * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes, and schedules that commit.
@@ -70,7 +70,8 @@ export declare class Committer {
     saveWithRetries(): Promise<void>;
     /**
      * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it tries once to
-     * commit the last checkpoint, and then waits with backoff if the room has failed on several backends without a commit.
+     * commit the last checkpoint. If the room has been opened several times without a commit, it then waits with a backoff of up to
+     * MAX_RELEASE_DELAY_MS, unless the room is gone or the backend is stopping.
      */
     saveForRelease(): Promise<void>;
     /**
@@ -79,8 +80,9 @@ export declare class Committer {
      */
     saveLast(): Promise<void>;
     /**
-     * Replaces the room and its alarm in the store with a tombstone, which keeps the unsent posts, the recent senders and the recent keys,
-     * and then confirms the waiters. It also fences a backend that has yet to make the room's first commit.
+     * Waits for the commit in flight, replaces the room and its alarm in the store with a tombstone, and then confirms the waiters. The
+     * tombstone keeps the unsent posts, the recent senders and the recent keys, and also fences a backend that has yet to make the room's
+     * first commit. It makes one try, and rejects if that fails.
      */
     delete(): Promise<void>;
     /**

@@ -14,7 +14,7 @@ export declare class StoreHealth {
     failedChecks: number;
     /** @param {Log} log */
     constructor(log: Log);
-    /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
+    /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
     get load(): number;
     /** With true, makes the backend report DEGRADED after DOUBT_AFTER_MS, unless a call with false comes first. @param {boolean} doubts */
     setDoubt(doubts: boolean): void;

@@ -19,8 +19,8 @@ export declare class StoreIdentity {
      */
     remember(id: string, epoch: bigint): void;
     /**
-     * Reads the file store/id, and throws if the bucket is another store or a closed one. If the file is missing from a store that shows
-     * earlier use, it writes the file again.
+     * Reads the file store/id, and throws if the bucket is another store or a closed one. A changed ID passes if the store still has a known
+     * room. If the file is missing from a store that shows earlier use, it writes the file again.
      * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened
      */
     confirm(bucket: CheckedBucket, room?: string): Promise<void>;

@@ -32,7 +32,7 @@ export declare class StoreMonitor implements Bucket {
     retryWorkedAt: number;
     /** @param {Bucket} bucket @param {Log} log */
     constructor(bucket: Bucket, log: Log);
-    /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store works. */
+    /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
     get health(): number;
     /**
      * Checks the store about every second until the signal aborts, and updates the health with each conclusive result. A check also writes a

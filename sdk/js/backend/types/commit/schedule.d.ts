@@ -7,7 +7,7 @@ export declare class CommitSchedule {
     urgent: boolean;
     /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
     retryAt: number | undefined;
-    /** When the room must pause, because no commit has succeeded within `pauseAfter` of a commit's start. */
+    /** When the room must pause unless a commit succeeds: `pauseAfter` after the first start since the last success, or else Infinity. */
     pauseAt: number;
     /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
     constructor({ saveEvery, pauseAfter }: {
@@ -21,7 +21,7 @@ export declare class CommitSchedule {
      * @param {number} now
      */
     due(now: number): number;
-    /** Adds a tick's delay to the moving average of lateness, which spaces the commits further apart. @param {number} late */
+    /** Adds a tick's delay, up to a cap, to the moving average of lateness. A high average spaces commits apart. @param {number} late */
     ticked(late: number): void;
     /**
      * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes. The commit becomes urgent once those
@@ -44,7 +44,7 @@ export declare class CommitSchedule {
     exceedsLead(client: string, size: number, transport: string): boolean;
     /** @param {number} now */
     started(now: number): void;
-    /** Forgets the changes, the unsaved messages and the waiting clients that have made a commit due. */
+    /** Resets all that has made a commit due: the urgency, a client's wait, the time of the first change, and the clients' unsaved bytes. */
     clear(): void;
     /** @param {number} now */
     failed(now: number): void;

@@ -19,7 +19,8 @@ export declare class UnsavableSearch {
     /** Whether the last call of `save` has thrown, or has returned something that no store takes. */
     get hasFailed(): boolean;
     /**
-     * Whether a reliable message may be the one that makes `save` fail, so that the room must pass it to `watch`.
+     * Whether a reliable message may be the one that makes `save` fail, so that the room must pass it to `watch`. That is so while the
+     * search runs, for the client's messages up to the last one that the room had handled when `save` failed.
      * @param {string} client @param {number} seq
      */
     watches(client: string, seq: number): boolean;

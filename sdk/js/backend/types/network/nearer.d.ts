@@ -7,7 +7,7 @@ export declare const INTERVAL_MS = 2000;
  * @param {number} a @param {number} b
  */
 export declare const isNearer: (a: number, b: number) => boolean;
-/** Returns the time from a tunnel's start to its first probes of other nodes. It is random, because backends lose a node together. */
+/** Returns the time from a tunnel's start to its first probes: 0.5 to 1.5 INTERVAL_MS, at random, as backends lose a node together. */
 export declare const firstDelay: () => number;
 /**
  * Decides how long a nearer node must have been ready before the backend returns to it. That time doubles with each return that fails or
@@ -46,7 +46,7 @@ export declare class Survey {
      * @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready
      */
     record(now: number, address: string, roundTrip?: number): void;
-    /** Returns the shortest recent round trip to a node. @param {string} address */
+    /** Returns the shortest round trip of a node's last successful probes, or Infinity if there are none. @param {string} address */
     roundTrip(address: string): number;
     /** Resets the pauses of the nodes that were not ready, so that they are probed at once. Call it when the cluster's nodes change. */
     changed(): void;

@@ -20,7 +20,7 @@ export type Dialed = {
  * @property {string} remote the node's IP address and port
  * @property {boolean} learned
  */
-/** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
+/** Settles like `work`, or resolves with undefined after `ms` milliseconds. @template T @param {number} ms @param {Promise<T>} work */
 export declare function waitAtMost<T>(ms: number, work: Promise<T>): Promise<T | undefined>;
 /** One attempt to connect to one node. It starts at once, fails after its timeout, and can be canceled. */
 declare class Attempt {
@@ -63,8 +63,9 @@ export declare class NodeDialer {
     /** Cancels the current dial and the search for a learned node, and keeps later searches from dialing any address. */
     stop(): void;
     /**
-     * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node. If
-     * there is no connection at all, it resolves with the target's error.
+     * Connects to a target. If the target fails, takes longer than HEAD_START_MS or leads to an avoided node, it also searches among the
+     * learned nodes, and returns the connection to one of those if that comes in time. Otherwise it resolves with the target's connection or
+     * error.
      * @param {Target} target
      * @param {number} timeout
      * @returns {Promise<Dialed | Error>}

@@ -23,7 +23,8 @@ export declare function endpointOf(url: URL): Endpoint;
  */
 export declare function secure(socket: net.Socket, host: string, options: tls.ConnectionOptions, signal: AbortSignal): Promise<tls.TLSSocket>;
 /**
- * Sends a CONNECT or an upgrade request. It resolves with the response, and leaves the bytes after an acceptance in the socket.
+ * Sends a CONNECT or an upgrade request over a socket. It resolves with the response, even a refusal. After an acceptance, the bytes that
+ * follow the response stay in the socket.
  * @param {Duplex} socket @param {http.RequestOptions} options @returns {Promise<http.IncomingMessage>}
  */
 export declare function exchange(socket: Duplex, options: http.RequestOptions): Promise<http.IncomingMessage>;
@@ -54,8 +55,9 @@ export declare class Outbound {
      */
     dial(endpoint: Endpoint, forTLS: boolean, signal: AbortSignal): Promise<net.Socket | tls.TLSSocket>;
     /**
-     * Connects for TLS, and tries the proxy only if the direct dial fails. After a slow failure it tries both at once. After a direct
-     * success it never tries the proxy again, so that a node's outage costs no further time.
+     * Opens the TCP connection for a TLS session directly, and tries the proxy, if one applies, only if that fails. Once a direct dial has
+     * failed slowly, later calls try both at once. After a direct success it never tries the proxy again, so that a node's outage costs no
+     * further time.
      * @param {Endpoint} endpoint @param {AbortSignal} signal
      */
     dialDirectFirst(endpoint: Endpoint, signal: AbortSignal): Promise<net.Socket | tls.TLSSocket>;

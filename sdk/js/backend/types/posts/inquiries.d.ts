@@ -18,8 +18,9 @@ export declare class Inquiries {
     /** @param {Exchange} exchange */
     add(exchange: Exchange): void;
     /**
-     * Answers each operator's inquiry about the room's unsent posts whose result is known. The other inquiries keep waiting.
-     * @param {boolean} isLeaving whether the room is leaving, and will learn nothing more. An unfinished give-up still gets no answer,
+     * Answers each operator's inquiry about the room's unsent posts whose result is known. The others keep waiting: a give-up until its posts
+     * are gone, and any inquiry until the room is active, and for up to twice SLOW_TRY_MS while a try has only just begun.
+     * @param {boolean} isLeaving whether the room is leaving, and will learn nothing more. Then only an unfinished give-up gets no answer,
      *   because the node repeats it
      */
     answer(isLeaving: boolean): void;

@@ -34,7 +34,10 @@ export declare class PostSender {
     get keepsRoom(): boolean;
     /** The room's kind, as reported to the targets. For a deleted room, only the stored kind is known. */
     get senderKind(): string;
-    /** When a room that rests now must be loaded again, for posts that have not failed and for those that have. Infinity stands for never. */
+    /**
+     * The times at which a room that rests now must be loaded again for its posts. `due` is now if some posts have not failed yet. Otherwise
+     * `retry` is the earliest retry of the failed ones. Infinity stands for never, as both are without committed posts.
+     */
     get rest(): {
         due: number;
         retry: number;
@@ -68,11 +71,11 @@ export declare class PostSender {
      * @param {string} target @param {Data} data
      */
     post(target: string, data: Data): void;
-    /** Commits the room at once if it has unsent posts, and reports whether it has any. */
+    /** Hurries the room's next commit if the room has unsent posts and is not gone, and reports whether that is so. */
     hurry(): boolean;
     /**
      * Adds the posts committed since the last call to their targets' queues, sends the ready queues, and makes sure that the room has a
-     * reminder. Call it when the room is accepted, and after each commit.
+     * reminder. If the node is too old for posts, it warns instead of sending. Call it when the room is accepted, and after each commit.
      */
     advance(): void;
     /** Counts the open tries as failed, and resumes sending. Call it when the room has a new tunnel, on which they would get no result. */

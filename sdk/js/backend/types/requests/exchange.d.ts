@@ -59,7 +59,7 @@ export declare class Exchange {
     prepare(reply: Reply): this;
     /**
      * Sends the prepared response, streams the rest of its body if there is any, and then closes the channel. The head, and a whole body,
-     * are queued before the call returns. It does nothing if the exchange has ended.
+     * are queued before the call returns. If the stream fails, it closes the channel as BROKEN. It does nothing if the exchange has ended.
      */
     send(): void;
     /**

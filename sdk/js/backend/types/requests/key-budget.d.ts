@@ -25,7 +25,7 @@ export declare class KeyBudget {
     remove(entry: Entry): void;
     /**
      * Returns the keyed request to evict: the oldest one, or the oldest of the caller with the largest share if that share is too large. It
-     * returns undefined if all can stay.
+     * returns undefined if the total is within the limit, or if all entries are recent, fit under the ceiling, and no share is too large.
      */
     loser(): Entry | undefined;
 }

@@ -22,7 +22,8 @@ export declare class Reply {
     static tryLater(text: string, ...headers: [string, string][]): Reply;
     /**
      * Converts a handler's Response into a Reply, or throws if it is not usable. It reads as much of the body as is ready within one turn of
-     * the event loop, translates Location, and drops hop-by-hop headers and a length or coding that no longer applies.
+     * the event loop, up to about MAX_WHOLE, and discards the body for a HEAD. It translates Location, and drops hop-by-hop headers and a
+     * length or coding that no longer applies.
      * @param {Response} response may come from another implementation of the class @param {string} method
      * @param {(location: string) => string} [locate] translates the header Location
      */

@@ -53,8 +53,8 @@ export declare class RoomRequests {
     /** Waits at most `ms` until no response awaits a commit and all begun requests, except event streams, have ended. @param {number} ms */
     settle(ms: number): Promise<void>;
     /**
-     * Waits up to `ms` for the requests that have begun, like `settle`. If the room has sessions or waiting requests, it gives up after
-     * LAST_WAIT_MS.
+     * Waits up to `ms` until no response awaits a commit and all begun requests, except event streams, have ended. After each LAST_WAIT_MS,
+     * it gives up if the room has sessions or waiting requests.
      * @param {number} ms
      */
     settleForRelease(ms: number): Promise<void>;
@@ -64,6 +64,6 @@ export declare class RoomRequests {
     refuseWaiting(): void;
     /** Closes all open requests: the waiting ones with the code UNHANDLED, and the begun ones with UNDELIVERED. */
     closeAll(): void;
-    /** Closes all open and all later requests. */
+    /** Closes all open requests, the waiting ones as UNHANDLED and the begun ones as UNDELIVERED, and makes `open` refuse later ones. */
     end(): void;
 }

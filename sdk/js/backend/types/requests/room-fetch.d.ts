@@ -35,7 +35,7 @@ export declare class TunnelFetches {
     constructor(tunnel: Tunnel);
     /**
      * Sends an encoded request in Fetch frames, and resolves with the encoded response. It rejects at once if the tunnel has ended, the
-     * backend has stopped fetching, or the node is too old.
+     * backend has stopped fetching, or the node is too old, and later if the signal or the node aborts the fetch, or the tunnel ends.
      * @param {Buffer} request @param {AbortSignal} signal cancels the request at the node
      * @returns {Promise<Buffer>}
      */

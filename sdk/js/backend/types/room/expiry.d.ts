@@ -14,7 +14,7 @@ export declare class Expiry {
     get unproven(): boolean;
     /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
     get mayBlockKind(): boolean;
-    /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the room is not released once it is empty. */
+    /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the empty room is not released at once. */
     expectRequest(): void;
     /**
      * Sets `#use` to "sessions" when a client with a token comes for a session. Unless the room is still new, only the application or its
@@ -28,7 +28,7 @@ export declare class Expiry {
      * as a count of wrong passwords does.
      */
     acceptIfChanged(): Promise<void>;
-    /** Starts the room's idle time, and the timer of `releaseAfter` if that is set. Call it after the load, because nobody may ever join. */
+    /** Starts the room's idle time, and with a store the timer of `releaseAfter`, if set. Call it after the load, as nobody may ever join. */
     start(): void;
     stop(): void;
     /** Restarts the room's idle minute. With the option `releaseAfter` it does nothing, because a game loop would keep the room forever. */

@@ -46,13 +46,13 @@ export declare class Failures {
     callWithoutRecovery(handler: "create" | "load" | "save", call: Task): Promise<void>;
     /**
      * Passes an exception to the handler `error`, if there is one, and returns true if that lets the room go on. Otherwise it logs the
-     * exception, releases the room and returns false.
+     * exception, abandons the room's state, releases the room and returns false, for a timer's handler not before MIN_ROOM_AGE_MS.
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
      */
     recover(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
     /**
-     * Passes an exception to the handler `error`, and reports whether that handler wants the room to keep running. If so, and the room can
-     * recover from the failed handler, it counts and logs the exception as survived.
+     * Passes an exception to the handler `error`, and reports whether that wants the room to keep running. If so, and the room can recover
+     * from the failed handler, it counts and logs the exception as survived. After an interrupted fetch, it returns false without asking.
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
      */
     report(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;

@@ -16,8 +16,8 @@ export declare class Rehearsal {
     /** @param {Router} original @param {Tunnel} tunnel @param {bigint} id @param {RoomSnapshot} snapshot */
     constructor(original: Router, tunnel: Tunnel, id: bigint, { name, kind, content, alarm }: RoomSnapshot);
     /**
-     * Loads the copy, runs some ticks of each game loop, saves it and releases it. It resolves with the first failure before the release, or
-     * with undefined.
+     * Loads the copy, runs some ticks of each game loop, saves it and releases it. A failure skips the remaining ticks and the save. It
+     * resolves with the first failure before the release, or with undefined.
      */
     run(): Promise<Failure | undefined>;
 }

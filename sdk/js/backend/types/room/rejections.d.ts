@@ -1,6 +1,7 @@
 export type OnRejection = (error: unknown) => void;
 /**
- * Runs a function. A rejection that nothing handles, in the function or in anything that it starts, goes to `onRejection`.
+ * Runs a function, and returns its result. A rejection that nothing handles, in the function or in anything that it starts, goes to
+ * `onRejection`, unless the program has its own listeners for such errors.
  * @template T @param {OnRejection} onRejection @param {() => T} call
  */
 export declare function catchRejections<T>(onRejection: OnRejection, call: () => T): T;

@@ -30,7 +30,7 @@ export declare class Reminder {
     pin(): Promise<void>;
     /**
      * Takes the time of the store's alarm, or 0, after a load or a commit. If it has changed, it makes sure that a pin was requested, and
-     * reports the new time to the node.
+     * reports the new time to the node after REPORT_MS.
      */
     stored(time?: number): void;
     /**
@@ -41,7 +41,7 @@ export declare class Reminder {
     receive({ size: kind, payload }: Required<Frame>): void;
     /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, and the alarm's time. */
     resume(): void;
-    /** Tells the node that the release which follows ends a deleted room. */
+    /** Tells the node in an Alarm frame that the release which follows ends a deleted room, unless the node does not support alarms. */
     reportDeletion(): void;
     /**
      * Stops the timers, and tells the node when the reminder must load the room again for its committed alarm and posts, or that it need not.

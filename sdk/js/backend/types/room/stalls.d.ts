@@ -90,7 +90,7 @@ export declare class Stalls {
      * @param {RoomState} room @param {Lease} lease
      */
     untilLease(room: RoomState, lease: Lease): Promise<void>;
-    /** Starts a stall that lasts until a leaving room is gone. An empty room gets none, because nobody waits. @param {RoomState} room */
+    /** Starts a stall that lasts until a leaving room is gone. A room without sessions gets none, as nobody waits. @param {RoomState} room */
     beginRelease(room: RoomState): void;
 }
 export {};

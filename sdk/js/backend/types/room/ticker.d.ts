@@ -15,7 +15,8 @@ export declare class Ticker {
     get interval(): number;
     get isRunning(): boolean;
     /**
-     * Queues one tick that gets exactly the interval as its elapsed time, and resolves when it has run. Tests and rehearsals use it.
+     * Queues one tick that gets exactly the interval as its elapsed time, and resolves when it has run, or was skipped because the ticker or
+     * the room has stopped. Tests and rehearsals use it.
      * @returns {Promise<void>}
      */
     step(): Promise<void>;

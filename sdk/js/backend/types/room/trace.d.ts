@@ -12,7 +12,7 @@ export type Call = {
  * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
  */
 export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log, label?: string): boolean;
-/** Announces each call of one room's handlers to the node, while the node looks for the room that crashes its backends. */
+/** Announces the calls of one room's handlers to the node, within a time budget, while the node looks for the cause of crashes. */
 export declare class RoomTrace {
     #private;
     /** Whether the room must call `begin` before each handler. An alarm needs the call in any case. */

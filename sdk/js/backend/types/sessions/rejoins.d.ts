@@ -25,7 +25,7 @@ export declare class Rejoins {
     stop(): void;
     /** Counts a player as returned, and queues `rejoined` after the last one. Call it after a session's `join`. @param {SessionState} session */
     joined(session: SessionState): void;
-    /** Makes the next commit store the list of connected players. Call it when a session has connected or disconnected. */
+    /** Marks a room with the handler `rejoined` as changed, so that a commit lists its players. Call it after a connect or a disconnect. */
     changed(): void;
     /**
      * Returns the sorted IDs of the players who are connected or still expected, for a checkpoint. It returns undefined without the handler

@@ -36,7 +36,10 @@ export declare class RoomSessions {
      * @param {Channel} channel @param {Required<Frame>} frame
      */
     receive(channel: Channel, frame: Required<Frame>): void;
-    /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */
+    /**
+     * Marks a client's message `seq` as awaited, so that the room commits it without waiting for `saveEvery` as soon as it is handled.
+     * @param {SessionState} session @param {number} seq
+     */
     ackNow(session: SessionState, seq: number): void;
     /**
      * Stores a session's round trip. If the client has fallen silent, or is heard again, it queues `disconnect` or `reconnect`. It ignores a
@@ -60,7 +63,7 @@ export declare class RoomSessions {
      * @param {Required<Frame>} frame
      */
     recordHandled(frame: Required<Frame>): void;
-    /** Tells the node each client's last handled message, for the room's next backend. */
+    /** Tells the node the last handled message of each current or past client, up to MAX_ENDED_SESSIONS, for the room's next backend. */
     reportHandled(): void;
     /** Drops the channels of all sessions, and marks the sessions as waiting to resume. Call it when the room's tunnel has closed. */
     suspend(): void;

@@ -4,8 +4,8 @@ export type Member = Call & {
     reject(error: unknown): void;
 };
 /**
- * Groups calls into batches, each of which is one statement. A batch accepts further calls while it waits for a connection, so the number
- * of statements does not grow with the number of rooms.
+ * Groups calls into batches, each of which is one statement that either writes or reads. A batch accepts further calls, up to its limits,
+ * while it waits for a connection, so many rooms need few statements.
  */
 export declare class Batches {
     #private;

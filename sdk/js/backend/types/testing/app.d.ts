@@ -62,7 +62,7 @@ export type TestOptions = KitOptions & Partial<Options>;
  */
 /**
  * Runs handlers as the backend of a new app on a real node, until the test ends, and resolves with the TestApp once the backend is ready.
- * If there is a handler `save`, the default store is in memory.
+ * If there is a handler `save`, the default store is in memory. It rejects if fake timers are on, or the backend is not ready in time.
  * @template [RoomData=any]
  * @param {TestContext} t the argument of the test's function
  * @param {Handlers<RoomData> | ((access: Access) => Handlers<RoomData>)} handlers a function is called again after each crash
@@ -121,6 +121,7 @@ export declare class TestApp<RoomData = any> {
     }): Promise<Response>;
     /**
      * Runs a function between two handlers of a room, which is loaded if necessary. It commits the room, and returns the function's result.
+     * If the function throws, the call rejects with that exception, and the room goes on.
      * @template T @param {string} room @param {(room: Room<RoomData>) => T} action @returns {Promise<Awaited<T>>}
      */
     do<T>(room: string, action: (room: Room<RoomData>) => T): Promise<Awaited<T>>;
@@ -138,7 +139,7 @@ export declare class TestApp<RoomData = any> {
     tick(room: string, count?: number): Promise<number>;
     /**
      * Waits until each post of the app's rooms has been handled or given up, and that is committed. This includes the posts of resting and
-     * deleted rooms, and those that the handlers make meanwhile.
+     * deleted rooms, and those that the handlers make meanwhile. It rejects after the option `timeout`.
      */
     awaitPosts(): Promise<void>;
     /**

@@ -44,11 +44,11 @@ export declare class TestBackend {
     /** @param {Omit<Options, "nodes">} options */
     start(options: Omit<Options, "nodes">): Promise<void>;
     /**
-     * Waits until the node has received everything that the finished handlers have sent. The node would otherwise blame those handlers for
-     * repeated crashes, and refuse their players. It waits for two reads, because the first may carry data from before this call.
+     * Waits, within the test's timeout, until the relay has passed on all that the finished handlers have sent. The node would otherwise
+     * blame those handlers for repeated crashes, and refuse their players. It waits for two reads, because the first may carry older data.
      */
     flush(): Promise<void>;
-    /** Sends a new marker to each connected player, and waits until all have it, and so have all that the backend has sent before. */
+    /** Sends a new marker to each connected player, and waits up to the test's timeout until all have it, and so all earlier messages. */
     deliver(): Promise<void>;
     /** Simulates a crash: it cuts the backend off from its node, its store and its handlers, and then begins to close it. */
     crash(): void;

@@ -7,7 +7,10 @@ export type Ports = {
 /** @import { Socket } from "node:net" */
 /** Ports on 127.0.0.1. @typedef {{ client: number, tunnel: number, tcp: number, admin: number }} Ports */
 export declare const HOST = "127.0.0.1";
-/** Starts the node unless it is running, and resolves with its ports. The node ends with this process, and does not keep it alive. */
+/**
+ * Starts the node unless it is running, and resolves with its ports. It rejects if the node fails, or is not ready after START_MS. The node
+ * ends with this process, and does not keep it alive.
+ */
 export declare function sharedNode(): Promise<Ports>;
 /**
  * Polls the node's admin API, and resolves when it lists no connected backend of an app.

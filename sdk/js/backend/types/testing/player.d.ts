@@ -43,7 +43,11 @@ export declare class Roster {
     constructor(connectedUsers: () => string[]);
     /** @param {string} user @param {ClientSession} session */
     add(user: string, session: ClientSession): void;
-    /** Reports whether the handlers have seen each join, drop and leave of a user, or else of all players. @param {string} [only] */
+    /**
+     * Reports whether the handlers have seen each join, drop and leave of the user `only`, or else of all players: no player is connecting,
+     * and the handlers count as many connected sessions for each user as the test does.
+     * @param {string} [only]
+     */
     isSettled(only?: string): boolean;
     /** @param {string} user */
     has(user: string): boolean;
@@ -53,7 +57,10 @@ export declare class Roster {
     get isFlushed(): boolean;
     dropAll(): void;
 }
-/** A user's client in one room, as returned by `join`. It reconnects only when the test says so. */
+/**
+ * A user's client in one room, as returned by `join`. It reconnects only when the test says so. Each of its waits rejects after the option
+ * `timeout`.
+ */
 export declare class Player {
     #private;
     /** The user's ID. */
@@ -72,15 +79,20 @@ export declare class Player {
      */
     on<Name extends keyof PlayerEvents>(event: Name, listener: PlayerEvents[Name]): void;
     /**
-     * Waits for the next unread message, and returns it. With `match`, it skips messages until one matches. It rejects if the session ends.
+     * Waits for the next unread message, and returns it. With `match`, it skips messages until one matches. It rejects if the session ends
+     * first, or after the option `timeout`.
      * @param {string | RegExp | object | ((message: any) => unknown)} [match] a function, a pattern for the text, or an equal message
      * @returns {Promise<any>}
      */
     next(match?: string | RegExp | object | ((message: any) => unknown)): Promise<any>;
-    /** Sends a message, and waits until the backend has handled and committed it, or has closed the session. @param {unknown} message */
+    /**
+     * Sends a message, and waits until the backend has handled and committed it, has given it up, or has closed the session. It rejects if
+     * the player is dropped or already closed.
+     * @param {unknown} message
+     */
     send(message: unknown): Promise<void>;
     /**
-     * Sends a message without waiting. A dropped player keeps a reliable one until it reconnects.
+     * Sends a message without waiting. A dropped player keeps a reliable one until it reconnects, and discards an unreliable one.
      * @param {unknown} message @param {{ unreliable?: boolean }} [options]
      */
     post(message: unknown, options?: {

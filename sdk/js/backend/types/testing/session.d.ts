@@ -35,9 +35,12 @@ export declare class ClientSession {
     send(data: Buffer): number;
     /** @param {Buffer} payload */
     sendUnreliable(payload: Buffer): void;
-    /** Asks the backend to acknowledge all messages so far. An unreliable one gets no acknowledgement, so a reliable marker follows it. */
+    /**
+     * Asks the backend to acknowledge all messages so far, if the session is connected. An unreliable message gets no acknowledgement, so if
+     * the last one was unreliable, it first sends a reliable marker.
+     */
     flush(): void;
-    /** Whether the backend has handled all of this session's messages. It is also true while the session cannot send. */
+    /** Whether each reliable message of this session is acknowledged or lost. It is also true while the session is not connected. */
     get isFlushed(): boolean;
     /** Sends a heartbeat that makes the backend commit and acknowledge the messages so far, without waiting for its `saveEvery`. */
     askForAck(): void;

@@ -5,7 +5,7 @@ export declare class Deliveries {
     add(size: number, ms: number): number;
     /**
      * Records a delivery, and returns the new window size: twice the bytes that were delivered in the last round trip, at most MAX_WINDOW.
-     * For a round trip below MIN_ROUND_TRIP_MS, it records nothing and returns 0.
+     * It counts at most MAX_ROUND_TRIP_MS as the round trip. For one below MIN_ROUND_TRIP_MS, it records nothing and returns 0.
      * @param {number} size @param {number} roundTrip
      */
     windowAfter(size: number, roundTrip: number): number;

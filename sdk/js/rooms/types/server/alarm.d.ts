@@ -6,11 +6,13 @@ import type { Host } from "./host.js";
  */
 export declare class Alarm {
     #private;
-    /** Until this time, the alarm waits for the users of the room's last backend, so that a call made before a deadline still beats it. */
+    /** The alarm is held until this time, so that returning users' calls beat a deadline. It is 0 if the loaded room had nobody online. */
     heldUntil: number;
     /** @param {Host} host */
     constructor(host: Host);
     /**
+     * Runs the class's `alarm` and publishes the result. After an exception, it sets the alarm for a retry and throws. Before `heldUntil` it
+     * only postpones the alarm, and in a deleted room it removes the room from the store.
      * @param {number} retries how many runs of this alarm have crashed a backend. Such an alarm is not postponed, because the SDK would
      *   restart its count and never drop the alarm
      */

@@ -2,7 +2,8 @@ import type { Session } from "@trunkline/backend";
 import type { Host } from "./host.js";
 /**
  * Drops the replies that a page's message confirms. It then answers a sync with the view and the stored replies, or runs a call and stores
- * and publishes its reply. The SDK passes each message once, and commits the reply with its effect.
+ * and publishes its reply. It throws a CloseError for a message that is invalid or meant for a deleted room of the same name. The SDK
+ * passes each message once, and commits the reply with its effect.
  * @param {Host} host @param {Session} session @param {Buffer} data
  */
 export declare function receiveMessage(host: Host, session: Session, data: Buffer): Promise<void>;

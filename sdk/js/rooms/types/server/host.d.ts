@@ -37,7 +37,7 @@ export declare class Host {
     constructor(kind: Kind, room: Room, id: string);
     /**
      * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
-     * and both leave the room unchanged.
+     * and both leave the room unchanged. In the functions of WITHOUT_CALLER, a thrown refusal counts as an exception.
      * @param {Step} step
      * @returns {Promise<Outcome>}
      */

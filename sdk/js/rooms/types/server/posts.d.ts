@@ -7,7 +7,8 @@ export declare function decodeUse(text: string): {
 } | undefined;
 /**
  * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
- * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room.
+ * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room. A post of `postFailed`
+ * from the room itself runs that hook again, and a deleted room only reports it as lost.
  * @param {Host} host @param {Buffer} data @param {string} from
  */
 export declare function receivePost(host: Host, data: Buffer, from: string): Promise<void>;

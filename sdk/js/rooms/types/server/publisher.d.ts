@@ -41,7 +41,10 @@ export declare class Publisher {
     #private;
     /** @param {Room} room @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync @param {Source} source */
     constructor(room: Room, identity: Pick<Down, "version" | "life">, source: Source);
-    /** Sends a change to the pages once it is committed. Call it in the handler that has made the change. @param {Change} change */
+    /**
+     * Sends a change to the pages once it is committed, and drops it if the room leaves first. Call it in the handler that has made it.
+     * @param {Change} change
+     */
     add(change: Change): void;
     /** Sends each page at most one message, with its replies, its events and its view's update for all committed changes that are unsent. */
     flush(): void;

@@ -11,14 +11,17 @@ export type Shelf = {
     size: number;
 };
 export type SavedReplies = [user: string, seenAt: number, replies: [page: string, reply: Reply][]][];
-/** The replies that pages may not have yet. They are saved with the state, so that a page gets them after a crash. */
+/**
+ * The replies to calls that pages have not confirmed yet, within size limits for each user. They are saved with the state, so that a page
+ * gets them after a crash.
+ */
 export declare class Replies {
     #private;
     /** @param {SavedReplies} saved */
     constructor(saved: SavedReplies);
     /** @param {string} user @param {string} page @param {Reply} reply */
     add(user: string, page: string, reply: Reply): void;
-    /** Drops the replies that a page has confirmed. @param {string} user @param {string} page @param {number} settled */
+    /** Drops a page's replies up to the confirmed number `settled`. @param {string} user @param {string} page @param {number} settled */
     confirm(user: string, page: string, settled: number): void;
     /** @param {string} user @param {string} page */
     of(user: string, page: string): Reply[];

@@ -29,8 +29,8 @@ export type Surroundings = {
 /** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
 /**
- * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it returns a Run
- * without effect. It throws for the object of a room that is not loaded.
+ * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it reports the first such
+ * use as an error, and returns a Run without effect. It throws for the object of a room that is not loaded.
  * @param {object} member
  */
 export declare function runOf(member: object): Run;
