@@ -196,7 +196,7 @@ func (p *caughtPanic) log(env *roomEnv, handler string) {
 	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.label(), p.value, p.stack))
 }
 
-var passingErrors = []error{
+var transientErrors = []error{
 	errPanic, ErrDetached, ErrGone, context.Canceled, context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF, driver.ErrBadConn,
 }
 
@@ -206,19 +206,19 @@ type databaseError interface {
 	SQLState() string
 }
 
-// passingSQLStates are the prefixes of the SQLSTATE codes of transient errors: a lost connection, a rolled back transaction, a lack of
+// transientSQLStates are the prefixes of the SQLSTATE codes of transient errors: a lost connection, a rolled back transaction, a lack of
 // resources, an operator's intervention, an error of the server's system, a former primary, and a timeout for a lock.
-var passingSQLStates = []string{"08", "40", "53", "57", "58", "25006", "55P03"}
+var transientSQLStates = []string{"08", "40", "53", "57", "58", "25006", "55P03"}
 
 func isPassingSQLState(state string) bool {
-	return slices.ContainsFunc(passingSQLStates, func(start string) bool { return strings.HasPrefix(state, start) })
+	return slices.ContainsFunc(transientSQLStates, func(start string) bool { return strings.HasPrefix(state, start) })
 }
 
-// mayPass reports whether a handler's error is transient rather than a decision of the application. That covers passingErrors, the SQL
-// errors of passingSQLStates, and errors of the network or the system, except a missing file. After a transient error, the client must be
-// able to try again.
-func mayPass(err error) bool {
-	if slices.ContainsFunc(passingErrors, func(passing error) bool { return errors.Is(err, passing) }) {
+// isTransient reports whether a handler's error is transient rather than a decision of the application. That covers transientErrors, the
+// SQL errors of transientSQLStates, and errors of the network or the system, except a missing file. After a transient error, the client
+// must be able to try again.
+func isTransient(err error) bool {
+	if slices.ContainsFunc(transientErrors, func(target error) bool { return errors.Is(err, target) }) {
 		return true
 	}
 	if database, isDatabase := errors.AsType[databaseError](err); isDatabase && isPassingSQLState(database.SQLState()) {

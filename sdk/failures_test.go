@@ -69,8 +69,8 @@ func TestOnlyFailuresMayPass(t *testing.T) {
 		&net.DNSError{IsNotFound: true}:                     true,
 		&fs.PathError{Err: syscall.EIO}:                     true,
 	} {
-		if got := mayPass(err); got != want {
-			t.Errorf("mayPass(%T) = %v, want %v", err, got, want)
+		if got := isTransient(err); got != want {
+			t.Errorf("isTransient(%T) = %v, want %v", err, got, want)
 		}
 	}
 }

@@ -166,7 +166,7 @@ func closeStatus(err error, code wire.Code, reason string) (wire.Code, string) {
 	if chosen, ok := errors.AsType[*CloseError](err); ok {
 		return chosen.Code, chosen.Reason
 	}
-	if mayPass(err) {
+	if isTransient(err) {
 		return wire.CodeInternal, ""
 	}
 	return code, reason
@@ -229,7 +229,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 
 	_, intended := errors.AsType[*CloseError](err)
 	isFailure := err != nil && !intended
-	if isFailure && (loading || mayPass(err)) {
+	if isFailure && (loading || isTransient(err)) {
 		r.trace.reportFailure(handler)
 	}
 	if err != nil {

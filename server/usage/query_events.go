@@ -172,7 +172,7 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 		} else {
 			out.Events, out.More = f.next(chunks, after)
 			if out.More {
-				end = after
+				end = after // f.next has advanced this cursor in place
 			}
 		}
 		out.Events = append([]admin.Event{}, out.Events...)

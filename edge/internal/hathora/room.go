@@ -95,6 +95,8 @@ func (r *roomDriver) Stop() {
 	r.downlink.End()
 }
 
+// startLoad begins a room's load on the backend, for its first session. The other users are announced after the load, or after loadTimeout.
+// A room that was in one crash first waits for its turn to load alone. A room that must not reach this backend is removed instead.
 func (r *roomDriver) startLoad(first *owner.HostedSession) {
 	d := r.d
 	l := &roomLoad{takeover: first.Returns(), done: make(chan struct{})}
@@ -102,7 +104,7 @@ func (r *roomDriver) startLoad(first *owner.HostedSession) {
 	r.unknown = !d.knows(r.room.ID)
 	d.setLoading(r, true)
 
-	if d.hasEnded(r.room.ID, r.epoch) {
+	if d.mustNotLoad(r.room.ID, r.epoch) {
 		d.env.Go(func(context.Context) { // the caller is still adding a session
 			r.room.Update(func() {
 				if r.load == l {

@@ -98,7 +98,7 @@ func (d *driver) Attached() {
 func (d *driver) Creating(id wire.RoomID) { d.addKnown(id) }
 
 func (d *driver) SendLeave(s *tunnel.Session) {
-	if d.hasEnded(s.Room, s.Epoch) {
+	if d.mustNotLoad(s.Room, s.Epoch) {
 		return
 	}
 	if !d.knows(s.Room) {
@@ -152,9 +152,9 @@ func (d *driver) swapLastUnknown(f unknownFrame) unknownFrame {
 	return previous
 }
 
-// hasEnded reports whether a room that the backend is not known to have must not reach it. That is so if recent crashes rule the room out,
-// or if the app's rooms end with their backend and the backend has not brought this room from another node.
-func (d *driver) hasEnded(id wire.RoomID, epoch wire.Epoch) bool {
+// mustNotLoad reports whether a room that the backend is not known to have must not reach it. That is so if recent crashes rule the room
+// out, or if the app's rooms end with their backend and the backend has not brought this room from another node.
+func (d *driver) mustNotLoad(id wire.RoomID, epoch wire.Epoch) bool {
 	if d.knows(id) {
 		return false
 	}

@@ -93,8 +93,8 @@ export class PostReceiver {
    */
   async answerUnloaded(refusal) {
     const { requests, stored } = this.#room;
-    const mayPass = refusal && (!isFinal(refusal.code) || refusal.message.startsWith(UNKNOWN_KIND_REASON));
-    if (!stored || mayPass) return;
+    const isTransient = refusal && (!isFinal(refusal.code) || refusal.message.startsWith(UNKNOWN_KIND_REASON));
+    if (!stored || isTransient) return;
 
     const deadline = performance.now() + BODY_WAIT_MS;
     while (requests.waitingPosts.some(({ body }) => !body) && performance.now() < deadline) await sleep(CHECK_MS);
