@@ -98,7 +98,7 @@ func (nativeRoom) Answered()                     {}
 // credit while the backend has the room.
 func (nativeRoom) Stop() {}
 
-// CloseLate tells the backend that a session which was open on an earlier connection has ended, with wire.CodeGoingAway. It first reopens
+// CloseLate tells the backend that a session which was open on an earlier tunnel has ended, with wire.CodeGoingAway. It first reopens
 // the session as a resumed one on the given channel, because a CLOSE frame must refer to an open channel.
 func CloseLate(downlink tunnel.Downlink, gen wire.Gen, channel uint32, s *tunnel.Session) {
 	s.Gen = gen

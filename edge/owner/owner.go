@@ -66,7 +66,8 @@ type Remote interface {
 	IsOnlyNode() bool
 	// Probe reports whether the tunnel of a backend on another node is alive.
 	Probe(ctx context.Context, entry *placement.Backend) bool
-	// MayRespond reports whether a backend on another node answers a probe, or no answer comes although messages reach that node.
+	// MayRespond asks another node to probe one of its backends, and reports whether the backend has answered. If the call to that node
+	// fails, it returns the result of Reachable.
 	MayRespond(ctx context.Context, entry *placement.Backend) bool
 	// Reachable reports whether SendLeaves can currently reach a backend.
 	Reachable(entry *placement.Backend) bool
@@ -116,9 +117,9 @@ type Deps struct {
 	OnProcess func(ProcessReport)
 	// Follow, if set, moves a room to a backend in another region. It returns ErrNoTarget if the region has none.
 	Follow func(context.Context, FollowRequest) error
-	// Targets, if set, lets a room leave a backend that cannot load or commit it.
+	// Targets, if set, finds other backends for a room whose backend cannot load or commit it.
 	Targets Targets
-	// StartTargets, if set together with Targets, lets a room leave a backend on which its process fails to start.
+	// StartTargets, if set together with Targets, finds other backends for a room whose process fails to start.
 	StartTargets StartTargets
 	// Apps counts each open post and fetch as a request of its app. It is required.
 	Apps *entrance.AppLimits
@@ -128,7 +129,7 @@ type Deps struct {
 type Owner struct {
 	Deps
 
-	// The exported methods of these parts are the Owner's.
+	// These parts are embedded, so their exported methods become methods of Owner.
 	backendSet   // has the backends that have attached, and their tunnels
 	registrar    // accepts and registers tunnels
 	graceKeeper  // ends the backends that do not return

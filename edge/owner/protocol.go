@@ -18,8 +18,8 @@ type Protocol interface {
 	// RefusesTakeover reports whether a process's previous tunnel must stay, although a new one registers under its name. It
 	// may block, and so may isAlive, which probes the previous tunnel.
 	RefusesTakeover(ctx context.Context, p Process, isAlive func() bool) bool
-	// Drive returns the Driver that handles the events of a tunnel that has registered. moved reports whether the backend comes from another
-	// node.
+	// Drive returns the Driver that handles the events of a tunnel that has registered. moved is true if the backend's previous tunnel
+	// was on another node.
 	Drive(t *Tunnel, p Process, moved bool) Driver
 	// NewFilter returns the filter for a new session's messages, or nil if the backend detects duplicates itself.
 	NewFilter(backend wire.BackendID, s *tunnel.Session) Filter
@@ -51,7 +51,7 @@ type Departures interface {
 	QueueLeave(p Process, s *tunnel.Session)
 	// Forget records the end of a session without notifying the backend.
 	Forget(p Process, s *tunnel.Session)
-	// Offer reports whether to send a queued notification on a tunnel, and whether to keep it afterwards. Leaves is locked.
+	// Offer decides whether the queued leave notification lv is sent on the tunnel to, and whether it stays queued. Leaves is locked.
 	Offer(p Process, lv *Leave, to TunnelID) (send, keep bool)
 	// Relay passes notifications to a backend on another node.
 	Relay(entry *placement.Backend, sessions []tunnel.Session)
@@ -84,7 +84,7 @@ type RoomDriver interface {
 	Sending()
 	// Heard is called for each message of the backend to a user. found reports whether the user has a session.
 	Heard(found bool)
-	// Answered is called when the backend disconnects a user.
+	// Answered is called when the backend disconnects a user of the room, which counts as an answer from that room.
 	Answered()
 	// Stop is called when the room stops using the tunnel, after its sessions are paused.
 	Stop()

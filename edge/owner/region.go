@@ -27,8 +27,9 @@ type regionMemory struct {
 	older map[Process]string // guarded by mu; the last value of newer that was full, or nil
 }
 
-// choose returns the region with which a backend registers. A region that the backend names comes first. Otherwise a distant native backend
-// keeps its region in the table (inTable) or its remembered one, unless it asks for the node's. The last resort is this node's region.
+// choose returns the region with which a backend registers: the one that it names, or else this node's (ofNode). The exception is a native
+// backend that names none, is not near (see nearHandshake) and does not ask for the node's region. It keeps its region in the table
+// (inTable), or else its remembered one, if it has either.
 func (m *regionMemory) choose(p Process, reg *tunnel.Registration, inTable, ofNode string) string {
 	if reg.TakesNodeRegion || reg.IsNear || !p.Native { // a legacy backend's name may have passed to another machine
 		return cmp.Or(reg.Region, ofNode)

@@ -141,9 +141,9 @@ func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoc
 	rl.answer(id, epoch, err)
 }
 
-// settle calls propose for a room's release every releasePause until it succeeds, and returns its last error. It gives up when ctx ends, or
-// when the epoch or the tunnel is stale, so that no earlier proposal can remove the row any more. A failed proposal may still commit. If
-// the backend had loaded the room again by then, that commit would give the room to a second backend.
+// settle calls propose for a room's release every releasePause, and returns nil once a call succeeds. It returns the last error when ctx
+// ends, or when the epoch or the tunnel is stale. It must not give up sooner, because a failed proposal may still commit. If the backend
+// had loaded the room again by then, that commit would give the room to a second backend.
 //
 // An app that serves without a quorum accepts this risk, so its release is tried only once.
 func (rl *releaser) settle(ctx context.Context, id wire.RoomID, epoch wire.Epoch, propose func() error) error {

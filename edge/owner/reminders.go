@@ -161,8 +161,8 @@ func (r *reminders) takeRest(id wire.RoomID, epoch wire.Epoch) (times *placement
 	return times
 }
 
-// beginRest blocks requests to pin the room's reminder until endRest, while a release that sets the reminder's time is committed. If a pin
-// is being committed, it returns a channel that is closed when that commit has ended.
+// beginRest makes the node ignore the room's PinReminder frames until endRest, while a release that sets the reminder's time is committed.
+// If a pin is being committed, it returns a channel that is closed when that commit has ended, and otherwise nil.
 func (r *reminders) beginRest(id wire.RoomID, epoch wire.Epoch) (pinning <-chan struct{}) {
 	r.alarms.update(id, epoch, func(a *alarmState) {
 		a.resting = true

@@ -25,7 +25,8 @@ func (requestClient) Gap()                     {}
 func (requestClient) Sequence(_, _ uint64)     {}
 
 // mayOpenExchange reports whether a request or an upgrade can be opened on its room's tunnel now. It closes one that the backend does not
-// support. A request waits while the backend stops, while requests are paused, or for a load that a caller by ID has started.
+// support. A request must wait while the backend shuts down, and while requests are paused. One that addresses its room by name may also
+// have to wait for a load that began with only the room's ID (see awaitsLoadByID).
 func (s *HostedSession) mayOpenExchange() bool {
 	h := s.hosted
 	if s.info.Kind == tunnel.Wake && !tunnel.SupportsAlarms(h.tunnel.Conn) {

@@ -9,8 +9,8 @@ import (
 // sweptStates is the number of entries still in use after which one sweep of a roomStates stops.
 const sweptStates = 1000
 
-// roomStates keeps an S for rooms of one tunnel, each for its latest epoch. Callers add only a room whose row names the backend, so
-// the table bounds their number. It is safe for concurrent use, and the zero value is empty.
+// roomStates maps the rooms of one tunnel to a state of type S, which belongs to the room's latest epoch. Callers add only a room whose row
+// names the backend, so the table bounds their number. It is safe for concurrent use, and the zero value is empty.
 type roomStates[S any] struct {
 	mu    sync.Mutex
 	rooms map[wire.RoomID]*roomState[S] // guarded by mu, as are the values; nil until the first update

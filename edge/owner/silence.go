@@ -135,16 +135,16 @@ func (r *replacementSearch) responds(ctx context.Context, id wire.BackendID) boo
 	return err == nil
 }
 
-// debugWait implements Config.WaitForDebugger for one tunnel. The tunnel of a silent backend stays open, so its sessions
-// wait without a hold. A backend that has attached since the silence began ends the wait: the developer has started it instead.
+// debugWait implements Config.WaitForDebugger for one tunnel. The tunnel of a silent backend stays open, so Config.Hold does not limit its
+// sessions' wait. The wait ends when a new backend attaches during the silence, because the developer has started that one instead.
 // It is safe for concurrent use.
 type debugWait struct {
 	heardAt atomic.Uint64 // the table's index at the backend's last heartbeat
 	stopped atomic.Bool   // the backend has been silent since that heartbeat
 }
 
-// heard marks the backend as no longer silent after a heartbeat. It keeps the table's index, by which isReplaced recognizes backends that
-// attach later.
+// heard marks the backend as no longer silent after a heartbeat. It stores the table's current Raft index, by which isReplaced recognizes
+// backends that attach later.
 func (d *debugWait) heard(index uint64) {
 	d.heardAt.Store(index)
 	d.stopped.Store(false)

@@ -11,7 +11,7 @@ import (
 const (
 	// quickRequests is the age from which a request counts as slow. A stop pauses new requests for a slow one only when time runs short.
 	quickRequests = time.Second
-	// longPause and shortPause limit how long new requests wait for requests that are not quick, regardless of the stop time.
+	// A stop waits shortPause for a GET that began during it, or longPause if no other backend could repeat the GET. New requests wait too.
 	longPause  = 10 * time.Second
 	shortPause = 3 * time.Second
 	// pollWait is how long a stop waits for a long poll, so that a response which is on its way still arrives.
@@ -52,7 +52,7 @@ func (r openRequest) hasWholeTime() bool {
 	return r.kind == unrepeatable || r.isEarly && r.kind != longPoll
 }
 
-// stopStep says whether a stop proceeds, or waits and pauses or serves new requests. The highest step that any request needs applies.
+// stopStep says whether a stop proceeds, or waits and pauses or serves new requests. If open requests differ, the largest value applies.
 type stopStep int
 
 const (

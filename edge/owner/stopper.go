@@ -21,14 +21,14 @@ import (
 const (
 	// idleMoveInterval is how often idle rooms are moved off a stopping backend. A stop without slow requests ends before the first move.
 	idleMoveInterval = time.Second
-	// idleMoves is the number of idle rooms that move concurrently.
+	// idleMoves is the most idle rooms that move off a stopping backend at the same time.
 	idleMoves = 32
 
 	// pauseWait is how long PauseRequests waits for open requests.
 	pauseWait = 2 * time.Second
 	// pauseLength is how long new requests wait for the backend's next tunnel after PauseRequests. That tunnel's registration may fail.
 	pauseLength = 5 * time.Second
-	// After a pause has delayed new requests in vain, the node refuses further pauses for minPauseGap. The gap doubles up to maxPauseGap.
+	// After a pause has delayed new requests in vain, PauseRequests fails for minPauseGap. That time doubles each time, up to maxPauseGap.
 	minPauseGap, maxPauseGap = 15 * time.Second, 15 * time.Minute
 
 	// goAwayInterval is the time after which Redirect repeats GoAway. A backend tries each of its addresses once per GoAway.
@@ -202,7 +202,7 @@ func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) boo
 // widenGap makes PauseRequests fail for a while, which doubles with each call from minPauseGap up to maxPauseGap.
 func (s *stopper) widenGap(now time.Time) { s.gap.StartNext(now, minPauseGap, maxPauseGap) }
 
-// Redirection says how a backend is sent to another node: how long its requests and its departure may take, and whether by force.
+// Redirection holds the options of Redirect: how long the backend's requests and its departure may take, and whether to use force.
 type Redirection struct {
 	Requests StopTime      // for the requests on the tunnel
 	Wait     time.Duration // how long the backend may take to leave after that
@@ -243,8 +243,8 @@ func (s *stopper) Redirect(ctx context.Context, how Redirection) {
 	}
 }
 
-// FinishRequests waits until the tunnel's requests have finished or their stop time is up. New ones then wait for goAwayPause, in which the
-// tunnel should end. It returns false if ctx has ended. Requests may then still be open, and new ones do not wait.
+// FinishRequests waits until the tunnel's requests have finished or their stop time is up, and returns true. New requests then wait for
+// goAwayPause, in which the tunnel should end. If ctx ends first, it returns false: requests may still be open, and new ones do not wait.
 func (s *stopper) FinishRequests(ctx context.Context, stop StopTime) bool {
 	requests := s.requests()
 	requests.finish(ctx, stop)
@@ -257,8 +257,8 @@ func (s *stopper) FinishRequests(ctx context.Context, stop StopTime) bool {
 	return true
 }
 
-// GoAway calls send, which asks the backend to reconnect to another node. The first call also makes new requests wait for goAwayPause, so
-// that few end with the tunnel.
+// GoAway calls its argument send, which asks the backend to reconnect to another node. The first call also makes new requests wait for
+// goAwayPause, so that few of them are open when the tunnel ends.
 func (s *stopper) GoAway(send func(tunnel.Tunnel)) {
 	wasAsked := s.askedToLeave.Swap(true)
 	if !wasAsked { // a backend that stays is asked again, and must serve requests meanwhile

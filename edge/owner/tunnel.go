@@ -15,7 +15,7 @@ import (
 // Tunnel is one registered connection of a backend. It implements tunnel.Sink: it forwards messages (message.go), and leaves the
 // other frames to its parts. Only the connection's reader may call the methods of tunnel.Sink.
 type Tunnel struct {
-	// The exported methods and fields of these parts are the Tunnel's. Each part guards its own state.
+	// These parts are embedded, so their exported methods and fields become those of Tunnel. Each part guards its own state.
 	backendConn // names the backend, and answers it
 	reminders   // keeps the table's reminders in step with the rooms' alarms
 	releaser    // removes the rows of unloaded rooms
@@ -54,7 +54,7 @@ type Tunnel struct {
 }
 
 // bind connects a tunnel to its backend once the registration is committed, and sets its ID, grace period, stopper and driver. grace is
-// what the backend has asked for, and moved reports whether it comes from another node.
+// the period that the backend has asked for, and moved is true if its previous tunnel was on another node.
 func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool) {
 	t.backend = b
 	t.byAcks.departed = &b.departed
@@ -332,8 +332,8 @@ func (t *Tunnel) sweep() {
 	t.owner.rowKeeper.fillStore(&t.backendConn)
 }
 
-// Traced handles the backend's report about a room's handler. It passes a start or an end to byTrace, which finds the cause of crashes, and
-// records a failure. A room that asks for permission to continue gets it.
+// Traced handles the backend's report about a room's handler. It records a handler's failure. It passes a handler's start or end, and a
+// traced room's request for permission to continue, to byTrace, which finds the cause of crashes.
 func (t *Tunnel) Traced(f tunnel.Trace) {
 	if !t.byTrace.hasFeature() {
 		return

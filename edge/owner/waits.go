@@ -14,8 +14,9 @@ type waitReporter struct {
 	backends *backendSet
 }
 
-// ReportWaits checks for each backend why all its rooms wait, and drops the stalls of its former rooms. If the reason has changed, it
-// updates the backend's rooms on this node. It calls announce, which tells the other nodes, after each change and while the backend waits.
+// ReportWaits checks for each backend whether all its rooms wait and why, and drops the stalls of its former rooms. If the reason has
+// changed, it updates the backend's rooms on this node. It calls announce, which tells the other nodes, if the reason has changed or the
+// rooms still wait.
 func (w *waitReporter) ReportWaits(announce func(wire.BackendID, wire.WaitReason)) {
 	for _, b := range w.backends.all() {
 		if t := b.tunnel.Load(); t != nil {

@@ -33,8 +33,8 @@ func limitPrefixes(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
 
-// atLimit reports whether an address has used its share of the handshake slots: the handshakes of its host plus those of its network reach
-// the number of free slots. One address or network can therefore never use them all.
+// atLimit reports whether an address has used its share of the handshake slots: its host's handshakes plus its network's are at least as
+// many as the slots that are still free. One address or network can therefore never use them all.
 func (h *handshakeLimiter) atLimit(from netip.Addr, limit int) bool {
 	narrow, wide := limitPrefixes(from)
 	h.mu.Lock()
@@ -73,8 +73,8 @@ func (h *handshakeLimiter) count() int {
 	return h.total
 }
 
-// needsRetry reports whether a client must validate its address with a Retry packet, and counts each Retry. That is so if unvalidated
-// clients have used their share of the handshake slots, or arrive faster than Config.UnvalidatedPerSecond.
+// needsRetry reports whether a client must validate its address with a Retry packet: if unvalidated clients have used their share of the
+// handshake slots, or arrive faster than Config.UnvalidatedPerSecond. It counts each Retry in the metrics.
 func (p *Port) needsRetry(net.Addr) bool {
 	if !p.handshakes.atLimit(unvalidatedAddr, p.cfg.MaxHalfOpen) && p.rate.Allow() {
 		return false

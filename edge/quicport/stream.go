@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
-// Stream is a native client's connection. It implements net.Conn over one stream, and also carries datagrams.
+// Stream is a native client's connection over QUIC or WebTransport. It implements net.Conn over one stream, and also carries datagrams.
 type Stream struct {
 	byteStream
 	conn             *quic.Conn
