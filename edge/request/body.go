@@ -31,7 +31,7 @@ const (
 	maxBodyRead = 64 << 10
 	// gatherTime is the longest that the node collects a body of unknown length, to pass it on whole. Many servers accept no chunked body.
 	gatherTime = 3 * time.Second
-	// gatherPause is the pause in such a body after which the node starts streaming early, because the client may be awaiting a response.
+	// gatherPause is how long a body of unknown length may pause before the node starts to stream it. Its client may be awaiting a response.
 	gatherPause = time.Second
 )
 
@@ -80,8 +80,8 @@ func (b *body) init(r *request) {
 	b.pace = r.conn.requestPace()
 }
 
-// awaitPace counts the request against the rate limits, and sleeps if they are exceeded. Meanwhile it reserves memory for the arriving
-// body. For a refused request, isWanted is false, and a body in HTTP/2 is closed instead.
+// awaitPace counts the request against the rate limits, and sleeps if they are exceeded. During the sleep, it reserves memory for the
+// arriving body. isWanted is false for a refused request: it then reserves nothing, and in HTTP/2 closes the body before it sleeps.
 func (b *body) awaitPace(isWanted bool) {
 	r := b.request
 	wait := b.pace.charge(r.srv, 1, len(r.http.RequestURI))
@@ -97,9 +97,9 @@ func (b *body) awaitPace(isWanted bool) {
 	chans.Sleep(r.ctx, wait)
 }
 
-// begin reads the whole body if its announced length fits into one message. If the length is unknown, it reads up to about one message,
-// for at most gatherTime or until a pause of gatherPause. Whatever remains is streamed later. If the app's limit fits into one message, it
-// reads such a body whole too. It returns the error response if the body exceeds the app's limit or cannot be read.
+// begin reads as much of the body as precedes the first attempt. It reads a body of announced length whole if it fits into one message, and
+// otherwise not at all. Of a body of unknown length it gathers about one message, within gatherTime and gatherPause, or reads all if the
+// app's limit fits into one message. The rest is streamed later. It returns the error response if the body is too large or unreadable.
 func (b *body) begin() *gateway.Problem {
 	r := b.request
 	length := b.request.http.ContentLength
@@ -277,8 +277,8 @@ func (b *body) startRead() {
 	}()
 }
 
-// reserveBacklog reserves memory for the input that can pile up on the node until the next read, and stops the request if there is none.
-// A small backlog needs no reservation, and a request that is waiting for its client holds none.
+// reserveBacklog reserves memory for the read buffer and, in HTTP/2, for the input that the client may send before the next read. It stops
+// the request if the budget refuses. Up to maxUncharged needs no reservation, and a request that is waiting for its client holds none.
 func (b *body) reserveBacklog() {
 	r := b.request
 	size := int64(cap(b.buffer))

@@ -181,7 +181,8 @@ func problemOfAdmission(why *entrance.Refusal) *gateway.Problem {
 	return gateway.Forbidden(why.Reason)
 }
 
-// encodeHead returns the encoded wire.RequestHead for the backend: the call's method, target, flags and headers, plus flags and framing.
+// encodeHead returns the encoded wire.RequestHead for the backend. It has the call's method, target, flags and headers, to which it adds
+// the given flags and the headers in framing.
 func (c *call) encodeHead(flags wire.RequestFlags, framing wire.Headers) []byte {
 	buf := memory.TakeBuffer(HeadSpace)
 	defer memory.ReturnBuffer(buf)
@@ -198,8 +199,8 @@ type places struct {
 	room ratelimit.Place    // in openRequests.perRoom
 }
 
-// acquireRoom counts the call against its room's limit of open requests, and refuses it at that limit or after RefuseNew. An upgrade needs
-// no other count here, because it counts against its address and its app as any WebSocket does.
+// acquireRoom counts the call against its room's limit of open requests. It returns status 503 at that limit or after RefuseNew, and
+// otherwise nil. An upgrade needs only this count, because it already counts against its address and its app as any WebSocket does.
 func (c *call) acquireRoom() *gateway.Problem {
 	s := c.srv
 	if s.requests.refusing.Load() {
@@ -305,7 +306,7 @@ func (c *call) explain(verdict delivery.Verdict, why *entrance.Refusal) *Failure
 	return f
 }
 
-// stop ends the call on the node's initiative by canceling its context. The first call's p becomes the response. Any goroutine may call it.
+// stop cancels the call's context on the node's initiative. The p of the first stop becomes the response. Any goroutine may call it.
 func (c *call) stop(p *gateway.Problem) {
 	c.stopped.CompareAndSwap(nil, p)
 	c.cancel()

@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
 
-// Accepted is a connection whose PROXY header and TLS handshake are done.
+// Accepted is the argument of NewConn: a client's connection whose PROXY header and TLS handshake are done.
 type Accepted struct {
 	Pipe     *pipe.Conn
 	Stream   net.Conn   // Pipe, or a *tls.Conn that wraps it
@@ -32,8 +32,8 @@ type Accepted struct {
 	Lender   Lender
 }
 
-// Lender has accepted a connection and lent it to the Server, which gives it back for an upgrade or reports its end. Exactly one of the
-// methods is called, except that Closed follows a failed TakeBack.
+// Lender is implemented by the code that has accepted a connection and lent it to the Server. The Server calls exactly one of the methods,
+// to give the connection back for an upgrade or to report its end, except that Closed follows a failed TakeBack.
 type Lender interface {
 	// TakeBack resumes a connection whose next request is an upgrade. The connection's input is head, then rest, and then the stream.
 	// ctx is the context that was passed to NewConn. If TakeBack returns false, the connection is closed.
@@ -175,8 +175,8 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 	return n, pc.Err()
 }
 
-// writeDeadline returns the deadline for the next write to an HTTP/2 stream: Config.RequestTimeout from now for each open request of the
-// connection. On a slow connection, each stream waits for all the others.
+// writeDeadline returns the deadline for the next write to an HTTP/2 stream: now plus Config.RequestTimeout times the number of the
+// connection's open requests. On a slow connection, each stream waits for all the others.
 func (c *Conn) writeDeadline() time.Time {
 	return time.Now().Add(c.srv.cfg.RequestTimeout * time.Duration(max(c.requests.Load(), 1)))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// Files is a site that the node serves itself, on the shared host.
+// Files is the http.Handler of a static website that the node serves itself, on the shared host.
 type Files interface {
 	http.Handler
 	// Serves reports whether a request is for the site. It may look for a file.

@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 )
 
-// Login is the cookie with which a browser has entered a room's host. When the login ends, so does its WebSocket or long request. Its
-// fields never change.
+// Login holds the token and expiry of the cookie with which a browser has entered a room's host. When the login ends, so does the
+// browser's WebSocket or long request. Its fields never change.
 type Login struct {
 	admitter *entrance.Admitter
 	token    string

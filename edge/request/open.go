@@ -80,7 +80,7 @@ func (s *Server) HasOpen() bool { return s.requests.perRoom.Len() > 0 }
 // CountLong returns the number of open uploads, downloads and streams.
 func (s *Server) CountLong() int { return len(s.requests.allLong()) }
 
-// Stream is a request whose response is endless, so that no drain waits for it.
+// Stream is a handle to an open request whose response is endless, or to a long poll. No drain waits for such a request.
 type Stream struct{ request *request }
 
 // SendAway ends the stream, so that its client connects to another node.

@@ -39,8 +39,8 @@ type request struct {
 	sentAway atomic.Pointer[time.Timer] // ends the request after Config.FinishWithin; nil outside a drain
 }
 
-// serveRoom admits an HTTP request for a room, passes it on and relays the response, or else sends the node's error response. It answers a
-// preflight that asks for a region itself.
+// serveRoom admits an HTTP request for a room, passes it on and relays the response, or else sends the node's error response. The node
+// itself allows a CORS preflight for a request that will name a region, so that the preflight does not open the room in another one.
 func serveRoom(c *Conn, w http.ResponseWriter, req *http.Request, site gateway.Site) {
 	r := &request{conn: c, w: w, hasDefaultCORS: gateway.IsPreflight(req)}
 	r.init(req.Context(), c.srv, req)
@@ -105,8 +105,8 @@ func (r *request) prepare(site gateway.Site) *gateway.Problem {
 		r.reportToAgent(p.Message)
 	}
 
-	// Stream the request if its body is not whole, or if it is a preflight that the node can answer itself. Only an agent gets streamed
-	// requests, so this keeps a preflight from an SDK's handler, where it could be mistaken for the request itself.
+	// Stream the request if its body is not whole, or if it is a CORS preflight for which the node has a default answer. Only an agent gets
+	// streamed requests, so this keeps a preflight from an SDK's handler, where it could be mistaken for the request itself.
 	r.streams = !r.body.isWhole() || r.hasDefaultCORS
 	if r.http.Method == http.MethodGet && wire.IsLongPoll(r.http.RequestURI) {
 		r.endless.Store(true)
@@ -256,8 +256,8 @@ func (r *request) reportToAgent(reason string) {
 	})
 }
 
-// fail releases the request's share of the limits, counts the failure, and answers with the node's error p. A preflight gets the node's
-// own permission instead. For status 429, or 502 and above, an EventSource is aborted without a status, so that it reconnects.
+// fail releases the request's share of the limits, counts the failure, and answers with the node's error p. A CORS preflight is allowed
+// with status 204 instead. For status 429, or 502 and above, an EventSource is aborted without a status, so that it reconnects.
 func (r *request) fail(p *gateway.Problem) {
 	r.release()
 	if r.hasDefaultCORS {
@@ -396,7 +396,7 @@ func (r *request) letStay() {
 var statusClasses = [...]string{"none", "1xx", "2xx", "3xx", "4xx", "5xx", "6xx", "7xx", "8xx", "9xx"}
 
 // count adds an HTTP request to the metrics by its status class. If the app is known, it also records the time since the admission, and
-// calls Deps.OnRequest. It is called when the response begins, or with status 0 when the client has left first. Upgrades count as joins.
+// calls Deps.OnRequest. It is called when the response begins, or with status 0 when the client has left first, but never for an upgrade.
 func (r *request) count(status int) {
 	s := r.srv
 	class := statusClasses[status/100]

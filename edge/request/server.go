@@ -68,7 +68,7 @@ type Deps struct {
 	Log       *slog.Logger
 	Counters  *metrics.Clients
 
-	// Settings returns the settings of an app that its policy does not cover.
+	// Settings returns those settings of an app that are not part of its policy, such as the size limit for a request's body.
 	Settings func(wire.AppID) entrance.AppSettings
 	// Draining reports whether clients should send their next request to another node.
 	Draining func() bool
@@ -103,7 +103,7 @@ func New(cfg Config, d Deps) *Server {
 	return s
 }
 
-// Run serves the HTTP/1.1 connections that are passed to Serve, until Close is called.
+// Run serves the HTTP/1.1 connections that are passed to Serve, until Close is called. An HTTP/2 connection has its own server.
 func (s *Server) Run() {
 	_ = s.http1.Serve(s.http1Conns) // the listener fails only when the server closes it
 }
@@ -126,7 +126,7 @@ func (s *Server) Serve(c *Conn) {
 const (
 	// IdleTimeout is how long the server keeps an idle HTTP connection open between requests.
 	IdleTimeout = time.Minute
-	// ProxyIdleTimeout applies to the connections of an HTTP proxy instead. It outlasts the usual timeouts of their pools, because
+	// ProxyIdleTimeout replaces IdleTimeout on the connections of an HTTP proxy. It outlasts the usual timeouts of proxies' pools, because
 	// a proxy answers 502 if it sends a request while the server closes the connection.
 	ProxyIdleTimeout = 11 * time.Minute
 	// minBodyRate is the slowest upload rate that the server accepts for an HTTP request body, in bytes per second. The timeout

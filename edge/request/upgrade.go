@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/protocol/delivery"
 )
 
-// Upgrade is a client's request for a WebSocket, which the room's backend has to accept. The caller has the connection, and makes each
-// attempt to reach that backend.
+// Upgrade tracks a client's request for a WebSocket until the room's backend accepts or refuses it. The caller keeps the connection, and
+// supplies the function that makes each attempt to reach that backend.
 type Upgrade struct{ call }
 
 // NewUpgrade returns an Upgrade for the client's request r, which counts as safe to repeat. The caller must call Close.
@@ -25,7 +25,7 @@ func (s *Server) NewUpgrade(ctx context.Context, r *http.Request) *Upgrade {
 // Header returns the HTTP headers of the client's upgrade request.
 func (u *Upgrade) Header() http.Header { return u.http.Header }
 
-// Admitted has what an upgrade needs to join its room after it has passed admission: its join request, size limit, head and login.
+// Admitted is the result of Upgrade.Admit: the join request, size limit, head and login with which an upgrade joins its room.
 type Admitted struct {
 	Join       entrance.JoinRequest // without Out and Request
 	MaxMessage int                  // the app's size limit for a message
@@ -48,7 +48,7 @@ func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gatewa
 
 // Run calls attempt, and repeats it while delivery.Request allows that, within Config.RequestTimeout. An attempt returns nil if the backend
 // has accepted the upgrade, and otherwise the result of NoChannel, Declined or Ended. Run returns the last result, and stops counting the
-// upgrade against its room. watch must call cancel if the client leaves.
+// upgrade against its room. Run first calls watch, which must arrange that cancel is called if the client leaves.
 func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(context.Context, *delivery.Request) *Failure) *Failure {
 	defer u.release()
 	timeout := time.AfterFunc(u.srv.cfg.RequestTimeout, u.timeOut)
