@@ -104,7 +104,7 @@ func roomProblem(room admin.Room) string {
 	return "-"
 }
 
-// hasLostBackend reports whether a room's backend has failed, or has shut down while players still need the room.
+// hasLostBackend reports whether a room has no backend because its last one has failed, or has shut down while the room has sessions.
 func hasLostBackend(room admin.Room) bool {
 	return room.Status == "free" && (room.Cause != admin.CauseShutdown || room.Sessions > 0)
 }

@@ -69,7 +69,7 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	})
 }
 
-// warnOfOtherRoutes warns of the app's other routes that still open the rooms to which a new wildcard has given their own hosts.
+// warnOfOtherRoutes warns of each route of the app that still opens its rooms, although a wildcard route now gives each room its own host.
 func warnOfOtherRoutes(ctx context.Context, w *cli, client *admin.Client, app appID) {
 	list, err := client.Routes(ctx, app)
 	if err != nil {

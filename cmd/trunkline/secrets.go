@@ -76,7 +76,7 @@ func (f secretFile) ofExistingApp(ctx context.Context, w *cli, client *admin.Cli
 }
 
 // repeatRawForms adds the file's raw bytes to the app's secrets once more, if they differ from its clean text and are one of those secrets
-// already. A table that came from format 1 thereby gets that secret's public key, without which the node rejects the tokens that it signs.
+// already. A cluster's table that was upgraded from format 1 thereby gets the secret's public key, which nodes need to verify its tokens.
 func (f secretFile) repeatRawForms(ctx context.Context, client *admin.Client, app appID) error {
 	for _, form := range f.rawForms() {
 		apps, err := client.Apps(ctx)

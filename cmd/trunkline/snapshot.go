@@ -76,8 +76,8 @@ func describeRecords(records []cluster.SealedRecord) string {
 	return strings.Join(kinds, ", ") + ", with the secret " + strings.Join(slices.Sorted(maps.Keys(secrets)), " and ")
 }
 
-// describeLostRecords returns a message about the records that the node cannot decrypt, or else about those that were not checked, with
-// the key file to pass. It returns "" if there are none.
+// describeLostRecords returns a message about a snapshot's records that the restored node cannot decrypt, or else about those for which
+// that was not checked. The message names the flag with which to pass a key file. It is "" if there are no such records.
 func describeLostRecords(r cluster.RecordsReport) string {
 	switch {
 	case len(r.Unreadable) > 0:

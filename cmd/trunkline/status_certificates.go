@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// writeCertificateRows prints a row for each certificate, with its expiry and the last failed order that any node reports. cluster may be
-// nil.
+// writeCertificateRows prints a row for each certificate, with its expiry and the last failed order that any node reports. If cluster is
+// nil, only the failed orders in st count.
 func writeCertificateRows(t io.Writer, st admin.Status, cluster *admin.ClusterStatus) {
 	// Gather the statuses of this node and all others for their failed orders, because only the node that orders learns of a failure.
 	nodes := []admin.NodeStatus{{NodeID: st.NodeID, FailedOrders: st.FailedOrders}}

@@ -132,8 +132,8 @@ func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room
 	return writer.Commit(ctx, state)
 }
 
-// forWriting wraps a directory so that each new file gets the owner of its folder, if this process runs as root. The backends could not
-// read the files otherwise. In all other cases it returns the bucket unchanged.
+// forWriting returns a directory bucket as an ownerKeepingDir if this process runs as root, so that the backends can read its new files.
+// It returns the bucket unchanged if it is no directory, or if the process is not root.
 func forWriting(bucket store.Bucket) store.Bucket {
 	if dir, isDir := bucket.(store.Dir); isDir && os.Geteuid() == 0 {
 		return ownerKeepingDir{dir}
@@ -141,8 +141,8 @@ func forWriting(bucket store.Bucket) store.Bucket {
 	return bucket
 }
 
-// ownerKeepingDir is a store's directory that gives each new file to the owner of the file's folder, because a backend could not read a
-// file that belongs to root.
+// ownerKeepingDir wraps a store's directory, and changes the owner of each new file to the owner of the file's folder, because a backend
+// could not read a file that belongs to root.
 type ownerKeepingDir struct{ store.Dir }
 
 func (d ownerKeepingDir) Create(ctx context.Context, folder, name string, data []byte) error {

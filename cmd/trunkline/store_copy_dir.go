@@ -20,8 +20,8 @@ type targetDir struct {
 	source store.Bucket
 }
 
-// Prepare creates the target's directory and syncs it to disk, and refuses one that lies inside the source. It creates no parent of top,
-// so that a missing mount causes an error.
+// Prepare creates the target's directory and syncs it to disk, and refuses one that lies inside the source. The parent of the directory
+// that --to names must exist already, so that a missing mount causes an error.
 func (d targetDir) Prepare(context.Context) error {
 	if source, isDir := d.source.(store.Dir); isDir && liesInside(string(d.Dir), string(source)) {
 		return errors.New("it lies inside the source, and would be lost with it; choose a directory outside of --store")
@@ -74,7 +74,7 @@ func returnToOwner(bucket store.Bucket) error {
 		return nil
 	}
 
-	// Give the owner what belongs to root in the rooms' folders and in the folder "store", and skip all other folders. The walk reaches
+	// Change the owner of root's files in the rooms' folders and in the folder "store", and skip all other folders. The walk reaches
 	// "store" last, so no backend starts before it can read all rooms.
 	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
 		folder, _, _ := strings.Cut(path, "/")

@@ -23,8 +23,8 @@ const maxProbedFolders = 32
 // looksLikeLogin matches USER:PASSWORD@HOST.
 var looksLikeLogin = regexp.MustCompile(`[^/\\:]{2,}:.*@`)
 
-// storeFlags locate a store: its directory or URL, its prefix, and its table or S3 region. Credentials can come from variables, because
-// other users can read a process's arguments.
+// storeFlags locate a store: its directory or URL, its prefix, and its table or S3 region. Credentials can come from environment variables,
+// because other users can read a process's arguments.
 type storeFlags struct {
 	Store  string `help:"Directory of the store, postgres:// URL of its database, or HTTP address of its S3 bucket. Credentials can come from the variables PGPASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY." placeholder:"DIR|URL" default:".trunkline/rooms"`
 	Prefix string `help:"Prefix of the app's store within the table or the bucket, or the name of its subfolder." placeholder:"PREFIX"`

@@ -29,7 +29,7 @@ const (
 )
 
 var (
-	// postgresAddress matches a URL, and libpq's other form, such as "host=db user=game".
+	// postgresAddress matches a postgres:// or postgresql:// URL, and libpq's keyword form, such as "host=db user=game".
 	postgresAddress = regexp.MustCompile(`^postgres(ql)?://|(^|\s)(host|hostaddr|dbname|user|password|service)\s*=`)
 	postgresURL     = regexp.MustCompile(`postgres(ql)?://`)
 	// errMisplacedURL says where a database's URL belongs on the command line. It replaces an error that would repeat the URL's password.
@@ -79,7 +79,7 @@ func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
 		}
 
 		// Escape each @ in the password, because the JavaScript driver pg ends a password at the last @, but pgx at the first. Then translate
-		// pg's sslmode=no-verify to require.
+		// pg's sslmode=no-verify to sslmode=require.
 		inner := max(strings.Count(authority, "@")-1, 0)
 		address = scheme + "://" + strings.Replace(rest, "@", url.QueryEscape("@"), inner)
 		address = nodeSSLMode.ReplaceAllString(address, "${1}require")

@@ -47,8 +47,8 @@ func (f userIDFlag) matchUser(ctx context.Context, client *admin.Client, app app
 	return m, nil
 }
 
-// resolve returns the ID of the only user that the text may mean, and says so on stderr. It returns the text itself if that is a known ID
-// or matches nobody, and an error if it may mean several users.
+// resolve returns the user ID for the argument's text. That is the text itself if it is a known ID or matches nobody. If it matches one
+// user otherwise, such as by name, resolve returns that user's ID and says so on stderr. If it matches several users, resolve fails.
 func (m userMatch) resolve(w *cli) (string, error) {
 	if len(m.others) != 1 {
 		return m.text, m.requireID()

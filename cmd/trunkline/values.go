@@ -36,10 +36,10 @@ func isAddress(v *kong.Value) bool {
 		v.Name == "url" || v.Name == "dns-zone"
 }
 
-// isApp reports whether the value names an app. findApp needs that value exactly as it was given.
+// isApp reports whether a flag or argument is the one called "app". findApp needs its text exactly as it was given.
 func isApp(v *kong.Value) bool { return v.Name == "app" }
 
-// isExact reports whether the value is a room, a user or a backend's version. Others choose those texts, so their white space must stay.
+// isExact reports whether a flag or argument names a room, a user or a backend's version. Such a text is not trimmed, as others choose it.
 func isExact(v *kong.Value) bool {
 	return v.Target.Kind() == reflect.String && slices.Contains([]string{"room", "default-room", "user", "backend-version"}, v.Name)
 }
@@ -117,8 +117,8 @@ func (c cleaner) decodeList(ctx *kong.DecodeContext, target reflect.Value) error
 // leadingZeros matches a number that kong would read as octal.
 var leadingZeros = regexp.MustCompile(`^0+(\d+)$`)
 
-// decodeScalar parses a number, a boolean, or a type with its own syntax, without white space around it or leading zeros. Depending on the
-// flag's tag "zero", it rejects 0, or replaces it by the default with a warning.
+// decodeScalar parses a number, a boolean, or a type with its own syntax, after it has removed surrounding white space and leading zeros.
+// A flag with the tag zero:"invalid" rejects 0, and one with zero:"default" replaces 0 by its default, with a warning.
 func (c cleaner) decodeScalar(ctx *kong.DecodeContext, target reflect.Value) error {
 	next := ctx.Scan.Peek()
 	text, isText := next.Value.(string)

@@ -91,8 +91,8 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	}
 }
 
-// writeHealth prints that a room's backend is gone or has shut down in order, and that the room is failing, with the step and the time,
-// as far as these apply. It prints nothing for a room that runs or only waits.
+// writeHealth prints up to two lines about a room. If it has lost its backend, one says whether that is gone or has shut down in order. If
+// the room is failing, one gives the failing step and its time. It prints nothing for a room that runs or only waits.
 func writeHealth(t io.Writer, room admin.Room) {
 	switch {
 	case room.Status != "free":

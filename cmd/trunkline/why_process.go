@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// writeProcessSummary prints any refusal of a room by a full agent, and the state of the room's latest process, if it has its own. If that
-// process has not ended, it also says how the one before it did.
+// writeProcessSummary prints that a full agent has refused a room, if one has, and the state of the latest process that an agent has run
+// for the room, if any. If that process has not ended, it also says how the one before it ended.
 func writeProcessSummary(t io.Writer, e admin.RoomExplanation, now time.Time) {
 	if full := e.AgentFull; full != nil {
 		writeRow(t, fmt.Sprintf("Agent %s refused it at %s, because it was full. Add an agent, or raise --max-rooms.",

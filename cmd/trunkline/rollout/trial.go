@@ -49,8 +49,8 @@ func newTrials(c *cluster, f *fleet, j *judge, cfg Config) *trials {
 	}
 }
 
-// run starts a trial for each room, at Config.Rate per second and with a limit on the rooms that move at once. It returns when all trials
-// have ended. The first failure that counts cancels the other trials, and is the result.
+// run starts a trial for each room, at Config.Rate per second and with at most maxConcurrentMoves rooms moving at once. It returns when all
+// trials have ended. The first error, such as a failure for which the judge ends the rollout, cancels the other trials and is returned.
 func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
 	group, trialCtx := errgroup.WithContext(ctx)
 	places := make(chan struct{}, maxConcurrentMoves)
@@ -241,7 +241,7 @@ func (t *trials) countPassed() int {
 	return len(t.passed)
 }
 
-// origin returns the ID of the old backend from which a room has moved, or 0.
+// origin returns the ID of the old backend from which the rollout has last tried to move a room, or 0 if it has not tried.
 func (t *trials) origin(room string) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline"
 )
 
-// A Manager is the package manager that installs Trunkline's packages into a project.
+// A Manager names the package manager that installs Trunkline's packages into a project, or is Vendored if the project has copies of them.
 type Manager string
 
 const (
@@ -55,8 +55,8 @@ func dependOnRegistry(dir string, manager Manager) error {
 	return nil
 }
 
-// registryManifest returns a package.json in which each vendored package is replaced by a version, and @trunkline/cli is added to the
-// devDependencies. It edits the text, because a map would lose the order of the keys.
+// registryManifest returns a package.json in which each dependency on "file:vendor/…" is replaced by the given version, and @trunkline/cli
+// is added to the devDependencies. It edits the text, because a map would lose the order of the keys.
 func registryManifest(manifest []byte, version string) ([]byte, error) {
 	manifest = vendoredPackage.ReplaceAll(manifest, fmt.Appendf(nil, "%q", version))
 	manifest = devDependencies.ReplaceAll(manifest, fmt.Appendf(nil, `$0 "@trunkline/cli": %q,`, version))

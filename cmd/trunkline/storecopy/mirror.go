@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// mirror copies the rooms of a source to a claimed target. Each copied room has only one record, and so does not count as intact.
-// Therefore no backend and no cluster mistakes the target for the store that they know.
+// mirror copies the rooms of a source to a claimed target, and remembers each room's copied version. A copied room has only one record, so
+// it is not "intact" (docs/internals/design/store.md). Backends and nodes recognize their store by intact rooms, and so reject the target.
 type mirror struct {
 	source, target *place
 	passes         passes
@@ -159,7 +159,7 @@ func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.S
 	return !isEqual, m.deleteFiles(ctx, snapshot.Folder, names)
 }
 
-// compare reports whether the target has the snapshot, and fails if the target has a later one. A damaged room counts as older.
+// compare reports whether the target has exactly this snapshot of a room, and fails if it has a later one. A damaged one gives false.
 func (m *mirror) compare(ctx context.Context, id wire.RoomID, snapshot store.Snapshot) (isEqual bool, err error) {
 	found, err := store.ReadSnapshot(ctx, m.target, id)
 	if isBucketError(err) {

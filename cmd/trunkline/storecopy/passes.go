@@ -15,11 +15,11 @@ import (
 const (
 	// parallelBytes limits the total expected size of the rooms that are in progress at once.
 	parallelBytes = 64 << 20
-	// maxShownFaults limits the rooms that an error names.
+	// maxShownFaults is the most faulty rooms that the error of a pass lists.
 	maxShownFaults = 10
 )
 
-// passes runs a function for each room of a list, several at a time, and reports the progress to a callback.
+// passes holds the settings of a copy's passes over the rooms: how many rooms are handled at once, and the callback for the progress.
 type passes struct {
 	parallel   int
 	onProgress func(Progress)

@@ -142,7 +142,7 @@ func (p *place) recordCount(ctx context.Context, rooms int) error {
 	return err
 }
 
-// checkCount fails if the place is a backup that has had more rooms than were found in it.
+// checkCount fails if the place is a backup whose recorded number of rooms is greater than found, which means that rooms have vanished.
 func (p *place) checkCount(found int) error {
 	recorded, _ := strconv.Atoi(p.marks[countFile])
 	if p.isOpen() || found >= recorded {
@@ -186,7 +186,7 @@ func (p *place) opensAfter(mode Mode, origin wire.StoreID) bool {
 }
 
 // open writes the ID from store/copy-opening to store/id, so that backends can use the target, and then removes the copy's marks. Without
-// that file, it does nothing. If a backend starts at this moment and writes its own ID, that ID stays.
+// store/copy-opening, it does nothing. If a backend starts at this moment and writes its own ID, that ID stays.
 func (p *place) open(ctx context.Context) error {
 	if !p.has(openingFile) {
 		return nil
@@ -210,7 +210,7 @@ func (p *place) open(ctx context.Context) error {
 	return p.unmark(ctx, copyMarks...)
 }
 
-// WhyClosed returns why backends cannot use a store that a copy has closed, or "".
+// WhyClosed reads a bucket's store/id, and returns the reason if a copy has closed the store to backends. Otherwise it returns "".
 func WhyClosed(ctx context.Context, bucket store.Bucket) string {
 	data, _ := bucket.Read(ctx, storeFolder, idFile)
 	for _, reason := range []string{closedCopy, closedSource} {

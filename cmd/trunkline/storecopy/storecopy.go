@@ -13,13 +13,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Bucket is a bucket that can list its rooms.
+// Bucket is a [store.Bucket] that can also list its folders, and thereby its rooms.
 type Bucket interface {
 	store.Bucket
 	store.FolderLister
 }
 
-// Mode says which of the two stores backends can use afterwards.
+// Mode is the kind of a copy: a backup, a move or a restore. It decides which of the two stores backends can use afterwards.
 type Mode string
 
 const (

@@ -1,4 +1,4 @@
-// The rules of the game. The page imports this file too.
+// The rules of four in a row: the board, the turns and the winning lines. Both the backend and the page import this file.
 
 export const COLUMNS = 7, ROWS = 6;
 
@@ -20,7 +20,7 @@ export type Game = {
   winningCells?: number[];
 };
 
-/** The steps along a row, a column and the two diagonals. */
+/** The steps `[dx, dy]` from one cell to the next along a row, a column and the two diagonals. */
 const DIRECTIONS = [[1, 0], [0, 1], [1, 1], [1, -1]];
 
 export const newGame = (): Game => ({ players: [], columns: Array.from({ length: COLUMNS }, () => []), moves: 0 });

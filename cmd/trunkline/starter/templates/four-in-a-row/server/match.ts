@@ -65,7 +65,7 @@ export class Match extends Room {
     }
   }
 
-  /** Reports whether no time may run out: the first player waits for an opponent, or all pages wait for their update after a deploy. */
+  /** Reports whether no time may run out: the only player is online and awaits an opponent, or all connected pages have another version. */
   #isWaiting() {
     if (this.state.players.length === 1) return this.online.includes(this.state.players[0].user);
 

@@ -9,10 +9,10 @@ function onHashChange(notify: () => void) {
   return () => removeEventListener("hashchange", notify);
 }
 
-/** Returns the ID of the match that the page's address names, or "". */
+/** Returns the match's ID from the hash of the page's URL, or "" if there is none. */
 const matchInAddress = () => location.hash.match(/^#(\w{10})$/)?.[1] ?? "";
 
-/** Shows the lobby's list and a button that finds a match, beside the match that the address names. A visitor takes its free seat. */
+/** Shows the lobby's list and a button that finds a match, beside the match in the URL. A user without a match takes its free seat. */
 export function App() {
   const id = useSyncExternalStore(onHashChange, matchInAddress);
   const { state, status, error, find, sit } = useRoom(game.lobby);

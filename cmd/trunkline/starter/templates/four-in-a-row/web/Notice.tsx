@@ -11,7 +11,7 @@ async function reloadIfDeployed() {
   if (page && !page.includes(script)) location.reload();
 }
 
-/** Says why a room cannot be shown. While the backend has another version than the page, it reloads as soon as a new page is deployed. */
+/** Shows a text instead of a room, such as "Connecting…" or an error. While the page is outdated, it polls for a new build and reloads. */
 export function Notice({ status, error }: { status: Status; error?: Error }) {
   useEffect(() => {
     if (status !== "outdated") return;

@@ -71,7 +71,7 @@ async function findAddresses(name, aliases = 0) {
 class Probe {
   #host;
   #token = randomUUID();
-  /** Whether an HTTP proxy has forwarded a request. */
+  /** Whether the probe's request has arrived here with the headers of an HTTP proxy. */
   sawProxy = false;
 
   /** @param {string} host */
@@ -79,7 +79,7 @@ class Probe {
     this.#host = host;
   }
 
-  /** Answers on port 80, and sets `sawProxy` if a proxy forwards the probe. A node that has the port is recognised by its own answer. */
+  /** Starts a server on port 80, which sets `sawProxy` if a proxy forwards the probe. If a node has the port, that node answers instead. */
   async listen() {
     const server = createServer(({ url, headers }, response) => {
       const isProbe = url?.endsWith(this.#token);
@@ -111,7 +111,7 @@ class Probe {
   }
 }
 
-/** Returns a sentence for each reason why Let's Encrypt would miss this server. @param {string} host */
+/** Returns a sentence for each reason why Let's Encrypt would not reach this server under the name `host`. @param {string} host */
 async function findProblems(host) {
   const addresses = await findAddresses(host);
   if (addresses.length === 0) return [`${host} has no A or AAAA record yet.`];

@@ -11,7 +11,7 @@ function isInSight(a: Point, b: Point) {
   return true;
 }
 
-/** Returns the angle between a bot's course and the line to its target, in radians. It approaches, circles or backs off by its range. */
+/** Returns how far a bot's course turns away from its target, in radians. The nearer the target is, the larger is the angle. */
 function detour(range: number) {
   if (range > 300) return 0.7; // approach
   if (range > 160) return 1.5; // circle

@@ -31,7 +31,7 @@ function decodeInputs(message: Uint8Array): Input[] {
   });
 }
 
-/** One player's waiting inputs. The time of one tick pays for one input, so sending more makes no ship faster. */
+/** Queues one player's inputs on the backend. It hands out one per tick of elapsed time on average, so sending more gains no speed. */
 export class InputQueue {
   #waiting: Input[] = [];
   #newest = 0; // the highest number of an input so far
@@ -40,7 +40,7 @@ export class InputQueue {
   add(message: Uint8Array) {
     let inputs = decodeInputs(message);
 
-    // Keep only the newest input of the first message. After a crash, it repeats inputs from the pause, which would delay every later one.
+    // Of a session's first message, keep only the newest input. After a crash, the older ones are stale, and would delay all later ones.
     if (this.#newest === 0) inputs = inputs.slice(-1);
 
     for (const input of inputs) {
@@ -50,7 +50,7 @@ export class InputQueue {
     }
   }
 
-  /** Removes and returns the inputs for a tick: one, or half of a backlog after a stall, but no more than the elapsed time has paid for. */
+  /** Removes and returns the older half of the waiting inputs, rounded up, but at most one for each tick of elapsed time not yet used. */
   take(elapsed: number) {
     this.#credit = Math.min(this.#credit + elapsed / TICK_MS, MAX_BURST);
 

@@ -57,7 +57,7 @@ export const lobby: Handlers<Lobby> = {
     session.send(match);
   },
 
-  /** Stores the players that a match has posted, or unlists it if it is closed or empty. It also ends the holds that are now needless. */
+  /** Stores the players that a match has posted, or unlists a closed or empty match. It drops the seat holds that are no longer needed. */
   post({ data }, message, { from }) {
     const { open, users }: Report = JSON.parse(String(message));
 

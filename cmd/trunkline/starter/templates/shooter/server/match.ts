@@ -109,7 +109,7 @@ export const match: Handlers<Match, InputQueue> = {
   /** After a crash, bots take the ships of the players who have not returned. */
   rejoined: (room) => freeSeats(room, room.data.game.ships.map(({ id }) => id)),
 
-  /** Finishes a match whose time is up, and unlists and deletes one that is over or deserted. A match that remains gets a new alarm. */
+  /** Finishes a match whose time is up. It unlists and deletes one that is finished already or deserted. Any other gets a new alarm. */
   alarm(room) {
     const { game, deserted } = room.data;
     if (isTimeUp(game) && !game.over) {

@@ -1,4 +1,4 @@
-// The rules of the game, which know nothing of the network.
+// The rules of the shooter: seats, respawns, shots and hits. They know nothing of the network.
 import { botInput } from "./bots.ts";
 import type { Input } from "./input.ts";
 import { type Point, SHIELD_TICKS, clamp, distance, moveBullet, moveShip, touches } from "./physics.ts";
@@ -10,7 +10,7 @@ const MAX_LAG = 12; // how many ticks into the past a shooter may aim
 const SPAWNS = [[110, 110], [1090, 1090], [1090, 110], [110, 1090], [440, 440], [760, 760], [760, 440], [440, 760]]
   .map(([x, y]) => ({ x, y }));
 
-/** Where each ship was in the last ticks, the newest first. */
+/** The ships' positions in each of the last ticks: `history[n][seat]` is where that seat's ship was `n` ticks ago. */
 export type History = Point[][];
 
 export function newGame(seconds: number) {
@@ -59,7 +59,7 @@ export function step(game: Game, inputs: Map<string, Input[]>, history: History)
   game.bullets = game.bullets.filter((bullet) => {
     const fliesOn = moveBullet(bullet);
 
-    // Keep the bullet unless it ends or hits. For lag compensation, it meets the ships where its shooter has seen them.
+    // Keep the bullet unless it ends or hits. To make up for lag, test it against the ships' past positions, which its shooter saw.
     const positions = history[bullet.lag] ?? history[0];
     return fliesOn && !hit(game, bullet, positions);
   });

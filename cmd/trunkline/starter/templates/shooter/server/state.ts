@@ -32,7 +32,7 @@ export type Bullet = {
   age: number; // in ticks
 };
 
-/** The state of a match: its current and last tick, whether it is over, its ships and its bullets. The store keeps it as JSON. */
+/** The state of a match: its current tick, the tick at which it ends, whether it is over, its ships and bullets. It is saved as JSON. */
 export type Game = { tick: number; endTick: number; over: boolean; ships: Ship[]; bullets: Bullet[] };
 
 export const shipOf = (game: Game, user: string) => game.ships.find(({ id }) => id === user);

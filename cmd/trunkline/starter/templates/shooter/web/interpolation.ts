@@ -14,13 +14,13 @@ function blend<T extends Point & { id: string | number; aim: number }>(from: T[]
   });
 }
 
-/** Shows the game a little in the past, between two snapshots, so that it moves smoothly at any frame rate. */
+/** Keeps the recent snapshots, and computes the game a little in the past, between two of them, so that it moves smoothly on screen. */
 export class Interpolation {
   #snapshots: Game[] = [];
   #tick = 0; // the time on the screen, with a fraction
 
   add(snapshot: Game) {
-    // Add the snapshot, and drop the old ones and those with a later tick. None overtakes another, so a crash has rewound the game since.
+    // Add the snapshot, and drop the old ones. Drop those with a later tick too: snapshots arrive in order, so a crash has undone them.
     const earlier = this.#snapshots.filter(({ tick }) => tick < snapshot.tick && tick >= snapshot.tick - KEPT_TICKS);
     this.#snapshots = [...earlier, snapshot];
   }

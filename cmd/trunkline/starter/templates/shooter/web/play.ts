@@ -18,7 +18,7 @@ type Join = { match: string; nickname: string; unreliable: boolean };
 export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: (view: View) => void, onSlow: () => void) {
   const room = connect({ ...options, ...join, room: match, region: regionOf(match) || undefined });
 
-  // Call `onSlow` after 2 s of connecting, so the caller can rejoin without WebTransport. That needs up to 5 s to fail if UDP is dropped.
+  // Call `onSlow` if still connecting after 2 s, so the caller can rejoin without WebTransport, which takes up to 5 s to fail without UDP.
   setTimeout(() => {
     if (room.status === "connecting") onSlow();
   }, 2000);

@@ -16,7 +16,7 @@ export class Prediction {
 
   /** Moves the player's ship and bullets by one tick, and returns a message to send, with the last `MAX_BURST` unconfirmed inputs. */
   step(controls: Omit<Input, "number" | "seenTick">, seen: Game) {
-    // Record the input, move the ship and fire, unless a second's inputs are unconfirmed. The ship then rests until the backend answers.
+    // Record the input, move the ship and fire. With a second's worth of unconfirmed inputs, the ship rests until the backend answers.
     if (this.#pending.length < TICK_RATE) {
       this.#count++;
       const input = { ...controls, number: this.#count, seenTick: seen.tick };
@@ -49,7 +49,7 @@ export class Prediction {
     }
   }
 
-  /** Returns a snapshot with the player's predicted ship and bullets, set back by `early`, the share of a tick until the next step. */
+  /** Returns `seen` with the player's predicted ship and bullets, moved back by `early`: the fraction of a tick until the next step. */
   applyTo(seen: Game, early: number): Game {
     const { x, y, vx, vy } = this.#ship;
     const ship = { ...this.#ship, x: x - vx * early + this.#error.x, y: y - vy * early + this.#error.y };

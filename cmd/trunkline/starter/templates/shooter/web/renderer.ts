@@ -27,7 +27,7 @@ export class Renderer {
     this.#pen = canvas.getContext("2d", { alpha: false })!;
   }
 
-  /** Draws one frame: the world, pointers to ships off the screen, the effects of hits and any touch sticks. `ms` is the frame's time. */
+  /** Draws the world, pointers to ships off the screen, the effects of hits and any touch sticks. `ms` is the time since the last frame. */
   draw(game: Game, user: string, sticks: Controls["sticks"], ms: number) {
     const pen = this.#pen;
     const { width, height } = this.#clear();
@@ -93,7 +93,7 @@ export class Renderer {
     return { width, height };
   }
 
-  /** Points the shaking camera at a ship, and returns the mapping from the arena to the screen. Any screen shape shows the same area. */
+  /** Points the camera at a ship, with a random shake, and returns a function from arena to screen points. The zoom suits the screen. */
   #follow(ship: Point, width: number, height: number, shake: number) {
     const zoom = Math.sqrt(width * height) / (touchScreen.matches ? 940 : 1080);
     const margin = 170; // the camera stops where it shows this much beyond the arena
