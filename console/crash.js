@@ -37,8 +37,8 @@ export function failingNotice(failing) {
 const WATCHED_HANDLERS = ["load", "every", "do", "alarm", "save", "rejoined"];
 
 /**
- * Returns a paragraph that names a room's last failed handler, with its backend and time, if there is one. The paragraph is muted instead
- * of red if that handler would mark the room as failing, and the room is no longer failing.
+ * Returns a paragraph that names a room's last failed handler, with its backend and time, or undefined if none has failed. The paragraph is
+ * red, but muted if the handler is one of WATCHED_HANDLERS and the room is no longer failing.
  * @param {string} app @param {Room} room @param {{ backendName: string, failedHandler?: string, failedAt?: string }[]} assignments
  */
 export function failureNotice(app, room, assignments) {

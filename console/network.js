@@ -40,7 +40,7 @@ export function networkControls(network) {
 }
 
 /**
- * Returns a link to the form that names the simulated lag, jitter and loss, or false while there are none.
+ * Returns the header's reminder: a link to the overview, whose text gives the simulated lag, jitter and loss. Returns false if all are 0.
  * @param {Network | undefined} network
  */
 export function networkReminder(network) {

@@ -56,8 +56,8 @@ function headline({ kind, reason, count: n }) {
 }
 
 /**
- * Returns one line of the overview for each problem with rooms' processes: crashes, failed starts or full agents. It has their number in
- * ten minutes, and the time, room and agent of the last one.
+ * Returns one line of the overview for each problem with rooms' processes: crashes, failed starts or full agents. A line says how often the
+ * problem has occurred in the last ten minutes, and the time, room and agent of its last occurrence.
  * @param {Problem[]} [problems]
  */
 export function processProblems(problems = []) {

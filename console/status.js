@@ -36,8 +36,8 @@ export function roomStatus(room) {
 }
 
 /**
- * Returns a backend's problem as text, or "": it is detached, is unhealthy or lacks the app's store. A stopping backend reports itself as
- * degraded, which is ignored.
+ * Returns a text if a backend is detached, is unhealthy or lacks the app's store, and otherwise "". A draining backend reports itself as
+ * degraded, which does not count as a problem.
  * @param {Backend} backend
  */
 export function backendProblem({ nodeId, draining, health, otherStore }) {

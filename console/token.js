@@ -1,4 +1,4 @@
-// Gets the tokens with which the playground's users enter rooms from the admin API.
+// Asks the admin API for the tokens with which the playground's users enter rooms.
 
 import { request } from "./state.js";
 
