@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// A member is the name, mode and content of a file in an archive. Its owner, mode and date on this computer stay out of the archive.
+// A member is a file in an archive: its name, content and a fixed mode. The source file's own owner, mode and date are not used.
 type member struct {
 	name    string
 	mode    fs.FileMode

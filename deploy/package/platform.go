@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// A platform is a system and a processor, under Go's names.
+// A platform is a target for compiling: an operating system and a processor architecture, named as in GOOS and GOARCH.
 type platform struct{ system, arch string }
 
 func hostPlatform() platform { return platform{runtime.GOOS, runtime.GOARCH} }

@@ -32,7 +32,7 @@ function start(path, args) {
     });
   }
 
-  // Start the program with this process's streams, and without TRUNKLINE. If that names this launcher, launchers would start endlessly.
+  // Start the program with this process's streams. Unset the variable TRUNKLINE: if it names this launcher, it would start itself forever.
   const program = spawn(path, args, { stdio: "inherit", env: { ...process.env, TRUNKLINE: undefined } });
   program.on("error", (error) => fail(`cannot run ${path}: ${error.message}`));
   program.on("exit", endLikeProgram);
@@ -40,8 +40,8 @@ function start(path, args) {
 }
 
 /**
- * Starts a shell that waits on a pipe from this process, and kills the program when the pipe closes, because SIGKILL cannot be passed on.
- * Windows needs no such watcher, because Node's children are in a job object that ends with Node.
+ * Makes sure that the program dies if this process is killed, because SIGKILL cannot be passed on. A shell waits on a pipe from this
+ * process, and kills the program when the pipe closes. On Windows, Node's children are in a job object that ends with Node instead.
  * @param {ChildProcess} program
  */
 function killWithLauncher(program) {
