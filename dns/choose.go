@@ -193,7 +193,7 @@ const (
 // String returns the reason's metric label.
 func (r reason) String() string { return [...]string{"override", "learned", "location", "asked"}[r] }
 
-// chooseRegion selects a region with ready nodes for a client's address: by the operator's overrides, then by learned round trips, then by
+// chooseRegion selects one of the regions in p for a client's address: by the operator's overrides, then by learned round trips, then by
 // the location database, and otherwise the region nearest to this node. If explain is set, the result describes each step of the decision.
 func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c choice) {
 	addReason := func(format string, args ...any) {

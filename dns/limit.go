@@ -13,7 +13,7 @@ const (
 	// The rate and burst of DNS answers for each source network. They do not apply if TCP or a cookie has validated the source address.
 	answersPerSecond = 200
 	answerBurst      = 200
-	// limiterBuckets is the number of hash buckets. Networks in the same bucket share one limit.
+	// limiterBuckets is the number of rate limits that the limiter keeps. A hash assigns each network to one, so networks may share a limit.
 	limiterBuckets = 1 << 16
 )
 

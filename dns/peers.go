@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// ProbeInterval is the time between two rounds of probes.
+	// ProbeInterval is the time between two rounds in which a node probes whether its peers respond.
 	ProbeInterval = 3 * time.Second
 	// probeTimeout is how long a peer with an unanswered probe still counts as ready. DNS needs its own timeout because gossip can
 	// take over 10 s to detect a failed region.
@@ -24,7 +24,7 @@ type Peers struct {
 	reports map[string]peerReport
 }
 
-// Peer identifies one run of another node's process.
+// Peer is another node to probe: its name, its region, and in Start a number that identifies the current run of its process.
 type Peer struct {
 	Name, Region string
 	Start        uint64
@@ -36,7 +36,7 @@ type peerReport struct {
 	owedSince time.Time // when the first unanswered probe was sent; zero if there is none
 }
 
-// MarkUsed records the time at which a client gets an answer that depends on the probes of peers. All peers are then probed for useTimeout.
+// MarkUsed records that a client is now getting an answer that depends on the probes. For the next useTimeout, all peers are probed.
 func (p *Peers) MarkUsed() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +79,7 @@ func (p *Peers) store(node string, r peerReport) {
 	p.reports[node] = r
 }
 
-// RecordResponse stores the client URL with which a peer has answered a probe, and the run of its process. The peer then owes no answer.
+// RecordResponse records that a peer has answered its probe, and stores the client URL from that answer together with peer.Start.
 func (p *Peers) RecordResponse(peer Peer, url string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

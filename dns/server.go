@@ -36,7 +36,7 @@ type Node struct {
 	// Live is set if the node is up. Ready is set if it also responds to probes and is not draining. Answers fall back to
 	// live nodes if none is ready.
 	Ready, Live bool
-	// WrongClock is set if the node is not ready because of its clock. If live, it still appears in A answers when no other node can.
+	// WrongClock is set if the node is not ready because of its clock. A answers fall back to such a live node if no ready one has IPv4.
 	WrongClock bool
 	// ServesDNS is set if the node is a name server of the zone.
 	ServesDNS bool
@@ -174,7 +174,7 @@ func (s *Server) currentView() *view {
 // Queries returns the number of queries since the start.
 func (s *Server) Queries() uint64 { return s.counts.UDP.Load() + s.counts.TCP.Load() }
 
-// Collect emits the name server's metrics: its counters, with every rule for choosing a region, and the current number of ready nodes.
+// Collect emits the name server's counters and the number of ready nodes. Each rule for choosing a region has a counter, even if it is 0.
 func (s *Server) Collect(emit metrics.Emit) {
 	for by := range numReasons {
 		s.counts.Choices.Add(by.String(), 0) // Prometheus sees an increase only after an earlier sample

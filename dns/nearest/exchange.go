@@ -117,9 +117,9 @@ func (m *Map) SetNodes(nodes []Node) {
 	m.setRegions(ready)
 }
 
-// recordRegionRTTs stores the round trips to the nodes of other regions as measurements. Only the smallest one to a region is used, so it
-// skips any that is not 5% and a millisecond below the region's recent best. Otherwise an idle cluster's jitter would keep producing news
-// for the peers.
+// recordRegionRTTs stores this node's round trips to the nodes of other regions as measurements. Lookups use only the smallest one to each
+// region, so it skips a round trip unless that beats the region's recent best by more than 5% plus a millisecond. Otherwise an idle
+// cluster's jitter would keep producing measurements to send to the peers.
 func (m *Map) recordRegionRTTs(nodes []Node) {
 	own := m.samples[m.node]
 	hour := m.currentHour()

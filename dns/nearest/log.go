@@ -8,8 +8,8 @@ import (
 )
 
 // Log implements [spread.Log], through which nodes copy their measured round trips to each other. It supplies only the measurements that
-// this node has made. The data of a page is the origin in 8 bytes, followed by a poll response. A position is the sequence number of the
-// next measurement.
+// this node has made. The data of a page is the origin, a random ID of the node's process in 8 bytes, followed by a [Map.ServePoll]
+// response. A position in the log is the sequence number of the next measurement.
 type Log struct{ Map *Map }
 
 func (l Log) Origin() uint64 { return l.Map.origin }
@@ -55,8 +55,8 @@ func (l Log) Read(seen spread.Vector, _ bool) (spread.Page, error) {
 	return spread.Page{Data: append(binary.BigEndian.AppendUint64(nil, l.Origin()), response...), Last: last, More: last < l.Seen(l.Origin())}, nil
 }
 
-// Write stores a page of a peer's measurements, and restarts the count of what was seen from that peer if its process is new. It fails for
-// a node that was not passed to SetNodes, so that the measurements are sent again.
+// Write stores a page of a peer's measurements. If the peer has restarted, it first resets the position reached in that peer's log. It
+// fails for a node that was not passed to SetNodes, so that the measurements are sent again.
 func (l Log) Write(node string, data []byte) error {
 	if len(data) < 8 {
 		return fmt.Errorf("invalid measurements: got %d bytes, want at least 8", len(data))
