@@ -28,7 +28,7 @@ type bodyMemory struct {
 	isRead  atomic.Bool     // readBody has finished reading; it stays set
 }
 
-// reserveBody returns a reservation in the memory budget for a request's body. An eviction aborts the read. The caller must call Release.
+// reserveBody returns a reservation in the memory budget for a request's body, which the caller must release. An eviction aborts readBody.
 func reserveBody(budget *memory.Budget, w http.ResponseWriter, r *http.Request, consumer ratelimit.Consumer) *bodyMemory {
 	evicted, cancel := context.WithCancel(context.Background())
 	m := &bodyMemory{evicted: evicted}

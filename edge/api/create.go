@@ -48,7 +48,7 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 }
 
 // authenticateCreator returns the claims of a request that creates a room. It accepts the app's secret, which acts as serverUser, or a
-// user's token. It returns refused for an invalid token, and problemForbidden for a user whom no room would admit.
+// user's token. It returns the argument refused for an invalid token, and problemForbidden if the Admitter does not admit the user.
 func (a *API) authenticateCreator(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	if given := requestCredential(r); given != "" && a.deps.Apps.HasSecret(app, wire.Secret(given)) {
 		return entrance.Claims{App: app, User: serverUser, Server: true}, nil
@@ -82,9 +82,9 @@ func homeOf(r *http.Request) (string, error) {
 	return region, nil
 }
 
-// createOnce adds the caller, and the backend version and home region that r asks for, to q. It then creates the room, or returns that of
-// an earlier request with the same Idempotency-Key. With a key, creation continues for up to createTimeout even if the client disconnects,
-// because a retry may be waiting for the result. Any creation is canceled if the memory budget evicts its body.
+// createOnce creates the room that q describes, after filling in the caller and the backend version and home region from r. If an earlier
+// request had the same Idempotency-Key, it returns that room instead. With a key, creation continues for up to createTimeout even if the
+// client disconnects, because a retry may be waiting for the result. Any creation is canceled if the memory budget evicts its body.
 func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The API maps these errors from [Rooms.Create] to specific HTTP responses.
+// Errors that [Rooms.Create] returns if it cannot create a room. The API maps each of them to a specific HTTP response.
 var (
 	ErrNoBackend    = errors.New("the app has no backend that accepts new rooms")
 	ErrTooManyRooms = errors.New("the app has reached its room limit")
@@ -91,7 +91,7 @@ type CreateRequest struct {
 	BackendVersion string // version that the backend must have, or empty for any version
 	Lobby          *Lobby // nil unless the room is a lobby; Lobby.Room is not set yet
 
-	// Consumer is who asks for the room. It is zero for an app's server, which acts for all users.
+	// Consumer identifies the caller's app, user and address for shared budgets. It is zero for an app's server, which acts for all users.
 	Consumer ratelimit.Consumer
 }
 
@@ -104,8 +104,8 @@ type Rooms interface {
 	CheckBan(app wire.AppID, user string) error
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
-	// IsJoinable reports whether clients may join a room. It returns false only while a pending row awaits its confirmation. An
-	// unknown room counts as joinable, because the first join assigns it to a backend.
+	// IsJoinable reports whether clients may join a room. It returns false only while the room is pending: it was created, but its backend
+	// has not accepted it yet. An unknown room counts as joinable, because the first join assigns it to a backend.
 	IsJoinable(app wire.AppID, room wire.RoomID) bool
 }
 
@@ -133,7 +133,7 @@ type Deps struct {
 	Log       *slog.Logger
 	Memory    *memory.Budget // limits the memory of request bodies; nil means unlimited
 
-	// ClientJS and AutoJS return the modules /trunkline.js and /auto.js. Each is called once, at the first request.
+	// ClientJS and AutoJS return the JavaScript that is served at /trunkline.js and /auto.js. Each is called once, at its first request.
 	ClientJS, AutoJS func() []byte
 
 	// WebTransport returns the certificate hash that browsers must pin, or "" if pinning is unnecessary. The field is nil if
