@@ -67,8 +67,8 @@ func (c *idleCommand) measureResident(ctx context.Context, t *target) (sample, e
 	return c.measureIdle(ctx, t, before.memoryBytes, c.memoryAfterWait)
 }
 
-// measureIdle connects idle clients, and returns the server's memory afterwards and its growth per client. It also saves heap profiles if
-// they were requested.
+// measureIdle connects idle clients, and then calls memory to read the server's memory. It returns that figure, and its growth per client
+// since the reading before. With --profile, it also saves heap profiles.
 func (c *idleCommand) measureIdle(ctx context.Context, t *target, before float64, memory func(context.Context, *server) (float64, error)) (sample, error) {
 	conns, err := t.connectAll(ctx, int(c.Conns), idlePerRoom)
 	if err != nil {

@@ -48,7 +48,7 @@ type workload struct {
 	recording atomic.Bool // set once the warmup has ended
 	draining  atomic.Bool // set when the senders must stop
 
-	// recordBefore is the send time from which on messages' latencies are no longer recorded. It must not change once recording is set.
+	// Latencies are recorded only for messages sent before recordBefore, counted from start. It must not change once recording is set.
 	recordBefore time.Duration
 }
 
@@ -242,7 +242,7 @@ func newLatencyHistogram() *latencyHistogram {
 	return &l
 }
 
-// record adds the latency now-start, capped at maxLatency, to the histogram for each of starts. connIndex selects the shard.
+// record adds one latency for each send time in starts: the time from then to now, capped at maxLatency. connIndex selects the shard.
 func (l *latencyHistogram) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()

@@ -56,7 +56,7 @@ type commands struct {
 	WorldBackend worldBackendCommand `cmd:"" hidden:""`
 }
 
-// defaults holds the default flag values. A command can override them with kong's `set` struct tag.
+// defaults holds the kong variables for the flags' default values and choices. A command can override them with kong's `set` struct tag.
 var defaults = kong.Vars{
 	"conns":      "100",
 	"nodes":      "1",

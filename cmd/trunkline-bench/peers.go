@@ -97,8 +97,8 @@ func (c *peersCommand) Run(ctx context.Context, out io.Writer) error {
 	return os.WriteFile(c.Chart, drawChart(report.Verdicts), 0o644)
 }
 
-// check fails if the system is not Linux, if nothing is selected, or if a selected contest lacks a program or script. It runs before
-// minutes of measuring are spent.
+// check fails if the system is not Linux, if --only or --clients is empty, or if a selected contest lacks a program or script. It runs
+// before minutes of measuring are spent.
 func (c *peersCommand) check(selected []contest) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("this benchmark needs Linux, not %s", runtime.GOOS)

@@ -114,8 +114,8 @@ func gameHandlers(hz int) sdk.Handlers {
 	}
 }
 
-// gameBackendCommand runs the Go backend of the benchmark's game. When it has attached to its node, it prints the URL at which the
-// benchmark can read the counts of the store's calls and stall the store.
+// gameBackendCommand runs the Go backend of the benchmark's game. When it has attached to its node, it prints the URL of its controls,
+// which let the benchmark stall the store and read how often it was called.
 type gameBackendCommand struct {
 	Config string `env:"BENCH_GAME"` // a gameConfig in JSON
 }

@@ -50,11 +50,10 @@ func (g *gamer) receive(data []byte) {
 	g.arrivals = append(g.arrivals, time.Now())
 }
 
-// send sends a numbered message at every sendInterval from start until stop is canceled, records each wait for an acknowledgement, and
-// returns when all are acknowledged. Each player has a random phase. A sender that is late catches up, so that a busy machine does not
-// lighten the load.
+// send sends a numbered message at every sendInterval until stop is canceled, beginning at a random offset after start. It records how long
+// each acknowledgement takes, and returns when all have arrived. A late sender catches up, so that a busy machine keeps the full load.
 //
-// Waiting for an acknowledgement makes the backend commit, so with saveEvery, the player begins to wait only at the end.
+// Waiting for an acknowledgement makes the backend commit, so if hasSaveEvery is set, the waits begin only when stop is canceled.
 func (g *gamer) send(ctx, stop context.Context, start time.Time, hasSaveEvery bool) error {
 	var waiting errgroup.Group
 	first := start.Add(rand.N(sendInterval))
@@ -87,7 +86,7 @@ func (g *gamer) awaitAck(ctx context.Context, due, sentAt time.Time) error {
 	return nil
 }
 
-// checkCount fails unless the last tick has counted exactly the player's acknowledged messages, in order. The caller holds g.mu.
+// checkCount fails unless the last tick counts exactly the player's acknowledged messages, and none out of order. The caller holds g.mu.
 func (g *gamer) checkCount() error {
 	if counted := g.tick.Counts[g.seat]; int(counted) != len(g.acked) || g.tick.Disorder > 0 {
 		return fmt.Errorf("a room has counted %d of a player's %d messages, and %d messages out of turn", counted, len(g.acked), g.tick.Disorder)
@@ -113,7 +112,7 @@ func (g *gamer) timesBetween(from, to time.Time) (gaps, acks []time.Duration) {
 	return gaps, acks
 }
 
-// ticksSince returns the arrival times of the ticks that the player has received since a measurement's start, relative to that start.
+// ticksSince returns the arrival times of the player's ticks after start, relative to start, with duration as the measurement's end.
 func (g *gamer) ticksSince(start time.Time, duration time.Duration) tickTimes {
 	g.mu.Lock()
 	defer g.mu.Unlock()

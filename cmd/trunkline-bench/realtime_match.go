@@ -38,7 +38,7 @@ type matchResult struct {
 	cpu            time.Duration  // of the backend
 }
 
-// progress returns the sample for the progress output: the tick rate, the backend's CPU time per tick, and the gaps between ticks.
+// progress returns the sample for the progress output: the tick rate, the backend's CPU time per tick, and the tick gaps' p50 and p99.
 func (r matchResult) progress() sample {
 	return sample{
 		PerSecond: r.ticksPerSecond, CPUMicros: r.cpu.Seconds() * 1e6 * seats / float64(len(r.gaps)),
@@ -153,8 +153,8 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	return result, err
 }
 
-// ageRoom sends two HTTP requests to a room with saveEvery, to force its first two commits before the measurement. These commits are
-// atypical, because they have no older file to delete.
+// ageRoom sends two HTTP requests to the first room, to force its first two commits before the measurement. These commits are atypical,
+// because they have no older file to delete. It does nothing if the game does not set saveEvery.
 func (m *match) ageRoom(ctx context.Context) error {
 	if m.game.SaveEveryMs == 0 {
 		return nil

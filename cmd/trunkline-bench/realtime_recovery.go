@@ -30,8 +30,8 @@ func (r *realtimeRun) recoveryTrials(game gameConfig) (trials []trial) {
 	return trials
 }
 
-// killInARow kills several backends in succession, each as soon as it ticks for all players and has a spare. The match then goes on
-// until the duration after has passed since the last kill.
+// killInARow kills the given number of backends in succession, each as soon as it ticks for all players and a spare has started.
+// The parameter after is how long the match goes on from the last kill.
 func (m *match) killInARow(ctx context.Context, kills int, after time.Duration) error {
 	for range kills {
 		if err := m.replaceBackend(ctx); err != nil {

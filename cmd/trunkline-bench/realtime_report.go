@@ -61,7 +61,7 @@ func (ts figureTables) writeMarkdown(out io.Writer, rows []*row) error {
 	return w.Flush()
 }
 
-// quantileMillis returns a nearest-rank quantile of times in milliseconds. share is above 0 and at most 1. It sorts times in place.
+// quantileMillis sorts times in place, and returns their nearest-rank quantile in milliseconds. share selects it: 0.5 is the median.
 func quantileMillis(times []time.Duration, share float64) float64 {
 	slices.Sort(times)
 	return times[int(math.Ceil(share*float64(len(times))))-1].Seconds() * 1e3

@@ -17,7 +17,7 @@ import (
 const (
 	stormPerRoom     = 10
 	stormMessageSize = 64
-	// maxStormWarmup limits --warmup to half of the time for which a node keeps a session, so that the waiting clients can resume.
+	// maxStormWarmup is the largest valid --warmup. It is half the time for which a node keeps a session, so waiting clients can resume.
 	maxStormWarmup = 5 * time.Second
 )
 

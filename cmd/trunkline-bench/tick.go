@@ -11,7 +11,7 @@ import (
 var errInput = errors.New("the server received an input that is corrupted or out of order")
 
 // tickEntries returns the comparisons of Trunkline with the proxies for a game whose clients send inputs and receive a broadcast at each
-// tick. It rounds the number of clients up, because only a full room ticks.
+// tick. It rounds the number of clients up to whole rooms, because only a full room ticks.
 func (c *peersCommand) tickEntries(l contestLoad) []entry {
 	measure := func(ctx context.Context, t *target) (sample, error) {
 		rooms := (int(l.conns) + tickPerRoom - 1) / tickPerRoom

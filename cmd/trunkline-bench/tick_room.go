@@ -40,8 +40,8 @@ func newTickRoom() *tickRoom {
 	return &tickRoom{lastSeq: map[any]uint64{}, broadcast: newTemplate(tickMessageSize)}
 }
 
-// input verifies and counts a player's input. A wrong input sets the room's count to badInput for good. input returns true for the first
-// input of the last player. The game starts then, so that every client must receive every broadcast.
+// input verifies and counts a player's input. A wrong input sets the room's count to badInput for good. input returns true only once, when
+// all tickPerRoom players have sent their first input. The game starts then, so that every client must receive every broadcast.
 func (r *tickRoom) input(player any, data []byte) (start bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,8 +66,8 @@ func (r *tickRoom) tick() []byte {
 	return r.broadcast
 }
 
-// atRandomPhase calls start after a random part of one tick interval. Rooms that ticked in step would share their writes, which real
-// rooms do not.
+// atRandomPhase returns at once, and calls start in a goroutine after a random part of one tick interval. Rooms that ticked in step would
+// share their writes, which real rooms do not.
 func atRandomPhase(start func()) { time.AfterFunc(rand.N(tickInterval), start) }
 
 // startLoop starts a background loop that, after a random delay, sends the room's next broadcast at every tick until the process ends. It
@@ -94,8 +94,8 @@ func tickNative(room *sdk.Room, from *sdk.Session, data []byte) {
 	atRandomPhase(func() { _ = room.Do(loop) })
 }
 
-// tick counts a player's input in a legacy backend, and starts the room's periodic broadcasts once all players have sent one. Each
-// broadcast takes one frame for each user.
+// tick counts a player's input in a legacy backend, and starts the room's periodic broadcasts once all players have sent one. A broadcast
+// is sent as a separate frame for each user.
 func (b *legacyBackend) tick(f hathora.StoreFrame) {
 	room := f.State
 	if b.games[room] == nil {

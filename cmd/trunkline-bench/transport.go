@@ -52,7 +52,7 @@ func transportNamed(name string) transport {
 	return transports[slices.IndexFunc(transports, func(tr transport) bool { return tr.name == name })]
 }
 
-// datagramConn is a stream that can also carry datagrams.
+// datagramConn is the interface of the stream connections that can also carry datagrams.
 type datagramConn interface {
 	// datagrams returns a connection that sends and receives each frame as one datagram.
 	// Read on that connection returns os.ErrDeadlineExceeded if no datagram arrives within lossTimeout.
@@ -73,7 +73,7 @@ func (f *protocolFlags) transports() []transport {
 	})
 }
 
-// scheme returns the URL scheme that the transport's clients use for the HTTP API.
+// scheme returns the URL scheme for the HTTP API: "https" if the transport uses TLS, and "http" otherwise.
 func (tr transport) scheme() string {
 	if tr.tls {
 		return "https"
@@ -126,8 +126,8 @@ func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) 
 
 var dialCount atomic.Uint32
 
-// sourceAddr returns the local address for dialing remote. On Linux, loopback connections rotate through 250 addresses, because each
-// address has only about 28,000 ephemeral ports. In all other cases it returns nil, to let the kernel choose.
+// sourceAddr returns the local address for dialing remote. For a loopback remote on Linux, it returns the next of 250 loopback addresses,
+// because each has only about 28,000 ephemeral ports. Otherwise it returns nil, to let the kernel choose.
 func sourceAddr(remote string) net.Addr {
 	if runtime.GOOS != "linux" || !strings.HasPrefix(remote, "127.") {
 		return nil

@@ -12,7 +12,7 @@ import (
 const (
 	joinTable   = "time until the first message in syd, ms"
 	runningRoom = "running"
-	// downloadRate is the bandwidth of the long line during a download, in bits per second.
+	// downloadRate is the bandwidth limit between the regions fra and syd during a download, in bits per second.
 	downloadRate = 50e6
 )
 

@@ -15,12 +15,12 @@ const (
 	askInterval = 100 * time.Millisecond
 	// flapInterval is how long a flapping line is cut, and then how long it works.
 	flapInterval = 300 * time.Millisecond
-	// detour is the time from which a ping in syd counts as slow. It is the minimum that a route through another region adds.
+	// detour is the round trip at or above which a ping in syd counts as slow. A route through another region adds at least this much.
 	detour = 200 * time.Millisecond
 )
 
 // measureCutLine cuts the line between syd and the leader's region, while a player in syd pings a local room. It reports the median ping
-// before the cut and late in it, the longest ping, and how long after the cut pings were still slow.
+// before the cut and in its last third, the longest ping, and how long after the cut began pings were still slow.
 func (s *stage) measureCutLine(ctx context.Context) error {
 	const table = "local ping in syd while the line to the leader's region is cut, ms"
 	app, _, err := s.startApp(ctx, s.Regions()...)

@@ -64,7 +64,8 @@ func (s *stage) measureFarStore(ctx context.Context) error {
 	return s.reportMoves(ctx, app, p)
 }
 
-// reportMoves moves a player's room back and forth between two backends in the region syd, and reports the player's median pause.
+// reportMoves moves a player's room back and forth between two backends in the region syd. It takes the player's longest wait for an answer
+// in each move, and reports the median of these pauses.
 func (s *stage) reportMoves(ctx context.Context, app *world.App, p *world.Player) error {
 	const spareName = "syd-spare"
 	spare, err := app.StartBackendAt(ctx, s.SYD.Node, spareName, s.sdk)

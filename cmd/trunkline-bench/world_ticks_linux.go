@@ -13,8 +13,8 @@ import (
 
 const (
 	tickTable = "delay of ticks from fra to syd beyond the minimum, ms"
-	// usualRooms is the default number of rooms, and also the maximum number of direct connections. Direct connections share nothing,
-	// so more of them would only load the machine.
+	// usualRooms is the number of rooms in the rows ticks and last-mile, and the maximum number of direct connections in any row of ticks.
+	// Direct connections share nothing, so more of them would only load the machine.
 	usualRooms = 30
 	tickWarmup = 2 * time.Second
 	lateTick   = 50 * time.Millisecond
@@ -47,8 +47,9 @@ func (s *stage) measureLastMile(ctx context.Context) error {
 	return nil
 }
 
-// tickDelays opens rooms in fra with one player in syd each, and ticking direct connections beside them. After a warmup, it applies the
-// given packet loss for --duration. It returns by how much each tick of that time exceeded the minimum one-way delay, by report column.
+// tickDelays opens rooms in fra with one player in syd each, and direct connections that also tick. After a warmup, it applies the given
+// packet loss for --duration. It returns by how much each tick of that time exceeded the minimum one-way delay, in one list for the
+// key throughNodes and one for directly.
 func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLoss float64) (map[string][]time.Duration, error) {
 	app, backends, err := s.startApp(ctx, s.FRA)
 	if err != nil {
