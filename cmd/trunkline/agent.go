@@ -156,8 +156,8 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	cfg.Secret = sdk.Secret(cmp.Or(file.Text, server.DevSecret))
 	cfg.ExactSecret = c.RawSecret
 	if file.Raw != file.Text {
-		// The SDK first tries the secret as given, which a node of 0.2.0 with open apps accepts. So pass the form that an existing
-		// app has got from this file: the raw text, or the exact bytes if trimming has cut a UTF-16 character in half.
+		// An existing app may have the file's uncleaned text as its secret. The SDK first tries the secret as given, which a node of 0.2.0
+		// with open apps accepts. So pass the raw text, or the file's exact bytes if trimming has cut a UTF-16 character in half.
 		cfg.Secret = sdk.Secret(file.Raw)
 		if text, _ := usertext.Clean([]byte(file.Raw)); usertext.Trim(text) != file.Text {
 			cfg.Secret = sdk.Secret(file.Bytes)

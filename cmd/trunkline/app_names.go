@@ -14,8 +14,8 @@ type appNames func(app appID) string
 // function fetches the names from the node at its first use, so JSON output costs no request.
 func newAppNames(ctx context.Context, client *admin.Client) appNames {
 	lookUp := sync.OnceValue(func() map[appID]string {
-		// Fetch the apps with the call Viewer, which unlike the list of apps is open to an app's secret. If the call fails, all apps are shown
-		// by their IDs.
+		// Fetch the apps with client.Viewer, which a caller with only an app's secret may use, unlike client.Apps. If the call fails, all
+		// apps are shown by their IDs.
 		viewer, _ := client.Viewer(ctx)
 		uses := make(map[string]int)
 		for _, app := range viewer.Apps {

@@ -12,7 +12,7 @@ import (
 
 const probeTimeout = 2 * time.Second
 
-// nodeState ranks nodes for a command, from one that does not respond to one that is ready.
+// nodeState says how usable a probed node is for a command. Higher is better: silent, responding, joined, ready.
 type nodeState int
 
 const (

@@ -149,7 +149,7 @@ func loadCertPool(flag, path string) (*x509.CertPool, error) {
 }
 
 // findDevApp returns the ID of the dev app, which is derived from the secret of `trunkline dev`. If the node has no app with that ID but
-// one that is named "dev", it returns that app's ID. It ignores a failure to list the apps.
+// one that is named "dev", it returns that app's ID instead. If the apps cannot be listed, it returns the derived ID.
 func findDevApp(ctx context.Context, client *admin.Client) string {
 	id := wire.AppIDOf(server.DevSecret).String()
 	apps, _ := client.Apps(ctx) // the command's own request reports an unreachable node

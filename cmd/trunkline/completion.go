@@ -17,7 +17,7 @@ func (c *completionCommand) Run(w *cli, k *kong.Kong) error {
 	return scripts.ExecuteTemplate(w.stdout, c.Shell, completions(k.Model.Node))
 }
 
-// completion lists, for the shell's completion script, the subcommands, argument values and flags that can follow one command.
+// completion is one command's entry in the shell's completion script: the subcommands, argument values and flags that can follow it.
 type completion struct {
 	Path  string   // command path, such as "apps secret"
 	Words []string // subcommands and argument values

@@ -78,7 +78,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 }
 
 // relayInput sends each line from in to the room until the input ends or the client stops. After the last line, it keeps the client running
-// for c.Wait so that replies can arrive, and then stops it. It returns the error of the input or of client.Run, which ended delivers.
+// for c.Wait so that replies can arrive, and then stops it. It returns the error of sendLines, or the client's from the channel ended.
 func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFunc, client *sdk.Client, in io.Reader, ended <-chan error) error {
 	typed := make(chan error, 1)
 	go func() { typed <- c.sendLines(ctx, client, in) }()

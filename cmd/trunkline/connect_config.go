@@ -61,8 +61,8 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 	return cfg, err
 }
 
-// roomInCluster returns the room that the argument names. That is the argument itself, unless it is a room ID in another spelling, such as
-// upper case, and the admin API finds that room. It then returns the canonical ID.
+// roomInCluster returns the room to join, which is normally c.Room as typed. If c.Room is a room ID in another spelling, such as upper
+// case, and the admin API finds the room with that ID, it returns the canonical ID instead.
 func (c *connectCommand) roomInCluster(ctx context.Context, nodes []*admin.Client, app appID) string {
 	if id, err := wire.ParseRoomID(c.Room); err == nil && id.String() != c.Room {
 		if found, _ := firstReachable(ctx, nodes).FindRoom(ctx, app, c.Room); len(found) == 1 && found[0].Room.Room == id.String() {

@@ -69,7 +69,8 @@ func acceptSingleDashes(args []string) []string {
 	return args
 }
 
-// warnDeprecatedNames prints a warning for each deprecated flag in args, and for its variable if the command reads that.
+// warnDeprecatedNames prints a warning for each deprecated flag in args. It also warns of a deprecated flag's environment variable, if that
+// is set and the command reads it.
 func (s *flagResolver) warnDeprecatedNames(w *cli, args []string) {
 	for old, current := range deprecatedFlags {
 		if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg+"=", "--"+old+"=") }) {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// clientPatience is how long a drain keeps asking clients to leave while their number does not fall. With --force, the node's StopMillis
-	// is added to it.
+	// clientPatience is how long a drain keeps asking clients to leave after their number last fell. It then goes on to the tunnels. When
+	// --force closes the clients, the node's StopMillis is added to it.
 	clientPatience = 5 * time.Second
 	// clientPoll is the pause between two steps of a drain, in which the clients that were asked to leave can do so.
 	clientPoll = 100 * time.Millisecond

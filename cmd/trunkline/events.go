@@ -107,9 +107,11 @@ func (f *eventFollower) fetch(ctx context.Context, q admin.EventQuery) (admin.Ev
 	return list, err
 }
 
-// canRetry reports whether a failed request for events is worth repeating. It returns false only for the second rejection in a row (a
-// status below 500) by a node that was ready after the first, because a starting node rejects an app's secret until it has the table.
-// Unless a ready node has rejected the request, it switches to the next node, and warns if this is the first failure in a row.
+// canRetry reports whether a failed request for events is worth repeating. A rejection (a status below 500) is final only the second time
+// in a row, and only if the node was ready after the first: a starting node rejects an app's secret until it has the table.
+//
+// After a ready node's first rejection, the follower stays at that node. After any other failure, it switches to the next node, and warns
+// if this is the first failure in a row.
 func (f *eventFollower) canRetry(ctx context.Context, err error) bool {
 	failure, ok := errors.AsType[*admin.Failure](err)
 	rejected := ok && failure.Status < http.StatusInternalServerError
@@ -181,8 +183,8 @@ func (p *eventPrinter) writeRows(t io.Writer, events []admin.Event) {
 	}
 }
 
-// warnOfMissingEvents prints a warning for each gap in a list of events, such as sampled users, a silent node or deleted events. It skips
-// the gaps in known, which were reported earlier, and returns the keys of all gaps.
+// warnOfMissingEvents prints a warning for each reason why list may lack events: the log has kept only a sample of the users or rooms, a
+// node was silent, or old events are deleted. It skips the subjects in known, which were reported earlier, and returns all of list's.
 func warnOfMissingEvents(w *cli, list admin.EventList, names appNames, known map[string]bool) (subjects map[string]bool) {
 	subjects = make(map[string]bool)
 	warn := func(subject, text string) {

@@ -59,8 +59,8 @@ func writeLeaderRegionRows(t io.Writer, c *admin.ClusterStatus) {
 	}
 }
 
-// writeRegionTable writes a table of the round trips between each pair of regions, with the time that a new room would take if that region
-// had the leader. It writes nothing for an empty list.
+// writeRegionTable writes a table of the round trips between each pair of regions. A last column has the time that a new room would take
+// if the row's region had the leader. It writes nothing for an empty list.
 func writeRegionTable(t io.Writer, regions []admin.Region) {
 	if len(regions) == 0 {
 		return

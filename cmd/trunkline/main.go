@@ -63,8 +63,9 @@ func main() {
 	}))
 }
 
-// installSignalHandlers routes SIGINT, SIGTERM and SIGHUP to signals for the long-running commands, but leaves an ignored SIGHUP ignored.
-// The SIGHUP of serve goes to hangups instead, and demo, drill and rollout also ignore SIGPIPE. Other commands keep the default handling.
+// installSignalHandlers routes SIGINT, SIGTERM and SIGHUP to the channel signals for the commands dev, connect, agent, demo, drill and
+// rollout, but leaves an ignored SIGHUP ignored. The last three also ignore SIGPIPE. The command serve gets SIGINT and SIGTERM on signals,
+// and SIGHUP on hangups. Other commands keep the default handling.
 func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":

@@ -241,8 +241,8 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 	return c.printReport(w, "drain backend "+c.Name, report)
 }
 
-// leftByDrain returns the rooms that are still on the drained backend, and those that have left it but not reached their target, each with
-// its error. It relies on a fresh list of the rooms, because a room can end or arrive during the drain.
+// leftByDrain returns the rooms that a drain has left, each with its error: those still on the drained backend, and those whose move may
+// have begun but has failed, wherever they are now. rooms must be a fresh list, because a room can end or arrive during the drain.
 func leftByDrain(drained uint64, rooms map[uint64][]admin.Room, failed []plannedMove) []plannedMove {
 	failures := map[string]plannedMove{}
 	for _, p := range failed {
@@ -334,7 +334,8 @@ type backendShare struct {
 	movable []admin.Room // rooms with the fewest sessions first
 }
 
-// utilization returns the ratio of rooms to capacity that the backend would have with gained more rooms. Capacity 0 means defaultCapacity.
+// utilization returns the ratio of rooms to capacity that the backend would have after it has received gained additional rooms. A backend
+// without a capacity counts as having defaultCapacity.
 func (s *backendShare) utilization(gained int) float64 {
 	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, defaultCapacity))
 }

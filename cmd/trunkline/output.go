@@ -79,8 +79,8 @@ func writeRow(t io.Writer, cells ...any) {
 	_, _ = io.WriteString(t, "\n")
 }
 
-// escapeForTerminal returns data as a string that is safe to print to a terminal. It quotes data that contains invalid UTF-8 or
-// unprintable characters other than tabs.
+// escapeForTerminal returns data as a string that is safe to print to a terminal. If data contains invalid UTF-8 or unprintable characters
+// other than tabs, the result is all of data as a quoted Go string. Otherwise it is data unchanged.
 func escapeForTerminal(data []byte) string {
 	if !utf8.Valid(data) || bytes.ContainsFunc(data, func(r rune) bool { return !unicode.IsPrint(r) && r != '\t' }) {
 		return strconv.Quote(string(data))
@@ -105,7 +105,7 @@ func (w *cli) warn(message string) { writeRow(w.stderr, "trunkline: warning: "+m
 
 func shortID(id string) string { return id[:min(len(id), 12)] }
 
-// formatOr formats v, or returns fallback if v is zero.
+// formatOr formats the number v with the Printf format, or returns fallback if v is zero.
 func formatOr[T int | uint32 | uint64 | float64](format string, v T, fallback string) string {
 	if v == 0 {
 		return fallback

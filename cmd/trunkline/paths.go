@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-// cleanPath returns a path without surrounding white space and with its ~ expanded, and fails if expandPath refuses it. If a path that
-// would be changed or refused exists as written, it warns and returns the written path instead.
+// cleanPath trims the white space around a path and expands its ~, or returns the error of expandPath. There is one exception: if that
+// would change or refuse the path, but a file exists under the path exactly as written, it warns and returns the written path.
 func (s *flagResolver) cleanPath(written string) (string, error) {
 	path, err := expandPath(usertext.Trim(written))
 	if path == written {

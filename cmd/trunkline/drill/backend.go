@@ -49,8 +49,8 @@ type reply struct {
 	Handled []span // the room's content for this user
 }
 
-// RunBackend runs one backend of a drill, configured by an environment variable, until its parent process ends. Once it has attached, it
-// writes its node's tunnel address to ready.
+// RunBackend runs one backend of a drill, configured by an environment variable, until its parent process ends or ctx is canceled. When
+// the backend first attaches, it prints its node's tunnel address on the writer ready.
 func RunBackend(ctx context.Context, ready io.Writer) error {
 	var cfg backendConfig
 	if err := json.Unmarshal([]byte(os.Getenv(backendVariable)), &cfg); err != nil {

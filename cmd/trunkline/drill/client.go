@@ -75,9 +75,9 @@ func (c *client) countDisconnect() {
 	c.nodeKilled = false
 }
 
-// finalCounts returns the client's totals, including its unanswered messages, its gaps without a move, and its replies lost without a gap.
-// It counts the messages that were lost, handled twice or handled out of order from the room's list of handled messages, which the newest
-// reply carries.
+// finalCounts returns the client's totals. Gaps count as unexpected if the room has never moved, and lost replies count as lost without a
+// gap if there was no gap at all. The messages that were lost, handled twice or handled out of order are found in the room's list of
+// handled messages, which the newest reply carries.
 func (c *client) finalCounts() Counts {
 	out := c.Counts
 	out.Acknowledged = c.completed - c.dropped

@@ -92,7 +92,7 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 }
 
 // startBackends starts two backend processes that share a store, and waits up to stepTimeout until they have attached. Both try the second
-// node first. The first node leads, so each node has a different role.
+// node first, which makes it the owner node. The first node is the leader, and the third serves only clients.
 func (cl *cluster) startBackends(ctx context.Context, group *subprocess.Group, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

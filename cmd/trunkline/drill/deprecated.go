@@ -55,7 +55,7 @@ type nodeDeath struct {
 	Strays      int     `json:"strays"` // rooms that changed their backend
 }
 
-// DemoJSON kills a backend and then the owner node in one test cluster, like [Demo], and passes a summary for JSON output to print. It
+// DemoJSON kills a backend and then the owner node in one test cluster, like [Demo], and calls print with a summary to encode as JSON. It
 // returns an error if a promise was broken. Otherwise, with o.Keep, the cluster keeps running until ctx is canceled.
 func DemoJSON(ctx context.Context, o DemoOptions, progress io.Writer, print func(summary any) error) error {
 	return explainInterrupt(ctx, withCluster(ctx, o.Load, progress, func(ctx context.Context, cl *cluster) error {

@@ -27,8 +27,9 @@ type victim struct {
 	backends    []string // the killed backend, or the backends with a tunnel on the killed node
 }
 
-// findVictim returns the process that has the given role, and asks the admin API if the role is a node's. The roles backend and owner-node
-// refer to the first client's room, and client-node is a node that neither leads nor has a backend. It fails if no node has the role.
+// findVictim returns the process that has the given role. The role backend is the backend of the first client's room, and owner-node is
+// that backend's node. client-node is a node that neither leads nor has a backend. For a node's role, findVictim asks the admin API, and
+// fails if no node has the role.
 func (cl *cluster) findVictim(ctx context.Context, role string) (victim, error) {
 	var backend string
 	cl.withLock(func() { backend = cl.clients[0].latest.Backend })

@@ -18,7 +18,7 @@ import (
 const stuckTime = 30 * time.Second
 
 // bringBack rolls back: it reopens the old backends, drains the new ones, and moves their rooms back until none remains. It gives up if no
-// old backend can take the remaining rooms or none has left for stuckTime, and then returns an error with the rooms left behind.
+// old backend can take the remaining rooms, or if their number has not fallen for stuckTime. It then returns those rooms and an error.
 func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 	left = []LeftRoom{}
 	for fewest, deadline := 0, (time.Time{}); ; chans.Sleep(ctx, retryPause) {
@@ -52,8 +52,8 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 	}
 }
 
-// reopenOldBackends cancels the drain of the old backends that should serve and are still alive, and returns them. It drains the new
-// backends, including any that has restarted. If no such old backend is left, it opens the new ones instead, and returns an error.
+// reopenOldBackends cancels the drain of the old backends of fleet.serving that are still alive, and returns them. It drains the new
+// backends, including any that has restarted. If no such old backend is left, it undrains the new ones instead, and returns an error.
 func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error) {
 	live, err := r.cluster.backends(ctx)
 	if err != nil {

@@ -148,8 +148,8 @@ func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, dra
 	return nil
 }
 
-// check has a backend check a room, and polls until the result is known. If that takes longer than c.timeout, the result has hangs as its
-// failed handler. If room is empty, the result is a sample of the stored rooms.
+// check has a backend check a room, and polls until the result is known. If that takes longer than c.timeout, it returns no error, but a
+// result whose FailedHandler is the constant hangs. If room is "", the result is a sample of the stored rooms.
 func (c *cluster) check(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
 	req := admin.CheckRequest{Room: room, ID: rand.Uint64()}
 	for deadline := time.Now().Add(c.timeout); time.Now().Before(deadline); {

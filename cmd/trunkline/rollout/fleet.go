@@ -188,8 +188,8 @@ func (f *fleet) dropsVersion() bool {
 	return slices.ContainsFunc(f.old, func(b admin.Backend) bool { return f.needsOldVersion(admin.Room{RequiredVersion: b.Version}) })
 }
 
-// isNeededFor reports whether the given old backend must stay for a room that requires an old version. That is so if the room runs on
-// this backend, or runs nowhere and could start on it.
+// isNeededFor reports whether the old backend b must stay for a room that requires a version that no new backend has. That is so if the
+// room runs on b, or if it runs nowhere and b has that version and is not draining. For any other room, it returns false.
 func (f *fleet) isNeededFor(b admin.Backend, room admin.Room) bool {
 	if !f.needsOldVersion(room) {
 		return false
@@ -208,8 +208,8 @@ func withVersionFor(room admin.Room, backends []admin.Backend) []admin.Backend {
 	})
 }
 
-// choose returns the target for a room's move. Among the backends with any version that the room requires, it prefers those in the room's
-// home region, and then in its present one, and picks the emptiest relative to capacity. Each choice counts as one more room on that
+// choose returns the target for a room's move. If the room requires a version, only backends with that version fit. It prefers those in the
+// room's home region, and then in its present one, and picks the emptiest relative to capacity. Each choice counts as one more room on that
 // backend. found is false if no backend fits.
 func (f *fleet) choose(room admin.Room, backends []admin.Backend) (to admin.Backend, found bool) {
 	backends = withVersionFor(room, backends)

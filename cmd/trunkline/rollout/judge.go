@@ -103,9 +103,9 @@ func (j *judge) isRecent(handler string, at time.Time) bool {
 	return handler != "" && j.began.Sub(at) < recentTime
 }
 
-// weigh decides whether a room's failure on a new backend ends the rollout, and then returns it as an error. It returns nil, and marks the
-// room as excused or tolerated, if the room fails on the old backends too or if Config.Tolerate allows one more failing room. movedIn is
-// the epoch in which the rollout has moved the room to the new backend, or 0.
+// weigh decides whether a room's failure on a new backend ends the rollout. If so, it returns the failure as an error. It returns nil, and
+// marks the room as excused or tolerated, if the room fails on the old backends too or if Config.Tolerate allows one more failing room.
+// movedIn is the epoch in which the rollout has moved the room to the new backend, or 0 if it has not moved the room.
 func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) error {
 	if j.isFailing(admin.Room{Room: failure.Room}) {
 		return nil
@@ -140,9 +140,11 @@ func explains(handlers []string, handler string) bool {
 	return slices.Contains(handlers, handler) || slices.Contains(handlers, "load")
 }
 
-// failuresOnOld returns the handlers of a room that fail on the old backends. If the known failures do not explain handler and movedIn is
-// 0, it has an old backend check the room. From the epoch movedIn on, the new code may have saved state that the old code cannot run, so
-// later failures do not count.
+// failuresOnOld returns the names of a room's handlers that fail on the old backends. handler is the one whose failure is in question.
+//
+// If movedIn is 0 and the known failures do not explain handler, it also has an old backend check the room. A movedIn above 0 is
+// the epoch of the room's move to a new backend. Failures from then on do not count, because the new code may have saved state that the old
+// code cannot run.
 func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn uint64) ([]string, error) {
 	why, err := j.cluster.explain(ctx, room)
 	if err != nil {

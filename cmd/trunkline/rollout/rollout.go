@@ -182,8 +182,8 @@ func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
 	return err
 }
 
-// closeNewBackends drains the new backends and opens the old ones, so that the old ones get all new rooms. If the app has no old backend,
-// it opens the new ones instead.
+// closeNewBackends drains the new backends and cancels any drain of the serving old ones, so that those get all new rooms. If the app has
+// no old backend, it cancels the drain of the new ones instead.
 func (r *rollout) closeNewBackends(ctx context.Context) error {
 	if len(r.fleet.old) == 0 {
 		r.Progress("the app has no other backend, so the new ones are checked while they take all rooms")
@@ -267,7 +267,7 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 }
 
 // moveLastRooms moves to the new backends the rooms that have begun on an old backend or returned to one meanwhile, in up to lastPasses
-// passes. Rooms that were already failing get one try. It returns the rooms that stay behind.
+// passes. Rooms that are known to fail are tried only in the first pass. It returns the rooms that stay behind.
 func (r *rollout) moveLastRooms(ctx context.Context, old []OldBackend) ([]LeftRoom, error) {
 	for pass := 0; ; pass++ {
 		rooms, err := r.cluster.rooms(ctx)
