@@ -57,9 +57,9 @@ func (g *LeaseGranter) StartTerm(term uint64, open []placement.Lease, now time.T
 	}
 }
 
-// CountFrom makes the leases that were not renewed in this term expire earlier, by starting their timeout at lastContact instead of at
-// the term's start. lastContact is a time after which no earlier leader has received a renewal that it granted. The timeout moves by at
-// most limit, so that each node has time to find this leader after an outage.
+// CountFrom makes the leases that were not renewed in this term expire earlier: their timeout starts at lastContact, not at the term's
+// start. No earlier leader has received a renewal after lastContact and granted it. The start moves back by at most limit, so that each
+// node has time to find this leader after an outage. CountFrom does nothing unless term is g's latest term.
 func (g *LeaseGranter) CountFrom(term uint64, lastContact time.Time, limit time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -32,7 +32,7 @@ const (
 // ErrInviteTTL is returned for an invite lifetime below MinInviteTTL or above MaxInviteTTL.
 var ErrInviteTTL = fmt.Errorf("invite lifetime must be 1 minute to %d days", MaxInviteTTL/(24*time.Hour))
 
-// storedInvite is the table record of an invite: its secret, its expiry time and, once it is used, the name and key hash of that node.
+// storedInvite is the table record of an invite: its secret, its expiry time, and the ID and key hash of the node that has used it.
 type storedInvite struct {
 	Secret  string    `json:"secret"`
 	Expires time.Time `json:"expires"`

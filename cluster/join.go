@@ -113,7 +113,7 @@ func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	}
 
 	// Probe the join addresses that never responded, and schedule another round if any still fails. An operator may have recovered the
-	// cluster there while this node rejoined the old generation.
+	// cluster on the nodes at those addresses, while this node rejoined the cluster's generation from before the recovery.
 	results := j.callAll(ctx, probeTimeout, true, nil, j.responded)
 	j.nextProbe = time.Time{}
 	if slices.ContainsFunc(results, joinResult.failed) {
@@ -138,7 +138,7 @@ func (j *joiner) samplePeers() []string {
 }
 
 // callAll sends concurrent join calls to addrs and Config.Join, omitting the addresses in skip, and returns the results sorted by address.
-// It follows redirects to the leader. It cancels the remaining calls after timeout, a final response or the election of a new leader.
+// It follows redirects to the leader. It cancels the remaining calls after timeout, a response with Final set, or a change of leader.
 func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool, addrs []string, skip map[string]bool) []joinResult {
 	n := j.node
 	ctx, cancel := context.WithTimeout(ctx, timeout)

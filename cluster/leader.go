@@ -38,8 +38,8 @@ type Leader struct {
 	replica  func() *consensus.Replica // returns nil until the node has a replica
 	proposer *Proposer                 // used for changes that are safe to retry after a leader change
 
-	// holdFreeRowsUntil is the earliest time at which free rows are reassigned. The delay lets backends reclaim their rooms
-	// after a recovery.
+	// holdFreeRowsUntil is the earliest time at which rooms that have lost their backend are assigned to another. The delay lets backends
+	// reclaim their rooms after a recovery of the cluster.
 	holdFreeRowsUntil time.Time
 
 	term     atomic.Uint64 // the last term in which catchUp succeeded
@@ -56,7 +56,7 @@ type Leader struct {
 	stats         metrics.Leader
 }
 
-// run calls runTerm for each term that this node leads, until ctx ends. Between those terms, it tells steering to observe who leads.
+// run calls runTerm for each term that this node leads, until ctx ends. Outside those terms, it calls steering.observeLeader repeatedly.
 func (l *Leader) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := l.replica().LeadershipChanged()

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/distance"
 )
 
-// worthMoving is the time that another region must save before Costs names it as the best in place of the leader's region. Jitter
-// would otherwise change that advice.
+// worthMoving is how much faster a room's creation must be under a leader in another region before Costs names that region as the best.
+// Without this margin, jitter would keep changing the advice.
 const worthMoving = 5 * time.Millisecond
 
 // RegionCost predicts how long the creation of a room would take if the leader were in Region.

@@ -73,7 +73,7 @@ func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
 }
 
 // hears reports whether a node has recently answered this leader's Raft messages or renewed its lease. Either is enough, because packet
-// loss seldom silences all those connections. A node whose lease the leader does not track yet also counts as heard.
+// loss seldom silences both at once. A node whose lease the leader does not track yet also counts as heard.
 func (w cutWatch) hears(lease placement.Lease, server string) bool {
 	l := w.leader
 	r := l.replica()
@@ -112,8 +112,8 @@ func (w cutWatch) cannotLead(heard []string) func(consensus.Server) bool {
 	}
 }
 
-// regainedRegion returns a region that is cut off from the leader, but in which a possible successor has reached a node. It reports
-// false if there is none, or if the successor has missed any node that the leader hears from.
+// regainedRegion returns a region of cutOff that has a node in reached, the nodes that a possible successor of the leader reaches. found
+// is false if there is no such region, or if reached lacks any node in heard, the nodes that the leader hears from.
 func regainedRegion(reached, heard []string, cutOff map[string][]string) (region string, found bool) {
 	isReached := func(node string) bool { return slices.Contains(reached, node) }
 	if slices.ContainsFunc(heard, func(node string) bool { return !isReached(node) }) {

@@ -43,7 +43,7 @@ func (r LeaderRegion) Clear(ctx context.Context) error {
 	return r.node.DeleteRecords(ctx, leaderRegionRecord)
 }
 
-// regionsOf returns the sorted, distinct regions of the members. It includes members that are down, but not revoked or roleless ones.
+// regionsOf returns the sorted, distinct regions of the members that have a Raft role and are not revoked, even if they are down.
 func regionsOf(members []Member) (regions []string) {
 	for _, m := range members {
 		if m.Role != "" && !m.Revoked {

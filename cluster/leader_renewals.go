@@ -67,8 +67,8 @@ func (w *renewalWatch) startTerm() {
 	w.renewedAt = map[string]time.Time{}
 }
 
-// mostVotersAreLate reports whether a majority of the voters are live followers whose lease has only enough time left for a change of
-// leader. A follower counts as live for a whole lease after its last answer, because packet loss also silences heartbeats for seconds.
+// mostVotersAreLate reports whether a majority of the voters are live followers whose last renewal in this term is Times.HandOver old or
+// older. A follower counts as live for Times.Lease after its last answer to Raft, because packet loss also silences heartbeats for seconds.
 func (w *renewalWatch) mostVotersAreLate() bool {
 	r := w.replica()
 	times := w.times()

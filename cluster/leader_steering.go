@@ -20,13 +20,13 @@ const (
 	// up to maxHealthyTime, after each setback: a handover that fails, or a leadership that the region soon loses.
 	minHealthyTime = 15 * time.Second
 	maxHealthyTime = 64 * minHealthyTime
-	// lastingLeadership is how long the preferred region must lead before its setbacks are forgotten.
+	// lastingLeadership is how long the preferred region must lead so that the wait before a handover to it is back at minHealthyTime.
 	lastingLeadership = 10 * time.Minute
-	// reachTimeout limits a node's test of which peers it reaches. It allows for the handshakes with the farthest node.
+	// reachTimeout is how long reachedNodes waits for the other nodes' answers. It allows for the handshakes with the farthest node.
 	reachTimeout = 4 * time.Second
 )
 
-// steering moves the leadership to the preferred region. Only Leader.run and one task of its term use it, and never at once.
+// steering moves the leadership to the preferred region. It needs no lock: Leader.run uses it between terms, and one task during a term.
 type steering struct {
 	leader  *Leader
 	members func() []Member
@@ -109,8 +109,8 @@ func (s *steering) steer(ctx context.Context) error {
 	return wrapf(err, "hand over to %s", successor.Node)
 }
 
-// dropSecondVote demotes the other voter if the cluster has exactly two, because two voters tolerate no failure. This ends the handover
-// in a cluster with a single voter, whether or not the handover has succeeded. It does nothing during a join or another change of voters.
+// dropSecondVote demotes the other voter if the cluster has exactly two, because two voters tolerate no failure. A cluster with a single
+// voter gets a second one for a handover, whether or not that succeeds. It does nothing during a join or another change of voters.
 func (s *steering) dropSecondVote(ctx context.Context) error {
 	l := s.leader
 	if !l.serversLock.TryAcquire(1) { // another change may be passing through two voters

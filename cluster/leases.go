@@ -175,8 +175,8 @@ func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) err
 	return ctx.Err()
 }
 
-// tableStall detects a node that reaches the leader but cannot apply its log, for example because its disk is full. Such a
-// node would keep its backends, and never tell them about new rooms.
+// tableStall counts how long this node's table has not followed the leader's. It detects a node that reaches the leader but cannot apply
+// the log, for example because its disk is full. Such a node would keep its backends, and never tell them about new rooms.
 type tableStall struct {
 	applied   atomic.Uint64 // the index of the local table at the last call of observe
 	leaders   uint64        // the index of the leader's table at the last call of observe
@@ -205,8 +205,8 @@ func (k *leaseKeeper) stalledFor() time.Duration {
 	return time.Duration(k.stall.intervals.Load()) * k.state.times().Renew
 }
 
-// tableStuck reports whether the local table has stopped following the leader's for half of Times.Stall. The node gives up its lease
-// after the other half.
+// tableStuck reports whether the local table has stood still for at least half of Times.Stall while the leader's advanced. The node gives
+// up its lease only after the whole of Times.Stall.
 func (k *leaseKeeper) tableStuck() bool { return k.stalledFor() >= k.state.times().Stall/2 }
 
 // askLeader sends a lease renewal to the leader, which may be this node. If this node loses the leadership meanwhile, askLeader passes
@@ -271,8 +271,8 @@ func (k *leaseKeeper) catchUp(ctx context.Context) error {
 	return k.table.WaitIndex(ctx, index)
 }
 
-// sinceRenewal returns the time since this node sent its newest granted renewal. It is at most Times.Lease, which means that
-// the node has no lease.
+// sinceRenewal returns the time since this node sent its newest granted renewal, capped at Times.Lease. It returns Times.Lease if the
+// node holds no valid lease.
 func (k *leaseKeeper) sinceRenewal() time.Duration {
 	h := k.holder
 	h.mu.Lock()
@@ -283,7 +283,7 @@ func (k *leaseKeeper) sinceRenewal() time.Duration {
 	return min(h.Now().Sub(h.sentAt), k.state.times().Lease)
 }
 
-// logLapses logs each expiry of the node's lease with its cause, unless the node gave the lease up. It logs again when it is renewed.
+// logLapses logs each expiry of the node's lease with its cause, and the renewal that ends the lapse. It ignores a lease that was given up.
 func (k *leaseKeeper) logLapses(ctx context.Context) error {
 	for chans.Sleep(ctx, max(k.holder.Left(), retryInterval)) {
 		if k.holder.Held() || k.holder.hasResigned() {

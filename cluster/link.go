@@ -42,7 +42,7 @@ func (l *Links) Dial(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
 	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialAnyPath(ctx, peer) })
 }
 
-// DialBeside is like Dial, but uses only the same path as main, which is a connection to the same node that Dial has returned.
+// DialBeside is like Dial, but takes the path of main: directly, or through the same relay. main is an earlier result of Dial to that node.
 func (l *Links) DialBeside(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error) {
 	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialPathOf(ctx, peer, main) })
 }

@@ -134,7 +134,7 @@ func (c *Loads) receive(received []gossip.Load) {
 	}
 }
 
-// Candidates holds live backends of one app, with the loads that they have reported.
+// Candidates is a list of one app's live backends, each with its reported load, from which Choose picks one for a room.
 type Candidates []placement.Candidate
 
 // Candidates returns all live backends of an app, oldest first, each with the load that it last reported.

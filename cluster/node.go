@@ -88,7 +88,7 @@ var (
 // new Node to rejoin.
 var ErrLeaseOver error = rpcErrorf(codeLeaseOver, "the cluster has ended this node's lease")
 
-// ErrStuck is returned by Run if the replica has not stopped. It may still write to its files, so the process must exit.
+// ErrStuck is returned by Run if the Raft replica has failed to stop. The replica may still write to its files, so the process must exit.
 var ErrStuck = consensus.ErrStuck
 
 // Table returns the local table for reading. It may be stale or empty until WaitJoined returns.
@@ -176,7 +176,7 @@ func (n *Node) Close() error {
 	return err
 }
 
-// markStopped wakes all waiting callers and unlocks the data directory.
+// markStopped closes n.stopped, which ends calls such as WaitJoined, and unlocks the data directory. Only the first call has an effect.
 func (n *Node) markStopped() {
 	n.stopOnce.Do(func() {
 		close(n.stopped)

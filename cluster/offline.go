@@ -91,7 +91,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 type RestoreConfig struct {
 	// DataDir is the data directory of a stopped node. RestoreSnapshot creates it if necessary, and then needs a key file.
 	DataDir string
-	// NodeID names the node of a new data directory.
+	// NodeID is the node's ID if the data directory is new. An existing directory keeps its own ID.
 	NodeID string
 	// KeyFile is the key file with which the node will run. The default is the one in DataDir.
 	KeyFile string
@@ -136,8 +136,8 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 		return report, fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
 	}
 
-	// Create a file in the data directory that receives a copy of the snapshot and marks the restore as unfinished, and remove it at the end.
-	// After a failure the file stays, if this or an earlier restore has changed the directory.
+	// Create restoringFile, which receives a copy of the snapshot and marks the restore as unfinished. It is removed on return, unless
+	// the restore fails after it, or an earlier unfinished one, has begun to change the directory.
 	halfDone := o.dir.checkNotRestoring() != nil
 	f, err := os.OpenFile(o.dir.path(restoringFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -176,8 +176,8 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	return report, err
 }
 
-// createNode sets up a new data directory as node id, the only voter of an empty table. If the node adopts the old key file, createNode
-// writes that file into the directory.
+// createNode sets up a new data directory as node id, the only voter of an empty table. If keys.adoptOld is set, it also writes the key
+// file from the time of the snapshot into the directory.
 func (o *offlineNode) createNode(id string, keys restoreKeys) error {
 	err := checkNodeID(id)
 	if err == nil && keys.adoptOld {

@@ -10,7 +10,7 @@ import (
 )
 
 // AnnounceStop marks this node as draining, and gossips that it is about to stop, so that the other nodes stop directing new clients here.
-// Unless gossip is not running, it also saves the announcement in the state file.
+// If gossip is running, it also saves the announcement in the state file, to repeat it after the restart.
 func (n *Node) AnnounceStop(ctx context.Context) error {
 	n.draining.Store(true)
 	err := n.gossip.Load().AnnounceLeave(ctx)

@@ -9,9 +9,9 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// This file lets the time of an election count towards the expiry of leases. An earlier leader granted a renewal only after a majority
-// of the voters had heard from it again. So if a majority has not heard from any earlier leader for some time, no renewal has arrived
-// in that time.
+// This file lets a new leader start the timeouts of leases before its own term, so that the time of its election counts towards their
+// expiry. An earlier leader granted a renewal only if a majority of the voters heard from that leader after the renewal had arrived. So
+// no granted renewal has arrived during a time in which a majority has not heard from any earlier leader.
 
 // answerSilence tells the leader of a term for how long this node has not heard from an earlier leader. It returns an error with
 // codeUnavailable until this node has reached that term.

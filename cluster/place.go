@@ -76,8 +76,8 @@ func (p *Proposer) Abandon(ctx context.Context, app wire.AppID, room wire.RoomID
 	return wrapf(outcomeError(p.commit(ctx, &placement.Abandon{App: app, Room: room, Epoch: epoch})), "remove new room %s", room)
 }
 
-// addHome adds to a proposal the region that the caller names as the room's home, and who waits for the room. Below placement.HomesLevel
-// the leader may not understand these fields, so the home replaces the proposal's region, and affects only this one placement.
+// addHome sets a proposal's Home, the region that the caller names for the room, and its Asker, the kind of caller that waits for the room.
+// Below placement.HomesLevel the leader may not understand these fields, so home replaces Region instead, for this one placement only.
 func (p *Proposer) addHome(prop *proposal, home string, asker placement.Asker) {
 	if p.table.Level() < placement.HomesLevel {
 		prop.Region = cmp.Or(home, prop.Region)

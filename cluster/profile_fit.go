@@ -14,8 +14,8 @@ const (
 	// maxOneRegionRoundTrip is the longest round trip to a peer that fits the profile one-region. It exceeds the round trip between the
 	// zones of a region, and is half of what the profile's renewals allow for.
 	maxOneRegionRoundTrip = 25 * time.Millisecond
-	// A peer is too far for the profile one-region if its last fitSamples gossip probes were all slow. A peer with fewer probes is
-	// judged by all of them, once it has minFitSamples.
+	// fitSamples is how many of a peer's latest gossip probes are kept. The peer is too far for the profile one-region if it has at least
+	// minFitSamples of them, and all took longer than maxOneRegionRoundTrip.
 	fitSamples    = 60
 	minFitSamples = 8
 )

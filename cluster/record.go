@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// MaxRecordSize is the maximum size of a record in bytes.
+// MaxRecordSize is the maximum size of a record's data in bytes, before encryption.
 const MaxRecordSize = placement.MaxRecord - trust.SealOverhead
 
 // PutRecord stores a named value in the table for all nodes, encrypted with the cluster's secret. It rejects an empty or overlong name and
@@ -66,8 +66,9 @@ func (p *Proposer) DeleteRecords(ctx context.Context, root string) error {
 	return wrapf(p.commitRecord(ctx, &placement.DeleteRecords{Name: root}), "delete records %s", root)
 }
 
-// Lock acquires a cluster-wide lock. While the lock is held, it waits until ctx ends or the node stops. If the outcome of its proposal is
-// unknown, it unlocks and fails. The node holds the lock until it calls Unlock or its lease ends.
+// Lock acquires a cluster-wide lock, which this node then holds until it calls Unlock or its lease ends. If any node, even this one, holds
+// the lock already, Lock waits for its release, and fails if ctx ends or the node stops first. If the outcome of its proposal is unknown,
+// Lock calls Unlock and fails.
 func (p *Proposer) Lock(ctx context.Context, name string) error {
 	for {
 		changed := p.table.Changed()

@@ -21,11 +21,11 @@ import (
 const (
 	maxRelayedPerPeer = 512 // connections that this node relays for one dialer, enough for all connections of that dialer's links
 	relayBuffer       = 32 << 10
-	// relayIdle ends a relayed connection that moves no bytes in one direction. A working link pings much more often.
+	// relayIdle is how long either direction of a relayed connection may be idle before the relay closes it. A link pings much more often.
 	relayIdle = 30 * time.Second
 )
 
-// relay copies the bytes of links between two nodes that cannot reach each other.
+// relay is the part of a node that forwards the bytes of links between two other nodes, which cannot reach each other directly.
 type relay struct {
 	self    string
 	nodes   *peers.Set

@@ -228,7 +228,7 @@ func (p *linkPaths) relayedTo(to wire.LeaseID) []*relayedConn {
 	return slices.DeleteFunc(slices.Clone(p.relayed), func(c *relayedConn) bool { return c.to != to })
 }
 
-// isOldest reports whether c is the oldest relayed connection to its node, which tests the direct path on behalf of all of them.
+// isOldest reports whether c is the oldest relayed connection to its node. Only the oldest tests the direct path, on behalf of all.
 func (c *relayedConn) isOldest() bool { return slices.Index(c.paths.relayedTo(c.to), c) == 0 }
 
 // trackPath returns the connection of a successful dial. If the connection is relayed, trackPath also registers it and starts a goroutine

@@ -22,13 +22,13 @@ type RecordsReport struct {
 	AdoptedOldKeyFile bool `json:"adoptedOldKeyFile,omitempty"`
 }
 
-// SealedRecord names a record and the secret that has encrypted it.
+// SealedRecord holds the name of an encrypted record, and the ID of the secret that has encrypted it.
 type SealedRecord struct {
 	Name   string      `json:"name"`
 	Secret trust.KeyID `json:"secret"`
 }
 
-// SealedRecords lists the encrypted records that a restore of the snapshot keeps.
+// SealedRecords returns the snapshot's encrypted records, except the invites, which a restore deletes.
 func SealedRecords(info SnapshotInfo) []SealedRecord {
 	_, report := restoreKeys{}.reencrypt(info.Records)
 	return report.Unchecked

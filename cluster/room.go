@@ -13,8 +13,9 @@ import (
 const bulkSize = 1000
 
 // Place ensures that a room is assigned to a live backend, and returns its row. An unknown room gets a tentative row, and a free row gets a
-// new backend and epoch. With r.KeepRemoved, it returns an empty row if the row is removed right after its placement. It can return
-// placement.ErrNoBackend or placement.ErrTooManyRooms, and gives up with placement.ErrStale after maxConflicts proposals.
+// new backend and epoch. If the row is removed right after its placement, Place places the room again, or returns an empty row if
+// r.KeepRemoved is set. It can return placement.ErrNoBackend or placement.ErrTooManyRooms, and gives up with placement.ErrStale after
+// maxConflicts proposals.
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
 	placed := false
 	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid, Version: r.Version}
@@ -49,7 +50,7 @@ func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID
 }
 
 // ReleaseAttached deletes the row of a room that its backend has released on the tunnel of generation gen. It returns placement.ErrStale
-// if the row has another epoch and, from placement.TransferLevel on, if the backend has reattached.
+// if the row has another epoch. From placement.TransferLevel on, it also does so if the backend has since attached with a newer tunnel.
 func (p *Proposer) ReleaseAttached(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen) error {
 	if p.table.Level() < placement.TransferLevel {
 		return p.Release(ctx, app, room, epoch)
@@ -89,15 +90,15 @@ func (p *Proposer) Transfer(ctx context.Context, app wire.AppID, room wire.RoomI
 	return wrapf(err, "assign room %s to backend %d", room, to)
 }
 
-// RequireVersion records that a client requires the version of the room's backend. It returns placement.ErrStale if the row
-// has another epoch.
+// RequireVersion records in the table that a client needs the room to stay on backends of the version that its current backend has. It
+// returns placement.ErrStale if the row has another epoch.
 func (p *Proposer) RequireVersion(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	err := outcomeError(p.commit(ctx, &placement.RequireVersion{App: app, Room: room, Epoch: epoch}))
 	return wrapf(err, "record the required version of room %s", room)
 }
 
-// ReserveVersion records, before a room is released, that its next backend must have the version of its last one, for players who wait
-// until the given time. It returns placement.ErrStale if the row has another epoch.
+// ReserveVersion makes the table remember the version of a room's backend, for the choice of the next one. Call it before the room is
+// released. until is when the last player stops waiting for the room. It returns placement.ErrStale if the row has another epoch.
 func (p *Proposer) ReserveVersion(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, until time.Time) error {
 	err := outcomeError(p.commit(ctx, &placement.ReserveVersion{App: app, Room: room, Epoch: epoch, Until: until.UnixMilli()}))
 	return wrapf(err, "reserve the version of room %s", room)

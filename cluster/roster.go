@@ -74,8 +74,8 @@ func (r *roster) addrOf(node string) string {
 		return r.addr
 	}
 	known := r.state.get().Peers[node]
-	// Return the address from gossip if the node is live there, but the state file's address if that is newer. Gossip keeps a moved
-	// node's old address for a few seconds.
+	// Prefer gossip's address only if it comes from a newer lease than the state file's, or the node has no lease yet. Gossip keeps a
+	// moved node's old address for a few seconds.
 	m, ok := r.gossip().Member(node)
 	hasLiveAddr := ok && m.State == gossip.Live && m.Meta.NodeAddr != ""
 	if hasLiveAddr && (m.Meta.Lease == 0 || uint64(m.Meta.Lease) > known.Index) {

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// PutRoute creates or replaces a route, which the caller has checked with package hostroute. It returns placement.ErrNoApp if
-// the app is not listed, placement.ErrStale if the route conflicts with another, and placement.ErrFull at [placement.MaxRoutes].
+// PutRoute creates or replaces a host name's route, which the caller has checked with package hostroute. It returns placement.ErrNoApp if
+// the table lacks the app, placement.ErrStale if the route conflicts with another, and placement.ErrFull at [placement.MaxRoutes].
 func (p *Proposer) PutRoute(ctx context.Context, route placement.Route) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.PutRoute{Route: route})), "set route %s", route.Host)
 }

@@ -37,7 +37,7 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 // startReplica opens and starts the Raft replica, and starts gossip, the Leader and watchMembership. If this node is forming a cluster, it
-// also forms the table. It returns ErrLeaseOver, to restart the node, if the Raft files were damaged.
+// then initializes the table with formTable. It returns ErrLeaseOver, to restart the node, if the Raft files were damaged.
 func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context) error)) error {
 	if err := n.openReplica(); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 
 var errOtherCluster = errors.New("peer belongs to another cluster")
 
-// recoveredError means that the cluster has started a new generation without this node.
+// recoveredError means that an operator has recovered the cluster from another node, so this node's data is of an older generation.
 type recoveredError struct{ cluster clusterInfo }
 
 func (e *recoveredError) Error() string {

@@ -54,7 +54,8 @@ type peerState struct {
 	Key   []byte `json:"key,omitempty"` // hash of the pinned key
 }
 
-// setPeerAddr stores a changed address of another node with the log index at which it was learned, unless the stored one is as recent.
+// setPeerAddr stores another node's address, and index, the log index at which it was learned. It does nothing if the address is empty or
+// unchanged, or if index is not above that of the stored address.
 func (s *nodeState) setPeerAddr(node, addr string, index uint64) {
 	old := s.Peers[node]
 	isNewAddr := addr != "" && addr != old.Addr

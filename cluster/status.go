@@ -48,7 +48,7 @@ type NodeStatus struct {
 	LastContact int64 `json:"last_contact_ms"`
 	LeaseLeft   int64 `json:"lease_left_ms"`
 
-	// TooFar is the farthest peer whose round trip does not fit the profile, if there is one.
+	// TooFar is the farthest peer that is too far away for the profile one-region. It is nil if there is none, or under another profile.
 	TooFar *FarPeer `json:"too_far,omitempty"`
 
 	Keys []trust.KeyInfo `json:"keys,omitempty"`

@@ -35,8 +35,8 @@ const (
 	// inviteTimeout is how long a node retries an invite that no member recognizes. A member that is catching up may not
 	// have the invite's record yet.
 	inviteTimeout = 15 * time.Second
-	// duplicateWindow is how long a node must go without being rejected as a copy of a running node, before its time limit for retrying
-	// such rejections starts again.
+	// duplicateWindow is the longest gap between two rejections of this node as a copy of a running node that still count as one series.
+	// The node stops only if one series persists.
 	duplicateWindow = 5 * time.Second
 )
 
@@ -124,9 +124,10 @@ func (n *Node) ignoreWhileLeaving(err error) error {
 	return err
 }
 
-// prepareNextRun converts cause, the error that stopped the node's tasks, into the result of Run: nil for a context's error, and otherwise
-// usually cause. If the replica is stale or was removed, it drops the replica from the state file, saves any new generation of the cluster
-// there, and returns ErrLeaseOver. If the leader has rejected the node as a duplicate, it marks the data directory as a copy.
+// prepareNextRun converts cause, the error that stopped the node's tasks, into the result of Run. If the replica is stale or was removed,
+// it drops the replica from the state file, saves any new generation of the cluster there, and returns ErrLeaseOver. If the leader has
+// rejected the node as a duplicate, it marks the data directory as a copy and returns cause. A context's error becomes nil, and any other
+// cause is returned unchanged.
 func (n *Node) prepareNextRun(cause error) error {
 	update := (*nodeState).dropReplica
 	switch recovered, ok := errors.AsType[*recoveredError](cause); {

@@ -106,8 +106,8 @@ func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// raiseLevel raises the feature level to the highest that all nodes support, once they have done so for Config.RaiseLevelAfter. It does
-// not raise the level while any node with a replica has no lease.
+// raiseLevel raises the feature level to the highest that all nodes support, once all have supported it for Config.RaiseLevelAfter. It
+// does not raise the level while any node with a replica has no lease.
 func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	if err := s.serversLock.Acquire(ctx, 1); err != nil { // keeps nodes from joining between the check and the commit
 		return err

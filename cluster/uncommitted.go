@@ -7,8 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// uncommitted counts, for each backend, the new rooms and the drains in the batches that still await a quorum. The leader places more
-// rooms meanwhile, and its table does not show those batches yet. All other effects of the batches are checked when a command is applied.
+// uncommitted counts, for each backend, the new rooms and the drains in the batches that still await a quorum. The leader's table does not
+// show those batches yet, so the leader adds these counts when it places more rooms. It need not count the batches' other effects, because
+// the table checks for them when it applies a later command.
 type uncommitted struct {
 	mu      sync.Mutex
 	changes map[wire.BackendID]backendChange

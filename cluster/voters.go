@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// To become a voter, a replica must stay reachable for minStableTime and lag by at most maxVoterLag entries.
+	// minStableTime is how long a replica must stay reachable before it may vote. It must also lag by at most maxVoterLag log entries.
 	minStableTime = 3 * time.Second
 	maxVoterLag   = 1000
 	// contactTimeout is the time without a response after which a replica counts as unreachable.
@@ -47,7 +47,7 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 }
 
 // voterRegion returns the region whose replicas are promoted first: the preferred leader region if this leader is in it, and otherwise
-// the cluster's region in the table. The votes follow only after the leader, since the preferred region may be flapping.
+// the cluster's region in the table. Voters move to the preferred region only once it leads, because it may be failing again and again.
 func (l *Leader) voterRegion() string {
 	if region := preferredLeaderRegion(l.proposer); region != "" && region == l.cfg.Region {
 		return region
@@ -162,8 +162,8 @@ func (l *Leader) transferLeadership(ctx context.Context) error {
 	return l.replica().TransferLeadership(ctx, to)
 }
 
-// promoteSuccessor makes another node a voter if this leader is the only one, so that this node can leave. It also returns nil if no other
-// node is ready to vote.
+// promoteSuccessor makes another node a voter if this node leads and is the only voter, so that it can leave. If no other node is ready to
+// vote, it promotes none and still returns nil.
 func (l *Leader) promoteSuccessor(ctx context.Context) error {
 	if !l.isLeader() || len(l.otherVoters()) > 0 {
 		return nil
@@ -264,8 +264,8 @@ func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 	return err
 }
 
-// removeRevokedKeys removes a node's token keys from the table if the node is revoked, and otherwise does nothing. Once its name is free,
-// nothing else would mark the keys as revoked.
+// removeRevokedKeys removes a node's token keys from the table if the node is revoked, and otherwise does nothing. It must run before the
+// node's name is freed, because the table then forgets the revocation, and nothing else marks the keys as revoked.
 func (l *Leader) removeRevokedKeys(ctx context.Context, node string) error {
 	if info, _ := l.table.NodeInfo(node); !info.Revoked {
 		return nil
@@ -281,8 +281,8 @@ func (l *Leader) removeRevokedKeys(ctx context.Context, node string) error {
 	return nil
 }
 
-// revoke bans a node and cancels all invites, or returns ErrNoNode if the node is unknown. The node's leases then expire as usual, except
-// at a feature level that lacks placement.Exclude.
+// revoke bans a node and cancels all invites, or returns ErrNoNode if the node is unknown. The node's leases then expire as usual. Below
+// placement.ExcludeLevel, they end at once instead.
 func (l *Leader) revoke(ctx context.Context, node string) error {
 	var cmd placement.Command = &placement.Exclude{NodeID: node}
 	if l.table.Level() < placement.ExcludeLevel {

@@ -63,7 +63,7 @@ type Config struct {
 	Keys     *trust.Keys
 	// Invite looks up the secret of an invite. A peer can authenticate with an invite only on an inbound Join connection.
 	Invite func(trust.KeyID) (trust.Secret, bool)
-	// Claims returns this node's current claims.
+	// Claims is a callback that returns the identity that this node presents in each handshake.
 	Claims func() Claims
 	// Authorize returns an error if a peer must be rejected. It runs at both ends of every connection, and again in Reauthorize.
 	Authorize func(Peer) error

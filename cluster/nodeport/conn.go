@@ -48,7 +48,7 @@ type handshakeGuard struct {
 	read     int
 }
 
-// NetConn returns the underlying connection.
+// NetConn returns the raw connection that the guard wraps.
 func (g *handshakeGuard) NetConn() net.Conn { return g.Conn }
 
 // finish turns off the guard's checks after the handshake. It also switches a Link connection to non-blocking writes.

@@ -11,8 +11,7 @@ import (
 
 // pendingSet limits the connections from peers that are not known to be members, by choosing an old one to evict. It holds at most
 // maxPendingPerAddr connections from one source address, and maxPending from all strangers together. A stranger is an address from which no
-// member is connected. A link dials its further connections after its first one, so they do not count as a stranger's, and evict no
-// handshake of another address.
+// member is connected. So once a link has its first connection, the handshakes of its other connections evict none of another address.
 type pendingSet struct {
 	mu    sync.Mutex
 	conns []pendingConn // oldest first
@@ -26,8 +25,8 @@ type pendingConn struct {
 // sourceOf returns the prefix of a connection's remote IP address, against which limits count it. Non-IP addresses share the zero prefix.
 func sourceOf(raw net.Conn) netip.Prefix { return ratelimit.Host(ratelimit.Addr(raw.RemoteAddr())) }
 
-// add inserts c into the set. If the set then exceeds a limit, add removes and returns the oldest connection of the busiest
-// source under that limit.
+// add inserts c into the set, and returns nil if the limits still hold. If c's source exceeds its limit, add removes and returns that
+// source's oldest connection. If the strangers exceed theirs, it removes and returns the oldest connection of the busiest stranger.
 func (s *pendingSet) add(c *Conn, stranger bool) (evicted *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

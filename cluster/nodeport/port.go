@@ -92,7 +92,7 @@ func (p *Port) open(ctx context.Context, raw net.Conn, nodeID string, kind Kind)
 }
 
 // authorize returns an error if Config.Authorize rejects the peer of a new connection. Unless c is a Join connection, it also registers c
-// as a member's connection for Reauthorize, which fails if that member has too many inbound connections.
+// as a member's connection, so that Reauthorize checks it. authorize then also fails if c exceeds that member's inbound connection limit.
 func (p *Port) authorize(c *Conn) error {
 	err := p.cfg.Authorize(c.peer)
 	if err == nil && c.peer.Kind != Join {

@@ -44,8 +44,8 @@ func (p *Port) dialRelayed(ctx context.Context, r Route) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Abort the connection unless the peer has the node's pinned key, or the relay could pose as the node. The relay knows the cluster's
-	// secret, and Authorize accepts the secret alone while the local table may be stale.
+	// Abort the connection unless the peer has the dialed node's pinned key. Without this check the relay could pose as that node: the
+	// relay knows the cluster's secret, and Authorize accepts the secret alone while the local table may be stale.
 	if c.peer.KeyHash != r.KeyHash {
 		c.abort()
 		return nil, errors.New("wrong peer: its key is not the node's pinned key")

@@ -41,8 +41,8 @@ type Method[Req, Resp any] struct {
 	Fresh bool
 	// ExtraTime is added to the limit on the handler's time, which is otherwise one minute.
 	ExtraTime time.Duration
-	// Failures, if not nil, marks a method whose Resp is struct{} and whose response is a JSON string: the text of the handler's
-	// error, or "". The caller gets a [Failure]. The map assigns codes to the errors that errors.Is must recognize in that Failure.
+	// Failures, if not nil, makes the handler's error travel as a successful response: a JSON string with its text, or "" for no error.
+	// Resp must be struct{}. The caller gets the error as a [Failure], in which errors.Is recognizes the errors that this map has codes for.
 	Failures map[Code]error
 }
 
@@ -130,7 +130,7 @@ func (c *clientConn) waitReady(ctx context.Context) error {
 	}
 }
 
-// finishCall counts a call as sent and, if err is set, as failed. It returns err with the method and the target added, or nil.
+// finishCall counts a call as sent, and returns nil if err is nil. Otherwise it counts a failure, and wraps err with the method and target.
 func (c *Client) finishCall(method, addr, nodeID string, err error) error {
 	c.Stats.Sent.Add(1)
 	if err == nil {
@@ -176,8 +176,8 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 	}
 }
 
-// requestBody tracks whether sending has started, which distinguishes ErrNotSent from ErrUnknown. A handler runs only after
-// it has received the end of the body, so an unread body never reaches a handler.
+// requestBody is the reader of a request's body. It tracks whether sending has started, which distinguishes ErrNotSent from ErrUnknown. A
+// handler runs only after the end of the body has arrived, so an unread body never reaches a handler.
 type requestBody struct {
 	data    io.Reader
 	claimed atomic.Bool // set by the first Read or by tryCancel

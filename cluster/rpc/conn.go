@@ -163,7 +163,7 @@ func (c *Client) Run(ctx context.Context) error {
 	return nil
 }
 
-// ownConn dials a connection to a node that no other call shares, and waits until it is ready. The caller must close it.
+// ownConn dials a node, for a connection that no other call shares, and waits until that connection is ready. The caller must close it.
 func (c *Client) ownConn(ctx context.Context, addr, nodeID string, kind nodeport.Kind) (*clientConn, error) {
 	c.mu.Lock()
 	conn := c.connect(func(ctx context.Context) (net.Conn, error) { return c.dialer.Dial(ctx, addr, nodeID, kind) })

@@ -84,7 +84,7 @@ const maxErrorText = 1 << 10
 
 func truncate(text string) string { return text[:min(len(text), maxErrorText)] }
 
-// Failure is the error that another node's handler returned for a method with Failures. It wraps the error of its code, if any.
+// Failure is the error that another node's handler returned for a method with Failures. It wraps that map's entry for its code, if any.
 type Failure struct {
 	Text  string
 	cause error

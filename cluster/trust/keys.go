@@ -221,8 +221,8 @@ func (k *Keys) setKeyring(next *keyring) {
 	k.changed.Broadcast()
 }
 
-// writeFile stores the new keyring in the key file, if k has one, unless another node on this machine that shares the file has done so
-// already. To preserve manual edits, it fails if the file names another cluster, or has a secret that is in neither keyring.
+// writeFile stores next in the key file, if k has one. It skips the write if the file already holds next, as when another node shares the
+// file. To preserve manual edits, it fails if the file names another cluster, or has a secret that is in neither old nor next.
 func (k *Keys) writeFile(old, next *keyring) error {
 	if k.path == "" {
 		return nil
