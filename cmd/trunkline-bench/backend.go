@@ -154,8 +154,8 @@ func (b *legacyBackend) handle(frame, body []byte) error {
 		}
 		b.users[f.State][string(f.User)] = true
 		if b.games != nil {
-			// In a ticking room, send each joining user a message at once, because a node holds a room's other users back for a second
-			// unless the backend answers the first.
+			// In a ticking room, send each joining user a message at once. A node delays the joins of a room's other users for a second,
+			// unless the backend sends something to the room's first user.
 			b.out = hathora.AppendSendMessage(b.out, f.State, string(f.User), setHeader(newTemplate(tickMessageSize), 0, 0))
 		}
 	case hathora.Unsubscribe:

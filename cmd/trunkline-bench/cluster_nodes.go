@@ -158,7 +158,7 @@ func (c *servedCluster) during(ctx context.Context, work func() error) (counters
 	return after.minus(before, 1), err
 }
 
-// minus returns these counters after subtracting a multiple of another reading's duration, CPU times and traffic. It keeps c's memory.
+// minus returns c with times × other subtracted from its duration, CPU times and traffic. The memory stays that of c.
 func (c counters) minus(other counters, times float64) counters {
 	c.seconds -= times * other.seconds
 	c.followerCPU -= times * other.followerCPU
@@ -168,7 +168,7 @@ func (c counters) minus(other counters, times float64) counters {
 	return c
 }
 
-// above returns the part of c that an idle cluster would not have spent in the same time.
+// above returns c minus the CPU time and traffic of the reading idle, scaled to c's duration: the cost beyond that of an idle cluster.
 func (c counters) above(idle counters) counters { return c.minus(idle, c.seconds/idle.seconds) }
 
 func (c counters) dividedBy(n float64) counters { return c.minus(c, 1-1/n) }

@@ -30,8 +30,8 @@ func (c *coldJoinCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// roomProgram measures how long the process of a room, which runs roomServerCommand, takes to start. It holds the time that the process
-// waits before it listens, and the number of starts.
+// roomProgram holds the settings for measuring how fast a room's process starts: the time that the process, a roomServerCommand, waits
+// before it listens, and the number of starts to measure.
 type roomProgram struct {
 	startup time.Duration
 	starts  int

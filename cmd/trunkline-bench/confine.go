@@ -13,7 +13,7 @@ import (
 const (
 	// quotaPeriod is the period of a CPU quota in microseconds, as in Docker and Kubernetes.
 	quotaPeriod = 100_000
-	// minQuota is the kernel's minimum of a millisecond per period, in CPUs.
+	// minQuota is the smallest CPU quota that the kernel accepts, as a fraction of one CPU: a millisecond per quotaPeriod.
 	minQuota   = 0.01
 	cgroupRoot = "/sys/fs/cgroup"
 )

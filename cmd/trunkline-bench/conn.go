@@ -30,7 +30,7 @@ type conn struct {
 	nats       bool // whether nc carries the protocol of NATS
 	server     bool // whether this is the server's end of a WebSocket
 	unreliable bool
-	// requestStart begins each HTTP request. It is nil if nc carries frames.
+	// requestStart holds the bytes with which each HTTP request begins. It is nil unless the messages travel as HTTP requests.
 	requestStart []byte
 
 	buf       []byte

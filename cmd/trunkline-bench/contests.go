@@ -20,7 +20,7 @@ type contest struct {
 	lineup     lineup
 }
 
-// noTarget marks a row that is measured but not judged.
+// noTarget is the value of contest.target for a contest that is measured, but has no result to aim for.
 const noTarget = 0
 
 type contestLoad struct {
@@ -36,8 +36,8 @@ type lineup struct {
 	entries  func(*peersCommand, contestLoad) []entry
 }
 
-// entry pairs the measurement of Trunkline with one kind of client with the measurements of the other servers, to which it is compared.
-// Several entries can share the latter.
+// entry is one comparison in a contest: the row that measures Trunkline with one kind of client, and the rows of the servers that it is
+// compared to. Several entries can share those servers' rows.
 type entry struct {
 	clients string
 	ours    *row
@@ -88,8 +88,8 @@ const (
 	hathoraClients = "hathora"
 )
 
-// webSocket returns the WebSocket transport for native or Hathora clients, with TLS if the load asks for it. The proxies are measured
-// with the plain messages of Hathora clients.
+// webSocket returns the WebSocket transport for native or Hathora clients, with TLS if the load asks for it. HAProxy and nginx are
+// measured with the Hathora transport, whose messages are plain WebSocket messages.
 func (l contestLoad) webSocket(clients string) transport {
 	names := map[string][2]string{nativeClients: {"ws", "wss"}, hathoraClients: {"legacy", "legacy-tls"}}[clients]
 	if l.tls {

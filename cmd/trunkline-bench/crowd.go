@@ -19,8 +19,8 @@ import (
 const (
 	// crowdFill is the share of a process's file descriptors that the benchmark plans to use for clients.
 	crowdFill = 0.85
-	// sampledRooms is the most rooms that have one client that uses the Go SDK. These clients measure how long a room pauses after a fault,
-	// because their process is never busy with thousands of reconnects.
+	// sampledRooms is the maximum number of rooms in which one of the clients is an sdk.Client. These clients measure how long a room pauses
+	// after a fault, because they have their own process, which is never busy with thousands of reconnects.
 	sampledRooms = 2000
 )
 
@@ -194,8 +194,8 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 	return nil
 }
 
-// play makes all clients start sending messages, and after 1.1 intervals without any fault reports their round trips, their disconnects,
-// and the CPU and memory in use. It also writes the nodes' CPU profiles if --profile is set. The clients keep sending afterwards.
+// play makes all clients start sending messages, and lets them play without a fault for 1.1 times --interval. It then reports their round
+// trips and disconnects, and the CPU and memory in use. It writes the nodes' CPU profiles if --profile is set. The clients keep sending.
 func (m *crowdMeasurement) play(ctx context.Context) error {
 	otherLoad := trackOtherLoad()
 	start := time.Now()

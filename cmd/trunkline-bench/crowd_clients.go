@@ -102,7 +102,7 @@ type crowd struct {
 	disconnects map[[2]string]int // by node and reason
 }
 
-// crowdClient is an sdk.Client or a lightClient.
+// crowdClient is the interface with which a player runs its client and sends messages. sdk.Client and lightClient implement it.
 type crowdClient interface {
 	Run(context.Context) error
 	Send([]byte) error
@@ -113,7 +113,7 @@ type player struct {
 	node   string       // URL of the first connection's node
 	sent   uint32       // number of the last message
 	reply  crowdMessage // the last reply
-	// awaited is the number of the first message after a fault, and answeredAt the time of the first reply that covers it.
+	// awaited is the number of the first message sent after a fault. answeredAt is when the first reply to it or a later message arrived.
 	awaited    uint32
 	answeredAt time.Time
 }
@@ -244,9 +244,9 @@ func (c *crowd) receive(p *player, data []byte) {
 	}
 }
 
-// awaitRecovery makes the affected clients send a message at once, and adds to r the time from the fault to each reply. It fails unless all
-// replies arrive within recoveryTimeout. Affected are the clients of a killed node, and the SDK clients whose room has lost its backend or
-// tunnel. With the regular messages alone, most would sleep through the pause.
+// awaitRecovery makes the affected clients send an extra message at once, and adds to r the time from the fault to each reply. It fails
+// unless all replies arrive within recoveryTimeout. Affected are the clients of a killed node, and the SDK clients whose room has lost its
+// backend or tunnel. Without the extra message, most clients would send nothing during the room's pause, and so not measure it.
 func (c *crowd) awaitRecovery(ctx context.Context, f *crowdFault, r *crowdReport) error {
 	c.deadNode = f.Node
 	var hit []*player

@@ -21,7 +21,7 @@ import (
 
 const crowdBackends = 10
 
-// oneThread limits each backend and client process to one CPU at a time, so that they do not spin on the CPUs that the nodes need.
+// oneThread is an environment setting for the backend and client processes. It keeps them from spinning on the CPUs that the nodes need.
 const oneThread = "GOMAXPROCS=1"
 
 // crowdCluster holds the processes of the benchmark `crowd`: the nodes, the backends and the client processes.

@@ -49,8 +49,8 @@ func (c *lightClient) Send(data []byte) error {
 	return nil
 }
 
-// Run keeps the client connected, with the Go SDK's delays between attempts, and returns nil at the first redial after ctx has ended.
-// Unlike the SDK, it never gives up, and treats GoAway as a broken connection.
+// Run keeps the client connected, with the Go SDK's delays between attempts. The end of ctx does not close an open connection: Run returns
+// nil when it would next redial. Unlike the SDK, it never gives up, and treats a node's GoAway frame as a broken connection.
 func (c *lightClient) Run(ctx context.Context) error { return c.run(ctx, false) }
 
 // run connects the client, serves the connection, and redials after each failure unless ctx has ended. It calls OnConnected and
@@ -159,8 +159,8 @@ func (c *lightClient) handleAck(seq uint64) {
 	}
 }
 
-// resend sends the pending messages from the number first on, and makes conn the connection that Send uses. It fails if message first was
-// already acknowledged.
+// resend sends on conn the unacknowledged messages whose number is first or higher, and makes conn the connection that Send uses. It fails
+// if the message with the number first was already acknowledged.
 func (c *lightClient) resend(conn *conn, first uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
