@@ -137,7 +137,7 @@ func (p *agentPeer) interrupt() (ends bool) {
 	return verdict == delivery.End
 }
 
-// previousBackend says how a room has left its last backend, which decides whether the session's messages may be resent.
+// previousBackend has the facts about how a room has left its last backend. They decide whether the session's messages may be resent.
 type previousBackend struct {
 	live           bool // it has released the room
 	stoppedInOrder bool // it has announced its shutdown
@@ -145,8 +145,8 @@ type previousBackend struct {
 }
 
 // forbidsResend reports whether a plain WebSocket client's unacknowledged messages must not be resent, because the previous agent's server
-// may have received them. That is so if the backend was unreachable, or unless it has released the room or is an agent that has shut down
-// gracefully. After a release or such a shutdown, an agent has acknowledged every message that it took.
+// may have received them. A resend is allowed only if that backend stayed reachable, and either released the room or was an agent that
+// shut down gracefully. In both cases, an agent has acknowledged every message that it took.
 func (p *agentPeer) forbidsResend(previous previousBackend) bool {
 	leftCleanly := previous.live || previous.stoppedInOrder && p.knownMode() != 0
 	return p != nil && (previous.wasUnreachable || !leftCleanly)
@@ -196,7 +196,8 @@ func (p *agentPeer) endingOfUpgraded(why *entrance.Refusal) *entrance.Refusal {
 	return why
 }
 
-// ending returns the code and reason with which a plain WebSocket client has closed, for the session's Close frame. Other clients get nil.
+// ending returns the code and reason with which a plain WebSocket client has closed, for the Close frame to the backend. For any other
+// client it returns nil.
 func (p *agentPeer) ending(out entrance.Out) *tunnel.Ending {
 	ender, ok := out.(client.Ender)
 	if p == nil || !ok {

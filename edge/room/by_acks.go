@@ -34,7 +34,7 @@ const (
 	maxCrashedClients = 100_000
 )
 
-// A Sender identifies one client in one room, across its connections.
+// A Sender is a hash that identifies one client in one room, across its connections.
 type Sender [16]byte
 
 // SenderOf returns the Sender of a session, which is a hash of its room, client ID and user. The user is included because client IDs are
@@ -122,9 +122,9 @@ func (l *InFlightLog) LastSuspect(app wire.AppID, s *tunnel.Session) uint64 {
 	return lastSuspect
 }
 
-// judge goes through the backend crashes in which a session had messages in flight. It returns the number of the last message that was in
-// two crashes and is thus suspect, and of the last one that must be dropped after a third. Each is 0 if there is none. unreported adds
-// the crashes that only the session knows.
+// judge goes through a session's backend crashes: those in the log, and those in unreported, which only the session knows. It returns the
+// sequence number of the last message that was in flight in two crashes and is thus suspect, and that of the last one which must be
+// dropped after a third. Each is 0 if there is none.
 func (l *InFlightLog) judge(app wire.AppID, s *tunnel.Session, unreported []crash) (lastSuspect, drop uint64) {
 	l.mu.Lock()
 	crashes, _ := l.crashes.Get(appSender{app, SenderOf(s)})

@@ -19,17 +19,17 @@ type Endpoint interface {
 	Deliver(b *Batch, payload []byte, unreliable bool)
 	// Acked is called when the backend has handled the client's messages up to seq.
 	Acked(b *Batch, seq uint64)
-	// ChannelReady is called when a channel to a peer starts to carry messages.
+	// ChannelReady is called when a channel to a backend on another node starts to carry messages.
 	ChannelReady()
-	// Interrupted is called when the peer asks to pause the client's messages.
+	// Interrupted is called when the backend's owner node asks to pause the client's messages.
 	Interrupted()
-	// PathLost is called when the path to a peer has ended.
+	// PathLost is called when the path to a backend on another node has ended.
 	PathLost(how delivery.Loss)
 	// Kick is called when the backend or its node ends the channel. It ends the session or request with that code and reason.
 	Kick(code wire.Code, reason string)
 }
 
-// caller is what a Session and a Request have in common: each waits until its room has a backend, and then has a channel.
+// caller is the struct that Session and Request both embed. Each of them waits until its room has a backend, and then has a channel.
 type caller struct {
 	// Info describes the caller to the backend. The room's lock guards it once the caller has a room.
 	Info tunnel.Session

@@ -234,7 +234,7 @@ func (s *Session) awaitResend() {
 // If the node lacks one of the messages that it must resend, it closes the session.
 func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.Rewind(first)) }
 
-// OwnerChanged records that the session opens on a peer that did not have its previous channel. The backend then reports any gap itself.
+// OwnerChanged records that the session reopens at another owner node than before. The backend then reports any gap itself.
 func (s *Session) OwnerChanged() { s.toClient.OwnerChanged() }
 
 // ChannelReady is called when the session's channel to a peer starts to carry messages. It unblocks the client's waiting message. If the
@@ -244,8 +244,8 @@ func (s *Session) ChannelReady() {
 	s.applyToClient(s.toClient.ChannelReady())
 }
 
-// Sequence asks for a resend or reports a gap if the client has missed messages before next, the number of the channel's next message.
-// The backend can resend from first.
+// Sequence handles the backend's notice that its next message has the number next, and that it can resend from first on. If the client has
+// missed earlier messages, Sequence asks for a resend or reports a gap.
 func (s *Session) Sequence(next, first uint64) {
 	loss, then := s.toClient.Sequence(next, first)
 	s.applyToClient(loss)
@@ -283,8 +283,8 @@ func (s *Session) AckNow(seq uint64) {
 	})
 }
 
-// sweepsPerQuestion spaces the heartbeats that ask an SDK client for an acknowledgement. Each such heartbeat costs as much as a message
-// and its reply, and lets the backend free less than 32 KiB.
+// sweepsPerQuestion is the number of sweeps between two heartbeats that ask an SDK client for an acknowledgement. They are rare because
+// each costs as much as a message and its reply, and the acknowledgement frees less than 32 KiB at the backend.
 const sweepsPerQuestion = 4
 
 // Sweep gets the messages to a quiet client acknowledged, so that the backend can free them. It asks an SDK client for the acknowledgement

@@ -32,8 +32,8 @@ type Subscriber interface {
 	BackendsChanged()
 }
 
-// A waitingRoom is a Subscriber that is a room, and reports whether it waits for a backend and with how many players. Any other Subscriber
-// is a create.
+// waitingRoom is the interface by which Demand tells a Subscriber that is a room from one that is a create. Its method reports whether the
+// room waits for a backend, and with how many players.
 type waitingRoom interface {
 	playersWithoutBackend() (n int, waits bool)
 }
@@ -96,8 +96,8 @@ func (w *Waiters) placementSlots(app wire.AppID) chan struct{} {
 	return w.byApp[app].placements
 }
 
-// NoteRejection records the current time as the app's last wait in vain for a backend, by a join, session or create. Demand.Rejected is
-// then set for RejectionMemory. It ignores an app that the table does not have.
+// NoteRejection records that a join, session or create of the app has just given up waiting for a backend. Demand.Rejected then stays set
+// for RejectionMemory. It ignores an app that the table does not have.
 func (w *Waiters) NoteRejection(app wire.AppID) {
 	if w.isApp(app) { // the table bounds the map
 		w.rejections.add(app)

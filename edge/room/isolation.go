@@ -22,7 +22,7 @@ const (
 // An Isolator passes suspect messages to one backend one at a time. It gives up once the turns have taken maxIsolation in total. It is
 // safe for concurrent use.
 type Isolator struct {
-	// Turn is a semaphore. After sending to it, a message must call Isolation.Begin.
+	// Turn is a semaphore with one slot. A message acquires it with a send, and must then call Isolation.Begin.
 	Turn chan struct{}
 
 	mu       sync.Mutex    // guards the fields below
@@ -34,8 +34,8 @@ type Isolator struct {
 // NewIsolator returns an Isolator for a tunnel or a flow.
 func NewIsolator() *Isolator { return &Isolator{Turn: make(chan struct{}, 1)} }
 
-// GaveUp reports whether the Isolator has let a suspect message pass together with others, at its last turn and within isolationRest. A
-// crash then proves nothing against any of them.
+// GaveUp reports whether the Isolator has let its latest suspect message pass together with others, less than isolationRest ago. A crash
+// then proves nothing against any of those messages.
 func (g *Isolator) GaveUp() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

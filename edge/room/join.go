@@ -281,8 +281,8 @@ func (r *Room) serveNextNewcomer(row Row) {
 	c.enter()
 }
 
-// checkBackend returns a refusal if the backend in row cannot serve the caller: a legacy backend takes no requests, a path may not stream
-// bodies, or the backend's version does not fit. Only the owner node knows a native backend's features.
+// checkBackend returns a refusal for a request to a legacy backend, for a streamed request on a path that cannot stream bodies, and if the
+// backend's version does not fit. Otherwise it returns nil. It checks no features of a native backend, which only the owner node knows.
 func (c *caller) checkBackend(row Row) *entrance.Refusal {
 	switch {
 	case c.Info.Kind != tunnel.Player && !row.Native:

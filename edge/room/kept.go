@@ -34,8 +34,8 @@ type keptMessages struct {
 	finished chan struct{} // closed by endResend; nil unless a resend is running
 }
 
-// add keeps a copy of message seq, and drops the oldest messages above MaxKept. If seq does not follow the last message, it drops all
-// earlier ones.
+// add keeps a copy of message seq, and drops the oldest messages to stay within MaxKept bytes. If seq does not follow the last message, it
+// drops all earlier ones.
 func (k *keptMessages) add(seq uint64, payload []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -100,7 +100,7 @@ func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 	return messages[seq-k.first:], true
 }
 
-// beginResend marks a resend as running, queues the messages from sequence number first on, and returns their number. They replace whatever
+// beginResend marks a resend as running, queues the messages from sequence number first on, and returns their count. They replace whatever
 // a running resend still had queued. If message first was dropped, it only empties the queue and returns false.
 func (k *keptMessages) beginResend(first uint64) (count int, ok bool) {
 	k.queue, ok = k.copyFrom(first)
@@ -118,7 +118,7 @@ func (k *keptMessages) resendDone() <-chan struct{} {
 	return k.finished
 }
 
-// nextToResend returns the first queued message, which stays queued until resent is called.
+// nextToResend returns the first queued message, or false if there is none. The message stays queued until the method resent is called.
 func (k *keptMessages) nextToResend() (message []byte, ok bool) {
 	if len(k.queue) == 0 {
 		return nil, false

@@ -8,7 +8,7 @@ import (
 // lingerTime is how long a room keeps its path and its hosted room after a request has begun, so that the next request finds them.
 const lingerTime = time.Second
 
-// A lingerer is a room that is kept for a while after a request, even without clients. Its one method ends that time.
+// lingerer is the interface of a room that is kept for a while after a request, even without clients. Its one method ends that time.
 type lingerer interface{ endLinger() }
 
 // lingeringRooms tracks the lingering rooms, and ends their lingering after lingerTime. It is safe for concurrent use, also under a

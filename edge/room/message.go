@@ -67,12 +67,12 @@ type Downlink struct {
 	NoAcks     bool // set on the tunnel of a backend that acknowledges nothing; the node then does so itself
 	// InDebugger, if set, reports whether the backend is stopped in a debugger. Messages then wait beyond Config.Hold.
 	InDebugger func() bool
-	// Tunnel is nil on a flow.
+	// Tunnel is the backend's tunnel if it ends at this node, and nil if the downlink is on a flow to another node.
 	Tunnel tunnel.Tunnel
 }
 
-// checkSize refuses a message above the backend's size limit with wire.CodeTooBig. A batch of posts has a limit of its own, and passes if
-// the backend has offered to take it. While that offer may still be on its way, the batch gets wire.CodeTryLater.
+// checkSize returns nil if a message fits the backend's size limit, and otherwise a refusal with wire.CodeTooBig. A larger batch of posts
+// passes if the backend has offered wire.MoreRetries, and gets wire.CodeTryLater while that offer may still be on its way.
 func (l *Downlink) checkSize(kind tunnel.SessionKind, payload []byte) *entrance.Refusal {
 	if !l.tooBig(payload) {
 		return nil
@@ -246,9 +246,9 @@ func (r *Room) CheckSend(downlink *Downlink, kind tunnel.SessionKind, payload []
 	return false
 }
 
-// waitToRetry blocks until the message can be retried or its timeout passes, and sets a.Refusal if the node stops. isReader tells whether
-// the caller is the client's reader. That reader calls Out.Waiting and sends heartbeats meanwhile, because it cannot reply to the client's
-// heartbeats. It returns false if an SDK client's connection is lost during a hold. That client resends the message if it resumes.
+// waitToRetry blocks until the message can be retried or its timeout passes, and sets a.Refusal if the node stops. If isReader is true, the
+// caller is the client's reader, which cannot answer heartbeats meanwhile, so waitToRetry calls Out.Waiting and sends heartbeats itself.
+// It returns true, unless an SDK client's connection is lost during a hold. That client resends the message if it resumes.
 func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
@@ -437,8 +437,8 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	return head != nil
 }
 
-// ToAll queues a message for every accepted session, except the one with channel number except and those that await the answer to their
-// upgrade. The recipients of a large message share one buffer. It returns the number of recipients.
+// ToAll queues a message for every accepted session, and returns the number of recipients. It skips the session whose channel number is
+// except, and those that await the answer to their upgrade. The recipients of a large message share one buffer.
 func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
 	var shared *memory.Shared
 	if len(payload) >= minSharedSize && len(r.sessions) > 1 {

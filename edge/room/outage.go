@@ -11,10 +11,11 @@ import (
 // This file times the outages of a room. The type outage decides, and the methods of Room below it gather its facts and carry
 // out its decisions. They run in Room.Update, and never for a single message.
 
-// WaitNoticeDelay is how long a room waits before its clients learn the reason, or a new reason.
+// WaitNoticeDelay is how long a room must have waited for its backend before its clients learn why. A new reason has the same delay.
 const WaitNoticeDelay = 500 * time.Millisecond
 
-// Hold describes the start or the end of a wait for a room's backend. A session that leaves during the wait gets a separate end report.
+// Hold is the report that Registry.OnHold gets at the start or the end of a wait for a room's backend. A session that leaves during the
+// wait gets a separate end report.
 type Hold struct {
 	App      wire.AppID
 	Room     wire.RoomID
@@ -122,7 +123,7 @@ type outageState struct {
 	epoch wire.Epoch      // of the latest path
 	cause wire.WaitReason // the reason to wait that the node's lease or the path gives, if any
 
-	// These facts count only during a pause, and at its start and end.
+	// These fields are filled in only during a pause, and at its start and end.
 	row    Row  // from the table
 	noLink bool // the room has no path, and the row names another node
 }
@@ -235,7 +236,7 @@ func (o *outage) tell(reason wire.WaitReason) (isNew bool) {
 	return isNew
 }
 
-// A timerTarget is the room that an outage's timer calls when it fires, in the timer's own goroutine.
+// timerTarget is the interface through which an outage's timer calls its room when it fires, in the timer's own goroutine.
 type timerTarget interface{ timerFired() }
 
 // SetTimer sets the outage's timer to call target at the earliest of three deadlines: the end of the hold, the notice to the clients, and
@@ -453,8 +454,8 @@ func (r *Room) tellWaitTo(out entrance.Out) {
 	}
 }
 
-// ToldWait returns the reason to wait that this node's clients have learned, or wire.NotWaiting if r is nil. The caller must not hold
-// the room's lock.
+// ToldWait returns the reason to wait that this node's clients have learned. It returns wire.NotWaiting if they know none, or r is nil.
+// The caller must not hold the room's lock.
 func (r *Room) ToldWait() wire.WaitReason {
 	if r == nil {
 		return wire.NotWaiting

@@ -49,7 +49,7 @@ func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
 func (p *Post) Join() *entrance.JoinRequest { return &p.join }
 
 // Post passes a batch of posts to its target room, and returns the response or the reason why there is none. It repeats an attempt that no
-// handler has seen, with backoff, until ctx ends. A deleted room can thus post to its own successor.
+// handler has seen, with backoff, until ctx ends. A room that is being deleted can thus post to the next room of the same name.
 func (g *Registry) Post(ctx context.Context, p *Post) wire.PostResult {
 	for pause := time.Duration(0); ; pause = backoff.Next(pause, minPostPause, maxPostPause) {
 		result := g.attemptPost(ctx, p)
