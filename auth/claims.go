@@ -151,8 +151,8 @@ func (c *idClaims) withTenant(issuer string) string {
 	return strings.Replace(issuer, tenantPlaceholder, c.tenant(), 1)
 }
 
-// checkAudience returns a Rejection unless the token's aud and azp claims show that it was issued for this app. For client IDs it
-// follows OpenID Connect Core 3.1.3.7.
+// checkAudience returns a Rejection unless the token was issued for this app. If src has required audiences, the aud claim must contain
+// all of them. Otherwise aud must contain a client ID, as in OpenID Connect Core 3.1.3.7, or be missing while azp is an accepted party.
 func (c *idClaims) checkAudience(src *issuerConfig) error {
 	if src.requiredAudience != nil {
 		for _, want := range src.requiredAudience {

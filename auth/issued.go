@@ -17,9 +17,9 @@ const (
 	maxCachedData = 128
 )
 
-// appKey returns the public key for a token that an app's own server signed, or a Refusal unless the token's audience is one app that has
-// keys. An app has few secrets, so appKey ignores kid and tries each key on the signature. It returns the last key unchecked, because
-// the JWT parser verifies the signature anyway.
+// appKey returns the public key of the app whose own server has signed a token. It returns a Refusal if the token's audience is not
+// exactly one app ID, or if that app has no keys. An app has few keys, so appKey ignores kid and returns the first one that matches the
+// signature. It returns the last key unchecked, because the JWT parser verifies the signature anyway.
 func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return nil, RefusedClaims
@@ -39,7 +39,8 @@ func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) 
 	return keys[last], nil
 }
 
-// trustsSigningKey reports whether the key that signed a cached token is still the node key with its key ID, or else one of its app's keys.
+// trustsSigningKey reports whether the key that signed a cached token is still trusted. If the token has a key ID, the key must be the
+// node key with that ID. If it has none, the key must be among its app's keys.
 func (t *Tokens) trustsSigningKey(e *cachedToken) bool {
 	if e.kid != "" {
 		key, ok := t.cfg.Public(e.kid)

@@ -210,8 +210,8 @@ func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerCon
 	is.fetchDone = nil
 }
 
-// allowApp takes one token from app's rate limit for fetching keys and adding issuers, and reports whether there was one. Without the
-// limit, one app could evict the issuers of other apps and exhaust the shared fetch limit.
+// allowApp reports whether app's rate limit allows one more key fetch or new issuer, and if so counts it. Without the limit, one app
+// could evict the issuers of other apps and exhaust the shared fetch limit.
 func (s *issuerCache) allowApp(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -41,7 +41,8 @@ type LoginConfig struct {
 type OIDCLogin struct {
 	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
 	Issuer string
-	// Audience lists the accepted client IDs, of which a token's aud needs one. It is empty only if RequiredAudience or Parties is set.
+	// Audience lists the accepted client IDs. A token's aud claim must contain at least one of them. The list is empty only if
+	// RequiredAudience or Parties is set.
 	Audience []string
 	// RequiredAudience lists values that must all be in a token's aud claim. If it is set, Audience and Parties are not checked.
 	RequiredAudience []string
@@ -273,8 +274,8 @@ func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	return o, err
 }
 
-// normalizeTenants lowercases Tenants, and returns an error unless each is a GUID or "*". With Tenants, it replaces Entra ID's "common" in
-// Issuer by "{tenantid}". It also returns an error if only one of Tenants and that placeholder is present.
+// normalizeTenants lowercases Tenants, and returns an error unless each is a GUID or "*". If Tenants is set, it replaces Entra ID's
+// "common" in Issuer by "{tenantid}". It also returns an error if Tenants is set without that placeholder, or the reverse.
 func (o *OIDCLogin) normalizeTenants() error {
 	if o.Tenants != nil {
 		o.Issuer = strings.Replace(o.Issuer, "/common/", "/"+tenantPlaceholder+"/", 1)

@@ -28,7 +28,8 @@ var googleIssuers = []string{"https://accounts.google.com", "accounts.google.com
 
 const googleKeys = "https://www.googleapis.com/oauth2/v3/certs"
 
-// ProvidersConfig holds the settings of Providers: the key for anonymous IDs, where keys may be fetched, a clock, a log and two hooks.
+// ProvidersConfig holds the settings of Providers: the key for anonymous IDs, where issuers' keys may be fetched, a clock, a log, a
+// callback for rejected ID tokens, and a test for listed apps.
 type ProvidersConfig struct {
 	// MACKey authenticates anonymous IDs. Required.
 	MACKey [32]byte

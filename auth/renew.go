@@ -10,9 +10,9 @@ import (
 // RenewalWindow is how long after its expiry a guest's token can still be exchanged for a new one.
 const RenewalWindow = 30 * 24 * time.Hour
 
-// VerifyGuest returns the user of a token that may be renewed: one that a node has issued as renewable to a guest of the app,
-// and that expired less than [RenewalWindow] ago. Accounts and apps' own tokens are excluded, because their issuers decide how
-// long a user stays logged in. Any error is a [Refusal], and RefusedKey means only that the node's key is unknown.
+// VerifyGuest returns the user of a token that may be renewed: one that a node has issued as renewable to a guest of the app, and that is
+// still valid or expired less than [RenewalWindow] ago. Accounts and apps' own tokens are excluded, because their issuers decide how
+// long a user stays logged in. Any error is a [Refusal]. It is RefusedKey only if the key of the issuing node is unknown.
 func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	if token == "" || len(token) > MaxToken {
 		return Identity{}, t.refuse(RefusedSize)
@@ -33,7 +33,7 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	return id, nil
 }
 
-// renewalKey looks up the public key of the node that has issued a token with Config.Renewing, and saves the key ID in the claims. It
+// renewalKey asks Config.Renewing for the public key of the node that has issued a token, and saves the key ID in the claims. It
 // returns a Refusal if the token has no key ID, is not from this cluster, or names an unknown key, so it never returns an app's key.
 func (t *Tokens) renewalKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)

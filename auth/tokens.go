@@ -188,9 +188,9 @@ func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Tim
 	t.cache.put(sha256.Sum256(token), e)
 }
 
-// appendClaims appends a new token's claims as an ASCII JSON object: the user, the profile fields that are not too long, any room or else
-// the renewable flag, the app, the issuer, and the times of issue and expiry. The result encodes identically in base64 and base64url (see
-// appendText).
+// appendClaims appends a new token's claims as an ASCII JSON object: the user, the profile fields that are not too long, any room, the
+// app, the issuer, and the times of issue and expiry. It adds the renewable flag only to a token without a room. The result encodes
+// identically in base64 and base64url (see appendText).
 func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) []byte {
 	p = append(p, '{')
 	p = append(appendPair(p, "type", id.Type), ',')
@@ -244,8 +244,8 @@ func (c *claims) validate() (v Verified, ok bool) {
 	}
 
 	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Room: c.Room, Expires: c.ExpiresAt.Time}
-	// Without a key ID, the app's own server has issued the token. Its user ID is then the subject, it has no login type, and its server
-	// and data claims count.
+	// Without a key ID, the app's own server has issued the token. Its user ID is then the sub claim, and it has no login type. Only such
+	// a token's "server" and "data" claims are used.
 	if c.kid == "" {
 		v.ID = c.Subject
 		v.Type = ""

@@ -51,8 +51,8 @@ func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
 	return encodeRecords(records), next, nil
 }
 
-// positionOf returns the origin and the sequence number that a peer's cursor stands for: the first 8 bytes of its store ID, and its last 8
-// bytes. See [boltIndex.adoptUnindexed].
+// positionOf splits a peer's cursor into an origin, which is the first 8 bytes of the peer's store ID, and a sequence number, which is
+// the last 8 bytes of the cursor. See [boltIndex.adoptUnindexed].
 func positionOf(cursor []byte) (origin, seq uint64) { return numberAt(cursor, 0), numberAt(cursor, 2) }
 
 func encodeRecords(records []record) []byte {

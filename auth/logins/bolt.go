@@ -66,8 +66,8 @@ type boltFile struct {
 	maxSize   int64 // file size limit in bytes
 
 	isListed func(app [32]byte) bool // may be nil
-	// listedBefore is the key in bucketChanges at which eviction resumes its search for logins of unlisted apps, because it has removed
-	// all earlier ones. Write transactions guard the field.
+	// listedBefore is the key in bucketChanges before which only logins of listed apps remain. Eviction resumes its search for logins
+	// of unlisted apps there. Write transactions guard the field.
 	listedBefore []byte
 
 	used    atomic.Int64 // the bytes in use at the latest write transaction

@@ -43,8 +43,8 @@ func (s *Store) warnIfFull() {
 	}
 }
 
-// evictOldest removes and counts up to count of the least recently changed identities if the file has reached its size limit. It removes
-// identities of listed apps, which an operator has created, only if the other apps have none left.
+// evictOldest removes up to count of the least recently changed identities if the file has reached its size limit, and adds their number
+// to b.evicted. It removes identities of listed apps, which an operator has created, only if the other apps have none left.
 func (b *boltFile) evictOldest(tx *bbolt.Tx, count int) error {
 	if b.used.Load() < b.maxSize {
 		return nil

@@ -26,8 +26,8 @@ type batch struct {
 // have the change numbers after from, up to and including to. A record leaves its segment when it is replaced or removed.
 type segment struct{ origin, seq, from, to uint64 }
 
-// segment returns the index entry for a batch whose records got the change numbers after from, up to to. A batch without a number gets
-// the one after seen. needed is false for the store's own batch if it has changed nothing.
+// segment returns the index entry for a batch whose records got the change numbers in (from, to]. A new batch of this store has no
+// sequence number yet, and gets seen+1. needed is false only if such a batch has changed no record.
 func (b batch) segment(seen, from, to uint64) (s segment, needed bool) {
 	return segment{b.origin, cmp.Or(b.seq, seen+1), from, to}, b.seq != 0 || to > from
 }
@@ -60,8 +60,9 @@ func (r replica) Vector() (v spread.Vector, err error) {
 
 // Read returns a page of the batches of logins that a peer has not seen: those of every origin if all is set, and otherwise only this
 // store's own. The page has a limited size, and says whether more batches remain.
-// They are in the order in which this store has written them. Two origins can have the same record, and only the earlier segment holds
-// it, so this order ensures that a peer misses no such record if it continues to read from another store.
+//
+// The batches are in the order in which this store has written them. If two origins have sent the same record, only the batch written
+// first holds it here. In this order, a peer that switches to another store halfway therefore misses no such record.
 func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
 	err = r.file.view(func(x boltIndex) {
 		origins := spread.Vector{r.origin: 0}

@@ -84,8 +84,8 @@ func (r *record) newerThan(old *record) bool {
 	return r.kind+"\x00"+r.name > old.kind+"\x00"+old.name
 }
 
-// shouldOverwrite reports whether the login record r should replace old, which it may only if it is newer. If only the login time differs,
-// the record is rewritten at most once a day, to save writes. A tombstone is always rewritten, to cover the logins since the previous one.
+// shouldOverwrite reports whether the login record r should replace old. It never does unless r is newer. If only the login time differs,
+// r must be at least a day newer, to save writes. A newer tombstone always replaces old, to cover the logins since the previous one.
 func shouldOverwrite(old, r *record) bool {
 	if !r.newerThan(old) {
 		return false
@@ -203,7 +203,8 @@ func (s *Store) newest(k key) (record, bool) {
 	return r, ok
 }
 
-// Find returns the identity with a user ID, in whichever app. It returns false unless exactly one app has that user, unexpired.
+// Find looks a user ID up in all apps, and returns its identity. It returns false if no app or several apps have that user, or if the
+// identity has expired.
 func (s *Store) Find(id string) (auth.Identity, bool) {
 	if id == "" || len(id) > maxID {
 		return auth.Identity{}, false
@@ -313,8 +314,8 @@ func (s *Store) writeOwn(records []record) error {
 	return err
 }
 
-// removeExpired deletes and counts the identities that have exceeded their retention, and then warns if the store is nearly full. It
-// returns an error only if the file is corrupt, and logs other errors.
+// removeExpired deletes the identities that have exceeded their retention, counts them in the metrics, and then warns if the store is
+// nearly full. It returns an error only if the file is corrupt, and logs other errors.
 func (s *Store) removeExpired(ctx context.Context) error {
 	n, err := s.file.removeExpired(ctx, s.expiry())
 	s.stats.Removed.Add(uint64(n))
