@@ -85,7 +85,8 @@ type admitter struct {
 
 // handleJoin serves the join RPC: it describes this node and its cluster, and lets decideJoin admit or redirect the caller. Any node can
 // respond, but only the leader admits. A rejection goes in resp.Error, so that the caller still receives the rest of resp. handleJoin marks
-// decided outcomes as final, and counts and logs rejections for a wrong cluster, name, key, invite or feature level.
+// resp as Final if the caller need not wait for other nodes' answers. It counts and logs rejections for a wrong cluster, name, key, invite
+// or feature level.
 func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
 	isTooLong := max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion
 	namesOtherNode := req.Server != "" && nodeOf(req.Server) != from.NodeID
@@ -163,8 +164,8 @@ func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinR
 	return cmp.Or(err, ErrNoLeader)
 }
 
-// admit checks a join request on the leader, commits it, and returns the caller's server ID and lease. It admits one node at a time, and
-// only checks a probe. A repeated request returns the same grant while that lease is open.
+// admit checks a join request on the leader, commits it, and returns the caller's server ID and lease. It admits one node at a time. If
+// req.Probe is set, it runs the checks and commits nothing. A repeated request returns the same grant while that lease is open.
 func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (joinGrant, error) {
 	// A Raft barrier brings the table up to date. Run it before locking, so that concurrent joins share one Raft round trip.
 	term := a.roster.replica().Term()

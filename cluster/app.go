@@ -64,8 +64,8 @@ func (p *Proposer) fillKey(ctx context.Context, app wire.AppID, secret placement
 	return wrapf(err, "store the public key of the app's secret")
 }
 
-// RemoveSecret removes the secret with the given SHA-256 hash from a listed app. It returns an error if the app has no such secret, or no
-// other one.
+// RemoveSecret removes the secret with the given SHA-256 hash from a listed app. It returns an error if the app has no such secret, or if
+// that secret is the app's only one.
 func (p *Proposer) RemoveSecret(ctx context.Context, app wire.AppID, hash [32]byte) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		left := slices.DeleteFunc(slices.Clone(a.Secrets), func(s placement.Secret) bool { return s.Hash == hash })
@@ -152,9 +152,9 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	return wrapf(err, "publish key %q", kid)
 }
 
-// keyToEvict chooses a retired token key to remove from a full table, and returns false if none is retired. It chooses the oldest one if
-// that retired before the cutoff time spent, because its tokens have expired. Otherwise it prefers the newest key of the node with the
-// most keys. Such a node restarts often, so each of its keys has probably signed few tokens.
+// keyToEvict chooses a retired token key to remove from a full table, and returns false if none is retired. If the oldest one retired
+// before the time in the argument spent, its tokens have expired, and keyToEvict chooses it. Otherwise it prefers the newest key of the
+// node with the most keys. Such a node restarts often, so each of its keys has probably signed few tokens.
 func keyToEvict(keys []placement.Key, spent time.Time) (kid string, ok bool) {
 	counts := map[string]int{}
 	for _, k := range keys {
@@ -174,7 +174,7 @@ func keyToEvict(keys []placement.Key, spent time.Time) (kid string, ok bool) {
 	}).ID, true
 }
 
-// Keys returns the table's public keys with which nodes' tokens are verified, sorted by ID.
+// Keys returns the public keys in the table that verify the client tokens which nodes have issued, sorted by key ID.
 func (p *Proposer) Keys() []placement.Key { return p.table.Keys() }
 
 const keyWait, keyPollInterval = 3 * time.Second, 50 * time.Millisecond

@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file builds the parts of a Node, and shows what each depends on.
+// This file constructs a Node and connects its parts, such as the Proposer, the Leader, the admitter and the node port.
 
 func newNode(cfg Config) *Node {
 	n := &Node{

@@ -33,8 +33,8 @@ func (g *gate) selfPeer() nodeport.Peer {
 	return nodeport.Peer{Claims: g.claims(), KeyHash: g.identity.KeyHash(), Secret: g.keys.Primary().ID()}
 }
 
-// authorize returns an error unless the node port may accept a peer. Every connection but a join needs a member. A join needs a secret or a
-// member's pinned key, and this node never dials a revoked node for it. docs/internals/design/trust.md explains the rules.
+// authorize returns an error unless the node port may accept a peer. On every connection but a join, the peer must be a member. On a join,
+// it needs a secret or a member's pinned key, and must not be revoked if this node has dialed it. See docs/internals/design/trust.md.
 func (g *gate) authorize(p nodeport.Peer) error {
 	if err := checkNodeID(p.NodeID); err != nil {
 		return err
@@ -54,8 +54,8 @@ func (g *gate) authorize(p nodeport.Peer) error {
 		return nodeport.ErrNoSharedSecret
 	}
 
-	// Refuse a connection that this node has dialed to a revoked node that presents its pinned key, because its responses cannot be trusted.
-	// Join calls from a revoked node are accepted, so that it learns why it must stop.
+	// If this node has dialed, refuse a peer that presents the pinned key of a revoked node, because its responses cannot be trusted.
+	// Join calls from a revoked node are accepted, so that the caller learns why it must stop.
 	if info, _ := g.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
 		return fmt.Errorf("node %q is revoked", p.NodeID)
 	}

@@ -17,9 +17,9 @@ import (
 // register at another node, and the abandoned registration must not overwrite the new one.
 const registerTimeout = 2500 * time.Millisecond
 
-// Register commits a backend's attachment to this node, and returns its ID, its generation and whether it was known. A backend that is
-// already in the table keeps its rooms. A native backend waits at most registerTimeout for a leader, and also reclaims each room in r.Holds
-// that has not been reassigned.
+// Register commits a backend's attachment to this node. It returns the backend's ID and generation, and whether the backend was already in
+// the table, in which case it keeps its rooms. A native backend waits at most registerTimeout for a leader, and also reclaims each room in
+// r.Holds that has not been reassigned.
 //
 // Register returns a *placement.HeldError if a backend with the same name is already attached. Set r.Replace to replace that
 // backend's registration. Register returns placement.ErrStale if a later attempt is registered. It can also return
@@ -55,7 +55,8 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 	}
 	attempt := placement.RegisterAttempt{RegisterVersioned: placement.RegisterVersioned{Register: cmd, Version: r.Version}, Attempt: r.Attempt}
 
-	// Choose the variant of Register that stores the most of the request (store, attempt, version) at the table's feature level.
+	// Use the newest variant of the Register command that the request needs and the table's feature level allows. Older variants lack
+	// the request's Store, Attempt or Version.
 	if r.Store != 0 && p.table.Level() >= placement.MemosLevel {
 		return p.commitOnce(ctx, &placement.RegisterStored{RegisterAttempt: attempt, Store: r.Store})
 	}
@@ -150,7 +151,8 @@ func (p *Proposer) FillStore(ctx context.Context, id wire.BackendID, store wire.
 	return wrapf(outcomeError(p.commit(ctx, &placement.FillStore{Backend: id, Store: store})), "record the store of backend %d", id)
 }
 
-// AdoptStore makes a backend's store the app's store. It returns placement.ErrStale if the backend is gone.
+// AdoptStore proposes that the table record the store ID of the given backend as the ID of the app's store. It returns placement.ErrStale
+// if the backend is gone.
 func (p *Proposer) AdoptStore(ctx context.Context, app wire.AppID, id wire.BackendID) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.AdoptStore{App: app, Backend: id})), "adopt the store of backend %d", id)
 }

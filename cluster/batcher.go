@@ -43,7 +43,8 @@ type batcher struct {
 	flushEnded chans.Signal
 }
 
-// awaitResponses waits for the responses to a submitted batch of proposals, and returns them. It must return when the node stops.
+// awaitResponses is the type of a function that waits for the responses to a submitted batch of proposals, and returns them. Such a
+// function must return when the node stops.
 type awaitResponses func() ([]response, error)
 
 type batchCall struct {
@@ -122,9 +123,9 @@ func (b *batcher) waitForTurn() bool {
 	}
 }
 
-// nextTurn returns how long the next batch of proposals must wait, unless a running flush ends earlier. That is 0 while fewer than
-// eagerFlushes run, stalledFlush if the oldest flush has stalled, and otherwise the rest of flushInterval since the latest flush began. If
-// the queue is empty, it marks the batcher as idle, and queued is false.
+// nextTurn returns how long the next batch of proposals must wait, unless a running flush ends earlier. The delay is 0 while fewer than
+// eagerFlushes flushes are running, and stalledFlush if the oldest one has stalled. Otherwise it ends flushInterval after the latest flush
+// began. If the queue is empty, nextTurn marks the batcher as idle, and queued is false.
 func (b *batcher) nextTurn() (delay time.Duration, queued bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

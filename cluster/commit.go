@@ -230,16 +230,17 @@ type batchEntry struct {
 	waiting   []pendingResponse
 }
 
-// A pendingResponse is a response that fillResponses completes once its entry is committed. To find its results, it has the number of its
-// proposal's commands, and whether a placement.Request precedes them.
+// A pendingResponse is a response that fillResponses completes once its entry is committed. It also holds the number of the proposal's
+// commands, and whether a placement.Request precedes them. These tell which of the entry's results belong to the response.
 type pendingResponse struct {
 	*response
 	commands   int
 	hasRequest bool
 }
 
-// add appends cmds to one entry of the batch, after the request if there is one, and registers resp for their results. It begins a new
-// entry if the open one is full, or if two commands would take their ID from its index. size is an upper bound for their encoded length.
+// add appends cmds to one entry of the batch, after the request if there is one, and registers resp for their results. size is an upper
+// bound for their encoded length. add begins a new entry if the open one is full. It also does so if both that entry and cmds register a
+// backend or open a lease, because each of those takes the entry's index as its ID.
 func (b *batch) add(resp *response, request placement.Request, size int, cmds ...placement.Command) {
 	usesIndex := slices.ContainsFunc(cmds, func(cmd placement.Command) bool {
 		kind := cmd.Kind()

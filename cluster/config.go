@@ -78,7 +78,8 @@ type Config struct {
 
 	// Handlers are additional RPC handlers that the node serves on the node port.
 	Handlers []rpc.Handler
-	// Starting, if not nil, is the error for calls of methods without a handler, until Nodes().Serve has added the remaining handlers.
+	// Starting, if not nil, is the error that the node returns for an RPC that has no handler yet. It applies until Nodes().Serve has
+	// added the remaining handlers.
 	Starting error
 	// Link serves an inbound link connection until it closes. If nil, the node rejects links.
 	Link func(ctx context.Context, conn net.Conn, from wire.LeaseID)
@@ -98,7 +99,8 @@ type Config struct {
 	// KeyRetention is how long the table keeps a token key after the signing node's lease has ended. It must exceed the
 	// lifetime of a token.
 	KeyRetention time.Duration
-	// KeyLifetime is the part of KeyRetention in which a token key has unexpired tokens. A full table first evicts keys that have outlived it.
+	// KeyLifetime is how long after a token key's retirement its tokens may still be unexpired. If the table has no room for a new key, a
+	// key that retired longer ago is evicted first.
 	KeyLifetime time.Duration
 	// SnapshotBytes is how much the Raft log may grow, in bytes, before the node takes a new snapshot of the table.
 	SnapshotBytes int64

@@ -104,7 +104,7 @@ func (d *dataDir) close() {
 }
 
 // checkFormat reads the format file into d.format, and returns an error if another program or an incompatible version wrote it. If the
-// file is missing, checkFormat creates it in an empty directory, and returns an error for any other.
+// file is missing, checkFormat creates it if the Raft directory has no data yet, and otherwise returns an error.
 func (d *dataDir) checkFormat() error {
 	path := d.path(raftDir, formatFile)
 	switch text, err := os.ReadFile(path); {
@@ -137,8 +137,8 @@ func (d *dataDir) checkEmpty(missing string) error {
 	return err
 }
 
-// readState reads the node's state file. If the directory is new or the node has none, the result's Node field is empty. A missing file
-// next to Raft data is an error.
+// readState reads the node's state file. If the data directory is new or the node has no data directory, the result's Node field is empty.
+// It returns an error if the state file is missing although Raft data exists.
 func (d *dataDir) readState() (*nodeState, error) {
 	s := &nodeState{Peers: map[string]peerState{}}
 	path := d.path(nodeDir, stateFile)

@@ -16,7 +16,7 @@ func (c *Loads) Distances() distance.Map { return c.distances.current() }
 // keptSamples is the number of measurements kept for each pair of regions. The shortest counts, so a few slow ones change nothing.
 const keptSamples = 5
 
-// samples has the latest measurements of one round trip, oldest first.
+// samples is a list of the latest measurements of the round trip between one pair of regions, oldest first.
 type samples []time.Duration
 
 func (s samples) with(roundTrip time.Duration, limit int) samples {
@@ -69,8 +69,8 @@ func (m *distanceMeter) record(peerRegion string, roundTrip time.Duration, repor
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, d := range reported {
-		// Add a reported round trip if it is between the peer's region and a third one, or if the pair is unknown. One that the peer has only
-		// heard of, or that this node measures itself, is otherwise ignored, or nodes would keep an outdated value alive by repeating it.
+		// Add a reported round trip only if the peer measures it and this node does not, or if this node has no sample for the pair yet.
+		// If nodes also accepted values that the peer has only heard of, they would keep an outdated one alive by repeating it.
 		isFirstHand := d.pair.Has(peerRegion) && !d.pair.Has(m.region)
 		if isFirstHand || m.pairs[d.pair] == nil {
 			m.add(d.pair, d.roundTrip)

@@ -31,13 +31,13 @@ type DropoutDetector struct {
 }
 
 // Dropout describes a node that misses its renewals, although the cluster does not appear to be electing a leader. It says whether a peer
-// is renewed, whether other nodes may be serving, and which nodes this one still reaches.
+// still gets its lease renewed, whether other nodes may be serving, and which nodes this one still reaches.
 type Dropout struct {
 	// PeerIsRenewed is true if a peer is known to have a leader and a fresh lease. If it is false, the node reaches no majority of
 	// the voters. It cannot know whether they are down or cut off.
 	PeerIsRenewed bool
-	// OthersMayServe is true if a peer is renewed, or a majority of the voters is silent. It is false if enough voters answer or
-	// refuse connections to show that no node has a leader.
+	// OthersMayServe is true if PeerIsRenewed is, or if a majority of the voters neither answers nor refuses connections. Otherwise
+	// enough voters have answered or refused to show that no node has a leader.
 	OthersMayServe bool
 	// Reached lists this node and the peers that still answer. If any peer answers, it also lists the peers that were not asked.
 	Reached []wire.LeaseID
@@ -77,7 +77,8 @@ func (s *DropoutDetector) Dropout() *Dropout {
 	return nil
 }
 
-// HearsLeader reports whether this node has just heard from the leader and misses no renewal, so that a proposal should commit at once.
+// HearsLeader reports whether this node has heard from the leader within 40% of the heartbeat timeout, and misses no renewal of its lease.
+// A proposal should then commit at once.
 func (s *DropoutDetector) HearsLeader() bool {
 	return s.silence() < s.times().heard && !s.missesRenewals()
 }
@@ -117,8 +118,8 @@ func (s *DropoutDetector) awaitSilence(ctx context.Context, limit time.Duration)
 }
 
 // Run surveys the peers' statuses while the leader is silent or renewals are missing, and each time tries a renewal on a new connection to
-// the leader. If the node has lost the leader, is stuck on its disk or lags for three surveys, Run publishes a Dropout and calls onDropout.
-// Otherwise it clears the Dropout. It returns when ctx is canceled.
+// the leader. It publishes a Dropout and calls onDropout if the node has lost the leader, is stuck on its disk, or has fallen behind in
+// three surveys in a row that found a peer with a fresh lease. Otherwise it clears the Dropout. It returns when ctx is canceled.
 func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
@@ -159,8 +160,8 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		}
 
 		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority)
-		// The node counts as stuck, and so as a dropout at once, only if a peer is renewed while its own table waits for the disk. A table that
-		// waits for entries often continues when Raft replaces its connection.
+		// The node is stuck, and so a dropout at once, if its table is stuck on the disk while a peer still gets renewals. A table that only
+		// waits for entries does not count, because it often continues when Raft replaces its connection.
 		isStuck := d.PeerIsRenewed && s.keeper.tableStuck() && s.roster.replica().WaitsForDisk()
 		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
 		if lostLeader || isStuck || keepsLagging {
@@ -184,8 +185,9 @@ func (s *DropoutDetector) sharesRegion(node string) bool {
 	return peer.Region == self.Region
 }
 
-// sample splits the leases into those whose nodes a survey asks, and the rest. It asks this node, the voters, the next few non-voters, and
-// one neighbour in the region. In an election all nodes survey at once, and a connection between each pair would starve the voters.
+// sample splits the nodes' leases into those of the nodes to ask in a survey, and the rest. It picks this node, the voters, the first few
+// non-voters after this node in the list, and one other node of its region. In an election all nodes survey at once, and a connection
+// between each pair would starve the voters.
 func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
 	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.keeper.holder.leaseID() }))
 	leases = slices.Concat(leases[own:], leases[:own])
@@ -207,7 +209,7 @@ func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]stri
 }
 
 // survey asks all peers, or a sample, for their status, and returns a Dropout built from the answers, and whether a majority of the voters
-// has answered. It also saves which leader the peers hear, and whether one in this region does.
+// has answered. It also saves which leader the peers hear, and whether a node in this node's region hears that leader.
 // A survey always lasts until its timeout, so that a leader that the peers have just elected has time to reach this node too.
 func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajority bool) {
 	t := s.times()

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
-// This file migrates a data directory of format 1, which the release 06d001e9 wrote.
+// This file migrates a data directory of format 1, which the early release with the commit ID 06d001e9 wrote, to the current format.
 //
 // The migration first copies raftDir and nodeDir to originalDir. It then writes migratingText to the format file, and only
 // afterwards changes other files. After a crash, the format file therefore tells which of the two copies is the original.
@@ -140,7 +140,8 @@ func (d *dataDir) explainFormat1State(text []byte, err error) error {
 	return fmt.Errorf("the file has format 1 (release 06d001e9), but its table is missing; move %s away too, as docs/operations/upgrade.md describes", d.path(nodeDir))
 }
 
-// run migrates the data directory from format 1, step by step, and stops at the first error. A damaged table remains only in originalDir.
+// run migrates the data directory from format 1, step by step, and stops at the first error. If the table is damaged, the migrated replica
+// is empty, and the damaged files remain in originalDir.
 func (m *migration) run() error {
 	for _, step := range m.steps() {
 		if err := step(); err != nil {

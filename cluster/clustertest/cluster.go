@@ -38,7 +38,7 @@ type Cluster struct {
 	Rand *rand.Rand
 	// Keys holds the secrets that all nodes share.
 	Keys *trust.Keys
-	// SeparateKeyFiles gives each node its own copy of the key file.
+	// SeparateKeyFiles, if true, gives each node its own copy of the key file. Otherwise all nodes use the one object in Keys.
 	SeparateKeyFiles bool
 	// Configure, if set, adjusts a node's configuration before each start.
 	Configure func(node string, c *cluster.Config)
@@ -258,7 +258,7 @@ func (c *Cluster) cleanup() {
 // Log returns the combined log of all nodes, or about its first 4 MiB if it is longer.
 func (c *Cluster) Log() string { return c.log.text() }
 
-// logBuffer collects the nodes' log output in memory, up to about maxLogSize bytes, and copies all of it to an optional file.
+// logBuffer keeps about the first maxLogSize bytes of the nodes' log output in memory, and copies the whole output to an optional file.
 type logBuffer struct {
 	mu   sync.Mutex
 	b    strings.Builder

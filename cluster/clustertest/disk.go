@@ -78,8 +78,8 @@ func (d *Disk) Syncs() int {
 	return d.syncs
 }
 
-// Open opens or creates a file of the Raft log, extends it to size or at most 256 KiB, and wraps it so that its syncs have the disk's
-// faults. On a full disk, it fails for a new file. See [cluster.Config.OpenFile].
+// Open opens or creates a file of the Raft log, extends it to the smaller of size and 256 KiB, and wraps it so that its syncs have the
+// disk's faults. On a full disk, it fails for a new file. See [cluster.Config.OpenFile].
 func (d *Disk) Open(path string, size int64) (cluster.File, error) {
 	if err := d.openError(path); err != nil {
 		return nil, err

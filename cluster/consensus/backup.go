@@ -142,7 +142,7 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 // Restore replaces the cluster's table with a backup and ends all node leases. It must be called on the leader.
 //
 // The begin callback receives the ClusterInfo of the backup (saved) and of the current table (present). It returns the
-// command that starts the new generation. The edits change the backup's table before it replaces the current one.
+// command that starts the new generation. The commands in edits are applied to the backup's table before it replaces the current one.
 func (r *Replica) Restore(
 	ctx context.Context, src io.Reader, begin func(saved, present placement.ClusterInfo) placement.Recover, edits ...placement.Command,
 ) (BackupInfo, error) {

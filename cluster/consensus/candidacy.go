@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// A candidacy times this replica's pre-votes, so that voters that give up on a silent leader at the same time elect a new one in a
-// single round. It only repeats and delays pre-votes. Pre-votes change no state, so it cannot affect Raft's safety.
+// A candidacy decides when this replica sends its pre-vote requests, so that voters that give up on a silent leader at the same time elect
+// a new one in a single round. It only repeats and delays pre-votes. Pre-votes change no state, so it cannot affect Raft's safety.
 type candidacy struct {
 	isStanding func(term uint64) bool // whether this replica still wants pre-votes for the term
 	timeout    func() time.Duration   // raft's current election timeout
@@ -47,9 +47,12 @@ func (c *candidacy) standBack(d time.Duration) {
 	c.earliest = time.Now().Add(d)
 }
 
-// askForPreVote calls ask, which sends the request to one voter, with growing pauses until that voter grants it, has a later term, or the
-// round is over. It first waits out the delay of standBack, and holds a grant back for an election timeout if a rival is the better
-// candidate. Raft asks only once in a round, but a voter refuses until it has given up on the leader, and a connection may be broken.
+// askForPreVote calls ask, which sends a pre-vote request to one voter. It repeats the call with growing pauses until the voter grants the
+// pre-vote or has a later term, or the round is over. Raft itself asks only once in a round, but a voter refuses until it has given up on
+// the leader, and a connection may be broken.
+//
+// askForPreVote first waits out the delay of standBack. If a rival is the better candidate, it returns a granted pre-vote only after an
+// election timeout.
 func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse, ask func() error) error {
 	if !chans.Sleep(ctx, c.joinRound(request)) {
 		return ctx.Err()

@@ -88,7 +88,7 @@ func (a *answerTracker) confirm(servers []Server, leader string, term, round uin
 	})
 }
 
-// isMajority reports whether more than half of the voters match.
+// isMajority reports whether match returns true for more than half of the voters among servers.
 func isMajority(servers []Server, match func(id string) bool) bool {
 	voters, matches := 0, 0
 	for _, s := range servers {

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Format1 holds the table, the servers and the last log position of a replica that the release 06d001e9 wrote, for its migration. Its
-// files have the current layout. However, its entries and snapshots have an older encoding, and its servers have network addresses.
+// Format1 holds the table, the servers and the last log position of an old replica, for its migration. The build of commit 06d001e9 wrote
+// such replicas. Their files have the current layout, but entries and snapshots have an older encoding, and servers have network addresses.
 type Format1 struct {
 	// Term and Index identify the last entry. They are zero for an empty replica.
 	Term, Index uint64

@@ -16,8 +16,8 @@ type LeaderContacts struct {
 	earlier time.Time // the latest contact in any lower term
 }
 
-// Record saves now as the latest contact with a leader, either for the highest term or for the earlier ones. A new highest term moves the
-// previous contact to the earlier ones. A starting replica must record a contact in term 0, since it has forgotten its earlier contacts.
+// Record notes a contact at the time now with the leader of term. It keeps only two times: the latest contact in the highest term so far,
+// and the latest in any lower term. A starting replica must record a contact in term 0, since it has forgotten its earlier contacts.
 func (c *LeaderContacts) Record(term uint64, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,8 +33,8 @@ func (c *LeaderContacts) Record(term uint64, now time.Time) {
 	}
 }
 
-// Before returns the time of the last contact with a leader of a term below the given one. If the given term is not the highest one
-// seen or above it, the result may be later than that contact.
+// Before returns the time of the last contact with a leader of a term below the given one. If a higher term than the given one has been
+// recorded, the result is only an upper bound for that time.
 func (c *LeaderContacts) Before(term uint64) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,8 +51,8 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// SilenceBefore returns the time since this replica last had contact with a leader of a lower term, and so helped it to confirm its
-// leadership. Until the replica has reached term, it returns 0 and false. From then on, the replica never helps such a leader again.
+// SilenceBefore returns the time since this replica last had contact with a leader of a term below the given one, and true. Such a contact
+// may confirm that leader's leadership, and none can follow once the replica has reached term. Until then, it returns 0 and false.
 func (r *Replica) SilenceBefore(term uint64) (_ time.Duration, final bool) {
 	if r.Term() < term {
 		return 0, false

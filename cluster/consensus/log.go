@@ -205,8 +205,8 @@ func (s *logStore) flushBatch(first uint64, sizes []int) error {
 	return nil
 }
 
-// createSegment creates the next segment file, syncs the directory, and appends the segment to the log. The file is named after the index
-// first, which is raised if necessary so that the name sorts after all existing segments, even if the log was truncated.
+// createSegment creates the next segment file, syncs the directory, and appends the segment to the log. The file's name contains first, the
+// index of its first entry. After a truncation, createSegment may raise that number, so that the name sorts after all existing segments.
 func (s *logStore) createSegment(first uint64) (*segment, error) {
 	if n := len(s.segments); n > 0 {
 		first = max(first, s.segments[n-1].first+1)
@@ -249,7 +249,8 @@ func (s *logStore) indexBatch(seg *segment, offset int, first uint64, sizes []in
 	}
 }
 
-// DeleteRange removes the entries from one index to another, which must be a prefix or a suffix of the log, or the whole log.
+// DeleteRange removes the entries with indexes in [from, to]. It returns an error unless they are a prefix or a suffix of the log, or the
+// whole log.
 func (s *logStore) DeleteRange(from, to uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -52,7 +52,7 @@ func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- r
 	}
 }
 
-// isRedundant reports whether the current leader sends a snapshot whose entries the follower has all applied.
+// isRedundant reports whether req is of the follower's current term, and offers a snapshot whose entries the follower has all applied.
 func (f overlapFilter) isRedundant(req *raft.InstallSnapshotRequest) bool {
 	return req.Term == f.currentTerm() && req.LastLogIndex <= f.appliedIndex()
 }

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// farRoundTrip is the round trip from which a follower gets a pipeline. A nearer follower gains more from large batches, which
-	// form while the leader waits for its answer.
+	// farRoundTrip is the shortest round trip at which a follower counts as far and gets a pipeline. A nearer follower gains more from
+	// large batches, which form while the leader waits for its answer.
 	farRoundTrip = 10 * time.Millisecond
 	// requestsPerRoundTrip is the most requests that a pipeline sends in one round trip, because each one costs the follower a sync.
 	requestsPerRoundTrip = 16
@@ -116,8 +116,8 @@ func (p *pipeline) isOverdue() bool {
 	return len(p.inFlight) > 0 && time.Since(p.inFlight[0].at) > limit
 }
 
-// isNeedless reports whether the pipeline can skip req: it has no entries, and another request is in flight or was answered within
-// commitTimeout, or req tells a non-voter nothing new. Skipping such requests keeps a pipeline from adding traffic to an idle cluster.
+// isNeedless reports whether the pipeline can skip req, which keeps it from adding traffic to an idle cluster. A request without entries is
+// needless while another one is in flight or was answered within commitTimeout. So is any request that tells a non-voter nothing new.
 func (p *pipeline) isNeedless(req *raft.AppendEntriesRequest) bool {
 	p.mu.Lock()
 	recent := len(p.inFlight) > 0 || time.Since(p.lastAnswer) < commitTimeout
@@ -125,8 +125,8 @@ func (p *pipeline) isNeedless(req *raft.AppendEntriesRequest) bool {
 	return len(req.Entries) == 0 && recent || p.trans.isNeedlessRepeat(p.follower, req)
 }
 
-// skip sleeps for skipPause if the previous request was skipped just now. During a leadership transfer, raft sends empty requests in a
-// loop until the follower has caught up, and that loop would otherwise spin.
+// skip notes that a request is skipped, and sleeps for skipPause if the previous skip was less than skipPause ago. During a leadership
+// transfer, raft sends empty requests in a loop until the follower has caught up, and that loop would otherwise spin.
 func (p *pipeline) skip() {
 	if time.Since(p.lastSkip) < skipPause {
 		chans.Sleep(p.ctx, skipPause)
@@ -134,8 +134,8 @@ func (p *pipeline) skip() {
 	p.lastSkip = time.Now()
 }
 
-// pause waits until the follower has answered all requests, or can take another one: after the time that its last write took, and at least
-// a round trip divided by requestsPerRoundTrip. That time counts from sent, when the latest request was sent.
+// pause spaces the pipeline's requests. Counting from sent, the send time of the latest request, it waits as long as the follower's last
+// write took, and at least roundTrip/requestsPerRoundTrip. It returns early once the follower has answered all requests.
 func (p *pipeline) pause(sent time.Time, roundTrip time.Duration) {
 	for {
 		p.mu.Lock()
@@ -156,7 +156,8 @@ func (p *pipeline) pause(sent time.Time, roundTrip time.Duration) {
 }
 
 // readAnswers records the follower's answers, passes them to raft and wakes the sender. It ends the pipeline at an error or a refusal, or
-// if an answer is slow while more requests are in flight. It then closes the connection, which frees a blocked sender.
+// if an answer takes longer than the heartbeat timeout while more requests are in flight. It then closes the connection, which frees a
+// blocked sender.
 func (p *pipeline) readAnswers() {
 	defer p.conn.Close()
 	defer p.end()

@@ -161,8 +161,9 @@ func (r *Replica) propose(ctx context.Context, entries [][]byte, queued func()) 
 	return out.results, out.index, nil
 }
 
-// applyEntries passes entries to Raft, calls queued, and waits for all of them. It returns their commands' results and the last index. Its
-// error is ErrNotLeader only if Raft rejected every entry, ErrUnknown if some may have been committed, and errRejected if the table failed.
+// applyEntries passes entries to Raft, calls the callback queued, and waits until all entries are applied. It returns their commands'
+// results and the last index. Its error is ErrNotLeader only if Raft rejected every entry, ErrUnknown if some may have been committed, and
+// errRejected if the table could not apply one.
 func applyEntries(rf *raft.Raft, entries [][]byte, queued func()) (out commitResult, err error) {
 	futures := make([]raft.ApplyFuture, len(entries))
 	for i, e := range entries {

@@ -105,7 +105,7 @@ func Wipe(dir string) error {
 	return finishWipe(dir)
 }
 
-// finishWipe removes the replica's files, and then the marker wipeFile, if that marker shows that a wipe has started.
+// finishWipe removes the replica's files from dir, and then the marker wipeFile. It does nothing if that marker does not exist.
 func finishWipe(dir string) error {
 	_, err := os.Lstat(filepath.Join(dir, wipeFile))
 	if errors.Is(err, fs.ErrNotExist) {

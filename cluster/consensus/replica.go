@@ -23,7 +23,8 @@ import (
 
 // Timing holds raft's timeouts. Raft requires LeaderLease <= Heartbeat <= Election.
 type Timing struct {
-	// Heartbeat is the silence after which a voter gives up on its leader. A non-voter needs up to three times as long.
+	// Heartbeat is the silence after which a voter gives up on its leader. A non-voter may wait up to three times as long before it
+	// gives up.
 	Heartbeat time.Duration
 	// Election is the shortest time after which a candidate tries again. The first request for a vote takes four round trips if it
 	// needs a new connection.
@@ -32,7 +33,8 @@ type Timing struct {
 	LeaderLease time.Duration
 	// Request is the timeout of a request. It must be long enough for a large batch and a slow disk.
 	Request time.Duration
-	// Transfer, if it exceeds Election, is the time in which a successor must catch up and receive the request to start an election.
+	// Transfer is the time that a successor has, in a leadership transfer, to catch up and receive the request to start an election. If
+	// it is shorter than Election, then Election applies.
 	Transfer time.Duration
 	// Ping, unless it is 0, is the interval at which the voters test their idle connections to each other.
 	Ping time.Duration
@@ -140,7 +142,8 @@ func New(cfg Config, table *placement.Table) (*Replica, error) {
 	return r, nil
 }
 
-// commitTimeout is the time without a request after which raft repeats the commit index to a follower. Raft adds up to as much at random.
+// commitTimeout is the time without a request after which raft repeats the commit index to a follower. Raft lengthens each wait at random,
+// to at most twice this time.
 const commitTimeout = 50 * time.Millisecond
 
 func (r *Replica) raftConfig() *raft.Config {

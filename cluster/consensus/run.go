@@ -120,8 +120,8 @@ func (r *Replica) IsOnlyVoter() bool {
 	return len(voters) == 1 && voters[0].ID == r.cfg.ID
 }
 
-// shutdown refuses new requests, waits for pending ones, closes the connections, stops raft, waits for the helpers and closes the files.
-// After shutdownTimeout, it closes the connections, leaves the other steps to a goroutine, and returns ErrStuck.
+// shutdown refuses new requests, waits for pending ones, closes the connections, stops raft, waits for Run's helper goroutines and closes
+// the files. After shutdownTimeout, it closes the connections, leaves the other steps to a goroutine, and returns ErrStuck.
 func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 	r.mu.Lock()
 	r.closing = true
@@ -152,8 +152,8 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 
 // drainRequests waits for pending requests, because raft would leave some of them unanswered after its shutdown.
 //
-// Requests hang forever if abort has ended raft's main goroutine, so drainRequests gives up after the leader's lease plus 500 ms, and at
-// most half of shutdownTimeout. There is no timeout if a restore is running.
+// Requests hang forever if abort has ended raft's main goroutine, so drainRequests gives up after Timing.LeaderLease plus 500 ms, or after
+// half of shutdownTimeout if that is shorter. There is no timeout if a restore is running.
 func (r *Replica) drainRequests() {
 	answered := make(chan struct{})
 	go func() {

@@ -44,7 +44,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // ErrCorrupt means that synced data is damaged. The replica must discard its files and fetch the table from its peers.
 var ErrCorrupt = errors.New("corrupt data")
 
-// File is a log segment or the vote file. Tests substitute slow or failing files.
+// File is the interface through which a replica uses a log segment or the vote file. Tests substitute slow or failing files.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
@@ -189,8 +189,8 @@ type diskFile struct{ *os.File }
 // Sync flushes the file's data to the disk, but not its metadata. The file is preallocated, so its size never changes.
 func (f diskFile) Sync() error { return osfile.SyncData(f.File) }
 
-// diskLock is a mutex that may be held during a sync. Tests simulate a slow disk in virtual time, and testing/synctest never
-// advances that time while a goroutine waits for a sync.Mutex. The channel has a capacity of 1.
+// diskLock is a mutex, made of a channel with a capacity of 1, that may be held during a sync. A sync.Mutex would not do, because tests
+// simulate a slow disk in virtual time, and testing/synctest never advances that time while a goroutine waits for one.
 type diskLock chan struct{}
 
 func (l diskLock) Lock()   { l <- struct{}{} }

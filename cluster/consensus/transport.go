@@ -63,10 +63,11 @@ func (t *transport) filterRequests(f overlapFilter) {
 	t.stream.receivers.Go(func() { f.run(t.stream.ctx, t.NetworkTransport.Consumer(), t.filtered, t.noteRequest) })
 }
 
-// AppendEntries sends a request to a follower, with more entries if the batch is full, and records the answer. It skips a request that
-// tells a non-voter nothing new, and reports success for it. If replication fails, it waits up to maxFailureDelay for the follower's next
-// successful heartbeat before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected
-// follower would be slow to catch up.
+// AppendEntries sends a request to a follower, and records the answer. If the request has reached raft's batch limit, it first adds more
+// entries. It skips a request that tells a non-voter nothing new, and reports success for it.
+//
+// If replication fails, it waits up to maxFailureDelay for the follower's next successful heartbeat before returning the error. Otherwise
+// repeated failures would raise raft's backoff to 10 s, and a reconnected follower would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.isNeedlessRepeat(id, args) {
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}

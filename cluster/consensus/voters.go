@@ -206,11 +206,11 @@ func (p *plan) grow(target int) {
 	}
 }
 
-// demoteLeaving demotes the voters that are leaving, and first dead voters if a live majority requires it. If a replica is leaving and the
-// remaining voter count is even and exceeds target, it demotes one more voter, preferably a dead one.
+// demoteLeaving plans the demotion of the voters that are leaving. If that would cost the live majority, it demotes dead voters first.
+// If a replica is leaving and the remaining voter count is even and exceeds target, it demotes one more voter, preferably a dead one.
 func (p *plan) demoteLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
-	// left starts as true if a leaving replica has no vote, because a previous leader may have demoted it already.
+	// left records that a leaving replica has lost its vote. That may be so from the start, because a previous leader may have demoted it.
 	left := p.count(func(q *Peer) bool { return q.Leaving && !q.Voter }) > 0
 	for p.demote(leaving) || p.count(func(q *Peer) bool { return q.Voter && q.Leaving && q.ID != p.leader }) > 0 && p.demote(isDeadVoter) {
 		left = true
@@ -233,7 +233,7 @@ func (p *plan) preferRegion(target int) {
 }
 
 // balance plans to move votes, one by one, out of any region whose live voters hold at least half of all votes. Each vote goes to a
-// candidate in a region that stays a minority with it, and balance stops when there is none.
+// candidate whose region still has less than half of the votes afterwards. balance stops when there is no such candidate.
 func (p *plan) balance() {
 	most := (p.remainingVoters() - 1) / 2
 	overLimit := func(q *Peer) bool { return q.Live && p.liveVotersIn(q.Region) > most }

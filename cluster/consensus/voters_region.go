@@ -20,8 +20,8 @@ func PlanVote(peers []Peer, leader, id string) []Change {
 	return p.steps
 }
 
-// VotersUnder predicts the cluster's voters after the leadership has moved from leader to successor, and the votes have been
-// redistributed to prefer the successor's region. If that leaves two voters, it returns only the successor.
+// VotersUnder predicts the cluster's voters after the leadership has moved from leader to successor, and the votes have been redistributed
+// to prefer the successor's region. If that leaves two voters, it returns only the successor, because the old leader gives up its vote.
 func VotersUnder(peers []Peer, leader string, successor Peer, maxVoters int) []Peer {
 	peers = slices.Clone(peers)
 	apply := func(steps []Change) {

@@ -24,7 +24,8 @@ const (
 	// stallLimit is the time without a commit after which a leader hands over. It is long, because a stall delays only changes
 	// of the table, while an election on slow disks can outlast the leases.
 	stallLimit = 4 * time.Second
-	// takeOverLimit is the time without a new entry after which a follower may replace its leader. The leader hands over first.
+	// takeOverLimit is the time without a new entry after which a follower may replace its leader. It exceeds stallLimit, so that the
+	// leader can hand over by itself first.
 	takeOverLimit = 2 * stallLimit
 
 	handOverBackoff = 2 * time.Second
@@ -125,7 +126,7 @@ func (w *watchdog) patience() time.Duration {
 }
 
 // fitElectionTimeout sets raft's election timeout to the configured one, or to the time that disks like the local one need to store the
-// votes if that is longer. On slow disks, every election would otherwise time out. On a leader, it is at least Timing.Transfer.
+// votes if that is longer. On slow disks, every election would otherwise time out. A leader's timeout is also at least Timing.Transfer.
 func (w *watchdog) fitElectionTimeout() {
 	r := w.replica
 	want := max(r.cfg.Timing.Election, w.electionDelay())
@@ -137,8 +138,8 @@ func (w *watchdog) fitElectionTimeout() {
 	}
 }
 
-// giveUpSilentLeader makes raft on a voter check its leader, and so give it up, as soon as the leader has been silent for the heartbeat
-// timeout. Raft's own check comes at random, up to twice that time later, and a voter refuses all votes until then.
+// giveUpSilentLeader makes a voter stop following its leader as soon as the leader has been silent for the heartbeat timeout, by triggering
+// raft's check early. Raft's own check comes at random, up to twice that time later, and a voter refuses all votes until then.
 //
 // This causes no election that would not come anyway, because a leader steps down if a majority has not heard it for that time.
 func (w *watchdog) giveUpSilentLeader() {
@@ -187,9 +188,9 @@ func (w *watchdog) planStandingBack() {
 	}
 }
 
-// handOverIfStalled asks a random responsive voter to start an election if this leader's commits have stalled for stallLimit plus its
-// patience, at most once per handOverBackoff. The election deposes this leader, so it asks only if the other voters can win it alone. It
-// sends the request directly through the transport, because raft's main goroutine may be blocked.
+// handOverIfStalled asks a random responsive voter to start an election if this leader's commits have stalled for stallLimit plus
+// w.patience(), at most once per handOverBackoff. The election deposes this leader, so it asks only if the other voters can win it alone.
+// It sends the request directly through the transport, because raft's main goroutine may be blocked.
 func (w *watchdog) handOverIfStalled() {
 	r := w.replica
 	stall := r.progress.stallDuration()

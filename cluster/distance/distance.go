@@ -10,10 +10,10 @@ import (
 // sameDistance is the difference below which two regions count as equally near.
 const sameDistance = 5 * time.Millisecond
 
-// Map has the round trips between pairs of regions. A nil Map knows none.
+// A Map holds the round trip between each known pair of regions. In a nil Map, no pair is known.
 type Map map[Pair]time.Duration
 
-// Pair has two regions in alphabetical order.
+// A Pair holds the names of two regions in alphabetical order, and is the key of a Map.
 type Pair [2]string
 
 // PairOf returns the same Pair for either order of the regions.
@@ -37,8 +37,8 @@ func (m Map) Between(a, b string) (time.Duration, bool) {
 	return roundTrip, ok || a == b
 }
 
-// Nearest returns the members of regions that are nearest to the region from, all those within 5 ms of the shortest round trip. If regions
-// contains from, the result is only from. The result is empty if no distance to any of the regions is known.
+// Nearest returns those of the given regions that are nearest to the region from: all within 5 ms of the shortest round trip. If from is
+// itself in the list, the result is only from. The result is empty if no distance to any of the regions is known.
 func (m Map) Nearest(from string, regions []string) (nearest []string) {
 	if slices.Contains(regions, from) {
 		return []string{from}

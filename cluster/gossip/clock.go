@@ -24,7 +24,8 @@ type Clock struct {
 	Offset time.Duration
 	// Differs is set once Offset exceeds 15 s in either direction, which is too large for tokens. It stays set until Offset is within 10 s.
 	Differs bool
-	// Wrong is set if the clock is also that far from a majority of all clocks, including its own. With two nodes, only Differs is set.
+	// Wrong is set if this node's clock exceeds the limit of Differs against a majority of all nodes, counting this node. Of two nodes,
+	// neither is therefore Wrong.
 	Wrong bool
 }
 
@@ -39,7 +40,8 @@ type clockReading struct {
 
 const timeSize = 8
 
-// appendTime appends wall as 8 bytes of Unix milliseconds, which start the payload of a probe's ack. Config.Report's result follows.
+// appendTime appends wall to b as 8 bytes of Unix milliseconds. The payload of a probe's ack starts with these bytes, and the caller adds
+// the result of Config.Report after them.
 func appendTime(b []byte, wall time.Time) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(wall.UnixMilli()))
 }

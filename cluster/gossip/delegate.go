@@ -19,7 +19,8 @@ type delegate struct{ *Gossip }
 // errRejected marks errors that the delegate has logged already.
 var errRejected = errors.New("peer rejected")
 
-// NotifyAlive logs and returns an error, so that memberlist ignores the node, if it has invalid metadata or belongs to another cluster.
+// NotifyAlive is called by memberlist when a node is announced as alive. If that node has invalid metadata or belongs to another cluster,
+// NotifyAlive logs a warning and returns an error, so that memberlist ignores the node.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	m, err := parseMember(n)
 	if err != nil {

@@ -214,8 +214,8 @@ func (g *Gossip) sendLoads(list *memberlist.Memberlist) {
 	}
 }
 
-// rejoinLoop removes long-gone members from the list and joins the missing seeds every 10 s, or every second while the node has no peers,
-// and then also warns of failures. It returns when the node has left or ctx ends.
+// rejoinLoop removes long-gone members from the list and joins the missing seeds, every 10 s. While the node has no live peers, it does so
+// every second, and warns of failed joins. It returns when the node has left or ctx ends.
 func (g *Gossip) rejoinLoop(ctx context.Context, list *memberlist.Memberlist) {
 	log := loglimit.New(g.cfg.Log, time.Minute)
 	for !g.left.Load() {

@@ -33,8 +33,8 @@ func (g *Gossip) loadKeys() error {
 	return installKeys(&g.ring, primary, all)
 }
 
-// installKeys replaces the keys of a ring with primary and all, and makes primary the key for encryption. It changes nothing if a key has
-// the wrong size. It adds the new keys before it removes the old keys, so that decryption keeps working during the change.
+// installKeys makes ring hold exactly the key primary, for encryption, and the keys in the list all. It changes nothing if a key has the
+// wrong size. It adds the new keys before it removes the old keys, so that decryption keeps working during the change.
 func installKeys(ring *memberlist.Keyring, primary []byte, all [][]byte) (err error) {
 	wanted := append([][]byte{primary}, all...)
 	for _, key := range wanted {

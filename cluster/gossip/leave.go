@@ -64,8 +64,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	})
 }
 
-// withList runs f with the running memberlist in a goroutine, and waits until f returns or ctx ends. It returns ErrNotRunning if there is
-// none. Run waits for f before shutting memberlist down, because memberlist panics if Leave follows Shutdown.
+// withList calls f with the memberlist in a goroutine, and waits until f returns or ctx ends. It returns ErrNotRunning if memberlist is not
+// running. Run waits for f before shutting memberlist down, because memberlist panics if Leave follows Shutdown.
 func (g *Gossip) withList(ctx context.Context, f func(*memberlist.Memberlist) error) error {
 	done := make(chan error, 1)
 	g.mu.Lock()

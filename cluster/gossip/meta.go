@@ -32,7 +32,7 @@ type Meta struct {
 	Draining    bool         `json:"draining,omitzero"`
 	DNS         bool         `json:"dns,omitzero"`  // the node serves the cluster's DNS zone
 	WrongClock  bool         `json:"skew,omitzero"` // the node's clock is far from a majority of all clocks
-	// Stopped is the last lease under which the node has announced a stop.
+	// Stopped is the ID of the latest lease that the node held when it announced that it was stopping, or 0.
 	Stopped wire.LeaseID `json:"stop,omitzero"`
 	// IPv4 and IPv6 are the addresses at which clients reach the node. Either may be unset.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
