@@ -29,7 +29,7 @@ type createResult struct {
 }
 
 // keyedCreate is the cache's entry for a create request that has an Idempotency-Key. It identifies the request and its sender, and gets
-// the result or error that retries wait for. The fields up to done are constant.
+// the result or error that retries wait for. Only result and err change after it is added.
 type keyedCreate struct {
 	key         [sha256.Size]byte  // the hash of app, user and Idempotency-Key
 	requestHash [sha256.Size]byte  // a retry must have the same hash

@@ -109,7 +109,7 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 }
 
 // renewableGuest verifies the guest token of a renewal request, and returns its user. It fails if the token is invalid, or if that user is
-// banned or deleted. If the token's key is refused while the node is not ready, the error is the temporary problemNotReady.
+// banned or deleted. If the token's signing key is refused while the node is not ready, the error is the temporary problemNotReady.
 func (a *API) renewableGuest(r *http.Request, app wire.AppID) (auth.Identity, error) {
 	id, err := a.deps.Tokens.VerifyGuest(app.String(), requestCredential(r))
 	if errors.Is(err, auth.RefusedKey) && a.deps.Ready() != nil { // this node's table may lack a new key

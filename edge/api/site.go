@@ -8,13 +8,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sharedPatterns lists the API's routes at whose paths the static site may have a page too: the user lookups, and two paths of WebSockets.
-// Without credentials, the API could answer all but GET /users/{id} only with an error.
+// sharedPatterns lists the API's routes at which the static site's page takes precedence, if the request has no credentials. They are the
+// user lookups and two paths of WebSockets. Of these, only GET /users/{id} could succeed without credentials.
 var sharedPatterns = []string{"GET /users/{id}", "GET /{app}/users/{id}", "GET /connect/{app}", "GET /{segment}"}
 
-// SitePath decides whether a static site that shares the API's host may answer a GET or HEAD request, and returns the unescaped path
-// without PathPrefix. ok is false if the node itself must answer. If isShared is true, the node answers whenever the site does not. The
-// caller must not pass a request for a room to the site if that request has a token.
+// SitePath decides whether a static site on the API's host may answer a GET or HEAD request, and returns the unescaped path without
+// PathPrefix. ok is false if the node itself must answer. isShared is true if the node serves the path too, and so answers if the site
+// does not. The caller must not pass a request for a room to the site if that request has a token.
 func (a *API) SitePath(r *http.Request) (path string, isShared, ok bool) {
 	if prefix := a.PathPrefix(); prefix != "" && r.URL.EscapedPath() == prefix {
 		return "", false, true // the site's own folder, without a slash
