@@ -46,7 +46,7 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 	return nil
 }
 
-// CheckName returns an error if the name is too long, is unsafe to print or belongs to another app.
+// CheckName returns an error if a name for the app is too long, is unsafe to print or belongs to another app.
 func (p Policy) CheckName(app wire.AppID, name string) error {
 	if len(name) > maxNameLength {
 		return fmt.Errorf("app name must be at most %d bytes, got %d", maxNameLength, len(name))
@@ -76,7 +76,7 @@ func CheckLimits(maxRooms, maxMessage, maxBody int) error {
 	return nil
 }
 
-// CheckLogin returns an error if a login configuration is too large, does not parse, or has parts that would be ignored. It may be empty.
+// CheckLogin returns an error if a login configuration is too large, does not parse, or has parts that would be ignored. raw may be empty.
 func CheckLogin(raw json.RawMessage) error {
 	if len(raw) > placement.MaxLogin {
 		return fmt.Errorf("login configuration must be at most %d bytes, got %d", placement.MaxLogin, len(raw))

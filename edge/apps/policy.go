@@ -62,7 +62,7 @@ func (p Policy) HasSecret(app wire.AppID, secret wire.Secret) bool {
 	return p.Open && app == hash
 }
 
-// TokenKeys returns the public keys of the app's secrets, which verify tokens issued by the app's own servers. It omits zero keys.
+// TokenKeys returns the public keys of the app's secrets, which verify tokens issued by the app's own servers. It omits all-zero keys.
 func (p Policy) TokenKeys(app string) []ed25519.PublicKey {
 	id, err := wire.ParseAppID(app)
 	if err != nil {
