@@ -196,7 +196,7 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 }
 
 // openOrCreate checks a peer's request against the table, and then creates the room or adds the session to it. If the session cannot
-// join, it sends NOT_OWNER and closes the peer's room. A non-nil retry means that the table lags, and that nothing was done.
+// join, it sends the peer NOT_OWNER and closes this remoteRoom. A non-nil retry means that the table lags, and that nothing was done.
 func (rr *remoteRoom) openOrCreate(q *request) (retry <-chan struct{}) {
 	key, ours, retry := rr.checkTable(q)
 	if retry != nil {

@@ -64,7 +64,7 @@ type Deps struct {
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
 	// DialBeside connects to a peer on the path of a connection that Dial has returned. If it is nil, Dial is used.
 	DialBeside func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
-	// Probe asks a peer whether a tunnel is alive. It may be nil.
+	// Probe asks a peer whether a backend's tunnel there is alive. If it is nil, no tunnel on a peer counts as alive.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 }
 
@@ -160,7 +160,7 @@ func (b *Bridge) sharesRegion(node wire.LeaseID) bool {
 // IsOnlyNode reports whether this node has no peers.
 func (b *Bridge) IsOnlyNode() bool { return len(b.peers()) == 0 }
 
-// Probe asks a backend's owner node whether the backend's tunnel is alive. It returns false without a reply within probeTimeout.
+// Probe asks a backend's owner node whether the backend's tunnel is alive. If no reply comes within probeTimeout, it returns false.
 func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
 	alive, err := b.probe(ctx, entry)
 	return err == nil && alive

@@ -31,7 +31,8 @@ func (out *Outbound) Disown(id wire.RoomID, epoch wire.Epoch) {
 // Done returns a channel that is closed when the flow has ended.
 func (out *Outbound) Done() <-chan struct{} { return out.done }
 
-// RoomAccepted reports success to the pending Create call for the room. If the room has no path on this flow, it also releases it there.
+// RoomAccepted reports success to the pending Create call for the room. If the room has no path on this flow, it also tells the owner node
+// to free the flow's state for the room.
 func (out *Outbound) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	out.leaveIfUnused(id, epoch)
 	out.creates.Finish(id, epoch, 0)
@@ -56,20 +57,20 @@ type remoteCreates struct {
 	byKey sync.Map // maps room.Key to *remoteCreate
 }
 
-// add starts to track a create. It returns false if the room is already being created.
+// add starts to track a peer's creation of a room. It returns false, and changes nothing, if the room is already being created.
 func (cs *remoteCreates) add(key room.Key, c *remoteCreate) bool {
 	_, duplicate := cs.byKey.LoadOrStore(key, c)
 	return !duplicate
 }
 
-// find returns the room's create, or nil if the room is not being created.
+// find returns the remoteCreate of a room, or nil if no peer's creation of the room is tracked.
 func (cs *remoteCreates) find(key room.Key) *remoteCreate {
 	value, _ := cs.byKey.Load(key)
 	c, _ := value.(*remoteCreate)
 	return c
 }
 
-// remove stops tracking a create. If several callers remove the same create, it returns true for only one of them.
+// remove stops tracking a peer's creation of a room. If several callers remove the same one, it returns true for only one of them.
 func (cs *remoteCreates) remove(key room.Key, c *remoteCreate) bool {
 	return cs.byKey.CompareAndDelete(key, c)
 }
@@ -122,8 +123,8 @@ func (rr *remoteRoom) replyToCreate(reply owner.CreateReply) {
 	rr.in.far.Flush()
 }
 
-// NotOwner frees the flow's state for a room after the peer has given up creating the room, and has the backend delete it. An older
-// backend only drops the room. If the row is pending, RowChanged tells the backend to drop the room once the row is removed.
+// NotOwner handles the frame with which a peer gives up creating a room. It frees the flow's state for the room, and has the backend delete
+// the room, or only drop it if the backend is older. If the row is pending, RowChanged has the backend drop it once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	if t := in.bridge.owner.Tunnel(in.target.Backend); t != nil {
 		t.Conn.CancelCreate(id, epoch)

@@ -156,19 +156,19 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 	}
 }
 
-// Acked forwards a client's acknowledgement to the backend, if the channel is a request or the backend numbers the session's messages.
+// Acked forwards a client's acknowledgement to the backend, if the channel carries an HTTP request or a session with numbered messages.
 func (in *Inbound) Acked(channel uint32, seq uint64) {
 	in.updateHosted(channel, func(s *owner.HostedSession) { s.Ack(seq) })
 }
 
 // Repeat passes on a peer's request that the backend resend its messages to a channel's session, from number first on. It does nothing
-// unless the channel is a request or the backend numbers the session's messages.
+// unless the channel carries an HTTP request, or the backend numbers the session's messages.
 func (in *Inbound) Repeat(channel uint32, first uint64) {
 	in.updateHosted(channel, func(s *owner.HostedSession) { s.Repeat(first) })
 }
 
-// updateHosted calls change with a channel's hosted session, inside Room.Update. It does nothing unless the channel is a request, or a
-// session whose backend numbers its messages and so takes acknowledgements.
+// updateHosted calls change with a channel's hosted session, inside Room.Update. It does nothing unless the channel carries an HTTP
+// request, or a session whose backend numbers its messages and so takes acknowledgements.
 func (in *Inbound) updateHosted(channel uint32, change func(s *owner.HostedSession)) {
 	if s := in.session(channel); s != nil && s.room.Load() != nil {
 		s.room.Load().Update(func() {
@@ -304,8 +304,8 @@ func (in *Inbound) throttle(deadline time.Time) time.Time {
 	return deadline
 }
 
-// flushSoon flushes the flow in a goroutine, unless one is about to do so, so that the control frames of many sessions share a write. That
-// goroutine then closes the flow if its queue stays full.
+// flushSoon flushes the flow in a goroutine, so that the control frames of many sessions share a write. It does nothing if such a flush is
+// already scheduled. The goroutine then closes the flow if its queue stays full for throttleTimeout, or is full while the link is down.
 func (in *Inbound) flushSoon() {
 	wasScheduled := in.flushScheduled.Swap(true)
 	if wasScheduled {
@@ -318,7 +318,7 @@ func (in *Inbound) flushSoon() {
 	})
 }
 
-// RoundTrip passes a client's round trip from the peer to the backend, and keeps it for later opens of the session.
+// RoundTrip passes a client's round-trip time from the peer to the backend, and keeps it for later opens of the session.
 func (in *Inbound) RoundTrip(channel, micros uint32) {
 	s := in.session(channel)
 	if s == nil {

@@ -16,7 +16,7 @@ import (
 // This file stops the flows of an app while the node has no permit for it: the node lacks its lease, and the app needs a quorum. A flow has
 // one app, but a link carries the flows of many. The link's reader therefore queues the work of paused apps, and continues with the others.
 
-// maxPostponedBytes limits the queue of postponed events. The node cuts a flow whose frames do not fit.
+// maxPostponedBytes limits the queue of events that wait for the node's lease. Once it is full, a flow that has to add frames is closed.
 const maxPostponedBytes = 64 << 20
 
 // flowReceiver handles the frames that arrive on a flow, and is an Inbound or an Outbound. Its Flush may wait for the node's lease.
@@ -156,7 +156,7 @@ func (p *postponed) drain(context.Context) {
 	}
 }
 
-// take removes and returns all events. If there are none, it marks the queue as inactive, and the caller's goroutine must end.
+// take removes and returns all postponed events. If there are none, it marks the queue as inactive and returns nil, which ends drain.
 func (p *postponed) take() (events []postponedEvent) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -169,8 +169,8 @@ func (p *postponed) take() (events []postponedEvent) {
 	return events
 }
 
-// inOrder handles a peer's notice at once if no events are postponed, and otherwise queues it behind them, blocking as add does. A full
-// queue drops the notice, and counts it as rejected.
+// inOrder handles a peer's notice at once if no events are postponed. Otherwise it queues the notice behind them with add, which blocks
+// the link's reader. If the queue is full, it drops the notice and counts it as rejected.
 func (p *postponed) inOrder(notice []byte, handle func([]byte)) {
 	switch {
 	case !p.active.Load():

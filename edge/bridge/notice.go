@@ -24,8 +24,8 @@ func (b *Bridge) Notify(to wire.LeaseID, backend wire.BackendID, notice []byte) 
 	}
 }
 
-// FlushFlow writes the queued frames of the flow to a backend on a peer, if there is such a flow. It returns false, and writes nothing,
-// only while the flow is being replaced, because it has ended or leads to the backend's former node.
+// FlushFlow writes the queued frames of the flow to a backend on a peer. It returns true if it has done so, or if there is no such flow.
+// It returns false, and writes nothing, if the flow has ended or leads to the backend's former node.
 func (b *Bridge) FlushFlow(entry *placement.Backend) bool {
 	if out := b.Find(entry.ID); out != nil {
 		if !out.isOpenTo(entry.Node) {
@@ -68,8 +68,8 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	b.peersChanged.Broadcast()
 }
 
-// AwaitPeers waits until missing is false for every peer, and returns false after the timeout or once ctx ends. It checks again after each
-// change of the peers, and after each call of OnNotice.
+// AwaitPeers returns true as soon as the callback missing is false for every peer, or false after the timeout or once ctx ends. It checks
+// again after each change of the peers, and after each call of OnNotice.
 func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool {
 	return chans.WaitUntil(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
 }
@@ -79,7 +79,7 @@ func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing 
 //	in flight  u8 3 | 32 bytes app | u64 backend | repeated: 16 bytes sender, u64 epoch, u64 first, u64 last
 const (
 	noticeInFlight byte = 3
-	// inFlightLevel is the feature level from which all nodes know the notice.
+	// inFlightLevel is the feature level from which all nodes know the "in flight" notice.
 	inFlightLevel = 3
 
 	inFlightHeader = 41

@@ -54,7 +54,7 @@ type Outbound struct {
 	near   *tunnel.Near
 	done   chan struct{} // closed when the flow has shut down
 
-	// These parts have the flow's channels, pending creates, wait reasons and isolator. Each is safe for concurrent use.
+	// These parts track the flow's channels, pending creates, wait reasons and suspect messages. Each is safe for concurrent use.
 	channels room.Channels[channel] // the open channels of all open paths
 	creates  owner.PendingCreates   // the creates that await the backend's answer
 	waits    announcedWaits         // why the backend's rooms wait, as far as the peer has said
@@ -237,8 +237,8 @@ func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
 }
 
 // closeAfterResponses closes the flow to a backend that has changed its node, once its open requests have their responses or after
-// lastFramesWait, and then reports the backend as changed. It waits because the table's change can overtake the end of a response, which
-// the backend cannot send again.
+// lastFramesWait. It then calls Env.BackendChanged, so that the rooms open a new flow. It waits because the table's change can overtake
+// the end of a response, which the backend cannot send again.
 func (out *Outbound) closeAfterResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lastFramesWait)
 	defer cancel()
@@ -269,8 +269,8 @@ func (out *Outbound) close() {
 	}
 }
 
-// Ended marks an open flow as broken, and shuts it down in the background, so that its leave notifications count as unsent. After a delay,
-// it unregisters the flow and reports the backend as changed, so that the rooms open a new flow.
+// Ended marks an open flow as broken. In the background, it then shuts the flow down, and marks its leave notifications to be sent again.
+// After a delay, it unregisters the flow and reports the backend as changed, so that the rooms open a new flow.
 func (out *Outbound) Ended(err error) {
 	wasOpen := out.state.CompareAndSwap(flowOpen, flowBroken)
 	if !wasOpen {
@@ -467,7 +467,7 @@ func (out *Outbound) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []by
 	}
 }
 
-// ToAll forwards a broadcast to this node's sessions in the room.
+// ToAll queues a broadcast for this node's sessions in the room, apart from the one on the channel except.
 func (out *Outbound) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
 	r := out.lockRoom(id, epoch)
 	if r == nil {
@@ -627,5 +627,5 @@ func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	out.bridge.owner.Leaves.MarkUnsent(out.Process, &id) // the peer has dropped the room's CLOSE frames
 }
 
-// Leaving records that the backend is shutting down, so its exit does not count as a crash.
+// Leaving handles the backend's announcement that it is shutting down. It records that, so that the exit does not count as a crash.
 func (out *Outbound) Leaving() { out.shuttingDown.Store(true) }

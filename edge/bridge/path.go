@@ -181,7 +181,7 @@ func (c *channel) Repeat(first uint64) {
 	c.path.room.FlushLater(c.path.downlink.Conn)
 }
 
-// RoundTrip sends the owner node the client's round trip in microseconds, unless the path is closed.
+// RoundTrip sends the owner node the client's round-trip time in microseconds, unless the path is closed.
 func (c *channel) RoundTrip(micros uint32) {
 	if p := c.path; !p.closed.Load() {
 		p.downlink.RoundTrip(c.info, micros)

@@ -202,8 +202,8 @@ func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
 	in.flushSoon()
 }
 
-// reject marks the room as closed and, unless it was closed already, sends NOT_OWNER, which makes the peer look up the room again. The
-// caller must call close afterwards.
+// reject marks the remoteRoom as closed and, unless it was closed already, sends NOT_OWNER, which makes the peer look up the room again.
+// The caller must call close afterwards.
 func (rr *remoteRoom) reject() {
 	wasClosed := rr.closed.Swap(true) // set before sending, so that the peer's retry gets a new remoteRoom
 	if !wasClosed {
@@ -221,8 +221,8 @@ func (rr *remoteRoom) Evict() {
 	rr.room.AfterUnlock(rr.close)
 }
 
-// close marks the room as closed, takes it off its flow, and removes its remaining sessions. It also completes all calls of Drain, and
-// wakes the backlog so that it drops its requests. The caller must not hold any lock.
+// close marks the remoteRoom as closed, takes it off its flow, and removes the peer's remaining sessions from the room. It also completes
+// all calls of Drain, and wakes the backlog so that it drops its requests. The caller must not hold any lock.
 func (rr *remoteRoom) close() {
 	in := rr.in
 	rr.closed.Store(true)
@@ -244,8 +244,8 @@ func (rr *remoteRoom) close() {
 	}
 }
 
-// lostCode returns the close code for a session that has lost its flow. That is CodeAbnormal, after which the client may resume, if the
-// backend numbers its messages to the session, or may do so for a resumed session. Otherwise it is CodeGoingAway.
+// lostCode returns the close code for a session that has lost its flow: CodeAbnormal if the client may resume, and otherwise CodeGoingAway.
+// A client may resume if the backend numbers its messages to the session, or if the session is a resumed one and mayBeNumbered is true.
 func (s *remoteSession) lostCode() wire.Code {
 	if s.numbered || s.info.Resumed && s.mayBeNumbered() {
 		return wire.CodeAbnormal
@@ -282,7 +282,7 @@ func (s *remoteSession) join(key room.Key) (joined bool) {
 }
 
 // leave takes a joined session out of its remoteRoom's counts, and with the last one removes the remoteRoom as an audience. It then closes
-// the hosted session with code, or only discards it during a handover. The caller holds the room's lock.
+// the hosted session with code, or only discards it if Evict has set remoteRoom.handover. The caller holds the room's lock.
 func (s *remoteSession) leave(code wire.Code) {
 	if !s.joined {
 		return
