@@ -26,7 +26,7 @@ const (
 	maxKernelWait = 500 * time.Millisecond
 	// maxOverdue is how many accepted connections may queue in overdueConns before the oldest is closed. It is the kernel's default backlog.
 	maxOverdue = 4096
-	// giveUpAfter is the waiting time after which a client that has closed its end is assumed to have left.
+	// giveUpAfter is how long a connection must have waited to be served before a client that has closed its end is assumed to have left.
 	giveUpAfter = 3 * time.Second
 )
 

@@ -15,7 +15,7 @@ import (
 
 // Ender tells how a plain WebSocket client's connection has ended. The entrance.Out of such a client implements it.
 type Ender interface {
-	// Ending returns the close code and reason that the agent's server must get for the connection. Call it during Session.Leave.
+	// Ending returns the close code and reason that the server behind the agent must get for the connection. Call it during Session.Leave.
 	Ending() (code wire.Code, reason string)
 }
 
@@ -29,7 +29,7 @@ type agentOut struct {
 var _ Ender = agentOut{}
 
 // Close closes the connection with code and reason. If the client has already sent its close frame, Close uses the client's code instead,
-// and records the client as the cause. Kick has the same exception.
+// and records the client as the cause, as Kick does too.
 func (o agentOut) Close(code wire.Code, reason string) {
 	if o.t.awaitsClose.Load() {
 		o.finishLeaving()
@@ -79,8 +79,8 @@ type agentWS struct {
 }
 
 // observeControl passes a client's valid close frame on to the agent, and keeps its exact code and reason. It also passes on pings and
-// pongs if the backend accepts them, except for pongs that answer a ping of the node or the agent. It reports whether the node's reply to
-// a close frame is postponed.
+// pongs if the backend accepts them, except for pongs that answer a ping of the node or the agent. It returns true only for a close frame
+// whose reply has to wait for the server behind the agent.
 func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 	switch {
 	case in.op == ws.OpClose && len(in.payload) == 0:
@@ -187,8 +187,8 @@ func (t *agentWS) appendMessage(b, payload []byte, m *memory.Shared, unreliable 
 const closeWait = 5 * time.Second
 
 // passClose marks the client as leaving, and passes its valid close frame on to the agent. It returns false if there is no session, or the
-// session cannot pass the frame. Otherwise it returns true, and the node's reply is postponed until the server has closed, for at most
-// closeWait, so that the server's last messages reach the client first.
+// session cannot pass the frame. Otherwise it returns true, and the node replies only once the server behind the agent has closed, or after
+// closeWait, so that this server's last messages reach the client first.
 func (t *agentWS) passClose(payload []byte) bool {
 	c := t.c
 	c.leaveCode = closeReplyCode(payload)

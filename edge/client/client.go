@@ -178,9 +178,9 @@ func (c *client) leaveSession() {
 	c.session.Leave(c.mayResume())
 }
 
-// mayResume reports whether an SDK client would reconnect after this connection has ended: the connection was lost, or the server's close
-// code allows it. After a client's own close, it is true only if that followed a GoAway, because the close can reach the backend before the
-// client's new session, or if the client gave up a silent connection.
+// mayResume reports whether an SDK client would reconnect after this connection has ended. It would if the connection was lost, or if the
+// node's close code allows it. If the client itself has closed, it would only if it gave up a silent connection, or if the node had sent it
+// GoAway. In that last case, the close can reach the backend before the client's new session does.
 func (c *client) mayResume() bool {
 	closed := c.closed.Load()
 	if closed != nil && closed.label == labelClient {
@@ -189,9 +189,9 @@ func (c *client) mayResume() bool {
 	return closed == nil || closed.code.Reconnect() != wire.ReconnectNever
 }
 
-// teardown reports the disconnect to the recorder, closes the connection, and releases its buffers and its places in the limits. If the
-// server has begun to close, teardown first flushes and discards input until the connection ends, or until Config.Linger has passed while
-// the server is stopping. It also logs a warning if the server has refused an oversized message.
+// teardown reports the disconnect to the recorder, closes the connection, and releases its buffers and its places in the limits. If close
+// has been called, teardown first flushes the output, and discards input until the connection ends. During a shutdown, it waits for at most
+// Config.Linger. It also logs a warning if the node has refused an oversized message.
 func (c *client) teardown() {
 	c.ahead.close()
 	c.recordDisconnect()

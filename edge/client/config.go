@@ -58,7 +58,7 @@ type Deps struct {
 	OnRTT func(client netip.Addr, rtt time.Duration)
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
 	IsListed func(wire.AppID) bool
-	// Nodes, if set, has the addresses that SDK clients may learn.
+	// Nodes, if set, has the addresses of the nodes that SDK clients may be told about.
 	Nodes *nodelist.Directory
 	// Tunnels, if set, lets backends open their tunnels on the HTTP port.
 	Tunnels Tunnels

@@ -20,8 +20,8 @@ type connSet struct {
 	stopping bool                  // set by stop, and never cleared
 }
 
-// add registers a connection that is still in its prelude, before the handshake, so that a shutdown can close it and wait for it. p
-// replaces the prelude old, or has a new connection if old is nil. add returns false after stop.
+// add registers a connection that is still in its prelude, before the handshake, so that a shutdown can close it and wait for it. If old is
+// not nil, p replaces it as the same connection's prelude. After stop, add does nothing and returns false.
 func (s *connSet) add(p, old *prelude) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,8 +50,8 @@ func (s *connSet) remove(p *prelude) {
 	delete(s.preludes, p)
 }
 
-// promote replaces the prelude p with its client c, which has joined a room, and adds c to joined. It holds the lock throughout, so that a
-// shutdown finds either p or c.
+// promote removes the prelude p from the set, and adds its client c, which has joined a room, to the timingWheel joined. It holds the lock
+// throughout, so that a shutdown finds either p or c.
 func (s *connSet) promote(p *prelude, c *client, joined *timingWheel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

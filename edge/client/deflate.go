@@ -22,7 +22,7 @@ import (
 // so a smaller message would gain little.
 const minDeflateSize = 256
 
-// deflates reports whether to compress a message: the WebSocket, which may be nil, has negotiated that, and the message has minDeflateSize.
+// deflates reports whether to compress a message: s is not nil and has negotiated that, and the payload has at least minDeflateSize bytes.
 func (s *webSocket) deflates(payload []byte) bool {
 	return len(payload) >= minDeflateSize && s != nil && s.decoder.deflate
 }

@@ -34,8 +34,8 @@ func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	}
 }
 
-// SendAway ends the matching rooms' streams, and sends away those of their clients that do not leave safely (see leavesSafely) and have got
-// no GoAway yet: a native client gets GoAway, and any other is closed with CodeGoingAway.
+// SendAway ends the matching rooms' endless HTTP responses. It also sends away those of their clients that do not leave safely (see
+// leavesSafely) and have got no GoAway yet: a native client gets GoAway, and any other is closed with CodeGoingAway.
 func (s *Server) SendAway(matches func(wire.AppID, wire.RoomID) bool) {
 	for _, c := range s.wheel.all() {
 		switch {
@@ -66,10 +66,12 @@ func (s *Server) Clients() (withSDK, withoutSDK int) {
 	return withSDK, withoutSDK + s.requests.CountLong()
 }
 
-// Redirect sends up to limit clients, chosen at random, to other nodes, in equal batches over the duration spread. A native client gets
-// GoAway, and without force no other client is chosen. If force is set, Redirect closes the other clients and endless streams in their
-// batch, and the chosen native clients that remain after half of spread, or at most maxRedirectGrace. Uploads and downloads then get
-// Config.FinishWithin. Redirect returns the context's error if ctx ends first.
+// Redirect sends up to limit clients, chosen at random, to other nodes, in equal batches over the duration spread. Native clients get
+// GoAway, and without force only they are chosen. Redirect returns the context's error if ctx ends first.
+//
+// With force, it also closes other clients and endless HTTP responses, each in its batch, and gives uploads and downloads
+// Config.FinishWithin to end. After the last batch, it waits for at most half of spread or maxRedirectGrace, whichever is shorter, and then
+// closes the chosen clients that remain.
 func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, force bool) error {
 	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.transport.isNative() })
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
@@ -117,7 +119,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 	return nil
 }
 
-// batch divides all into redirectBatches parts, and returns part i. It counts from the end, so that the first part is never empty.
+// batch divides a slice into redirectBatches parts, and returns part i. It counts from the end, so that part 0 has at least one element.
 func batch[T any](all []T, i int) []T {
 	return all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches]
 }

@@ -235,8 +235,8 @@ func (hs *handshake) requestRoom(admitted entrance.Admission, room entrance.Room
 	hs.request = join
 }
 
-// requestAgentRoom records that a client at /agent/ wants to join the room named in its URL. It closes the client instead if the name is
-// invalid, or if the client may not join that room there.
+// requestAgentRoom records that a client at /agent/ wants to join the room named in its URL. It closes the client instead if the client may
+// not use /agent/, if the name is invalid, or if the client may not join that room.
 func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom string) {
 	if refusal := hs.srv.admitter.CheckSharedPath(&admitted.Claims); refusal != nil {
 		hs.c.refuse(refusal)
@@ -258,8 +258,8 @@ func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom s
 	hs.requestRoom(admitted, room, "agent")
 }
 
-// requestAdmittedRoom stores the join request of an upgrade that package request has admitted, with out as its output. It also sets the
-// client's app, user, room and size limit from that admission, and the login whose expiry ends the session.
+// requestAdmittedRoom stores the join request of an upgrade that package request has admitted. The session will send to the client through
+// out. It also sets the client's app, user, room and size limit from that admission, and the login whose expiry ends the session.
 func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance.Out) {
 	c := hs.c
 	join := admitted.Join

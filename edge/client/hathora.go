@@ -78,7 +78,7 @@ func (j *hathoraJoin) handleConnect(payload []byte) {
 
 func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
 	first, err := hathora.ParseFirstMessage(text, payload)
-	// Refuse Hathora's findMatch request, as there is no matchmaker. It starts with the token length, and valid requests with 0 or 1.
+	// Refuse Hathora's findMatch request, as there is no matchmaker. It starts with the token's length, but a valid request with 0 or 1.
 	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
 		j.joiner.refuse(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "Trunkline has no matchmaker: create a room or join one"})
 		return false

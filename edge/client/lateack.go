@@ -50,8 +50,8 @@ func (a *lateAck) noteFlush(acked uint64) {
 	}
 }
 
-// mayWait reports whether the acknowledgement of message seq may be delayed: the client has asked for no unsent one in a heartbeat, and the
-// unacknowledged messages stay below ackBytes. It can overestimate those bytes, as it counts each message with the size of the largest.
+// mayWait reports whether the acknowledgement of message seq may be delayed. It may not if a heartbeat of the client has asked for one that
+// is still unsent, or if the unacknowledged messages reach about ackBytes. Each of these messages counts with the size of the largest.
 func (a *lateAck) mayWait(seq uint64) bool {
 	written := a.written.Load()
 	return written >= a.awaited.Load() && seq-written < ackBytes/uint64(a.largest.Load()+ackOverhead)

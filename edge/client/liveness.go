@@ -79,8 +79,8 @@ func (l *liveness) noteDatagram() {
 func (l *liveness) awaitsPong() bool { return l.pingedAt.Load() != 0 }
 
 // sweep decides, once per ping interval, what to do with a client. It returns doPing if the client was silent for the whole interval, and
-// doClose after maxMissedPings such pings in a row. It returns doNothing if TCP's keepalive replaces the pings, or if hasUnsent says that a
-// ping would queue behind other bytes, in which case Config.WriteTimeout and Config.MaxDelay detect a dead client.
+// doClose if it is still silent after maxMissedPings such pings. It returns doNothing for an active client, if TCP's keepalive replaces the
+// pings, or if hasUnsent says that a ping would queue behind other bytes. In the last case, WriteTimeout and MaxDelay detect a dead client.
 func (l *liveness) sweep(hasUnsent bool) livenessStep {
 	wasActive := l.reader.CompareAndSwap(readerActive, readerSilent)
 	isSilent := !wasActive && l.reader.Load() == readerSilent

@@ -210,7 +210,7 @@ func (n *native) refreshToken(token []byte) bool {
 	return true
 }
 
-// leaveWait is how long a client may still send after its GoAway.
+// leaveWait is how long a client may still send messages after it has announced with GoAway that it leaves.
 const leaveWait = time.Second
 
 // handleGoAway handles a client's first GoAway with CodeGoingAway, and ignores any other. It marks the client as leaving, and ends the
@@ -224,7 +224,7 @@ func (n *native) handleGoAway(code wire.Code) {
 	}
 }
 
-// handleNodes subscribes the client to the addresses of the cluster's nodes, and sends it the current list if its own is outdated. It
+// handleNodes subscribes the client to the addresses of the cluster's nodes, and sends it the current list if the client's is outdated. It
 // closes the client and returns false if the frame is invalid, or if the hello lacks FeatureNodes.
 func (n *native) handleNodes(f *wire.Frame) bool {
 	if !n.hasFeature(wire.FeatureNodes) {

@@ -178,8 +178,8 @@ func (p *prelude) countAddr(addr netip.Addr) bool {
 }
 
 // negotiateTLS performs a TLS handshake if cfg is set and the client's first byte starts a TLS record, and then creates the Reader p.rd. It
-// counts a failure and returns false if the connection has no TLS and allowPlain is false, or, leaving p.rd nil, if the first byte does not
-// arrive or the handshake fails.
+// counts a failure and returns false if the first byte does not arrive or the handshake fails, in which cases p.rd stays nil. It also does
+// so, but with p.rd set, if the connection has no TLS and allowPlain is false.
 func (p *prelude) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 	ok = allowPlain
 	if cfg != nil {

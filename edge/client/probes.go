@@ -50,8 +50,8 @@ func (q *probeQueue) add(c *client) {
 	q.length.Add(1)
 }
 
-// advance counts one period of probeStep. It then removes the clients whose turn has come, oldest first, appends the open ones to due, and
-// returns due. Once due has limit elements, the other clients stay queued.
+// advance counts one period of probeStep. It then removes the clients whose turn has come, oldest first, appends those that are still
+// connected to due, and returns due. Once due has limit elements, the other clients stay queued.
 func (q *probeQueue) advance(due []*client, limit int) []*client {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -317,9 +317,9 @@ func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 	}
 }
 
-// handleFrame acts on one frame of a native client that has joined: it forwards data, answers a heartbeat, takes a heartbeat's answer as a
-// pong or an acknowledgement, or handles GoAway, Nodes, Token or Close. It ignores Ack and Repeat, closes the connection after any other
-// frame or a channel other than 0, and returns false if the session has ended.
+// handleFrame acts on one frame of a native client that has joined: it forwards data, answers a heartbeat, or handles GoAway, Nodes, Token
+// or Close. A HeartbeatAck is a pong if its number is 0, and otherwise acknowledges the backend's messages. handleFrame ignores Ack and
+// Repeat, and closes the connection after any other frame or a channel other than 0. It returns false if the session has ended.
 func (n *native) handleFrame(f *wire.Frame) bool {
 	c := n.c
 	c.throttle.Frames++

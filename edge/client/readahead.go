@@ -24,7 +24,7 @@ const (
 	answerDelay = 500 * time.Millisecond
 )
 
-// readAhead keeps a client from giving up while its reader is blocked by a hold, by backpressure or by a rate limit.
+// readAhead keeps a client from giving up while its reader is blocked: waiting for a backend, by backpressure or by a rate limit.
 //
 // A goroutine reads the client's frames into a bounded queue and answers the WebSocket pings among them. It turns each answered ping
 // into a pong, which the reader later ignores. Pings behind a full queue are out of reach, so the client then gets unsolicited
@@ -157,7 +157,7 @@ func (a *readAhead) answerPings(b []byte) (whole int) {
 // shortHeadSize is the header size of a masked frame with at most 125 bytes of payload.
 const shortHeadSize = 6
 
-// frameSize returns the header and payload sizes of the masked frame that starts b. The payload size is valid only if b has
+// frameSize returns the header and payload sizes of the masked WebSocket frame that starts b. The payload size is valid only if b has
 // the whole header.
 func frameSize(b []byte) (headSize int, size uint64) {
 	switch {

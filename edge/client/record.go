@@ -73,16 +73,16 @@ func (c *client) measure() pipe.Stats {
 	return now
 }
 
-// advance raises *last to now, and returns the increase. It never lowers *last, although QUIC lowers its count of lost packets if a
-// packet was only late.
+// advance raises the counter *last to the newer count now, and returns the increase. It never lowers *last, although QUIC lowers its count
+// of lost packets if a packet was only late.
 func advance(last *uint64, now uint64) uint64 {
 	added := max(now, *last) - *last
 	*last += added
 	return added
 }
 
-// identity has the parts of SessionInfo that the handshake sets: the session's ID and join time, its room, user and name, and the client's
-// tag. It is read-only once Router.Join has been called.
+// identity has the parts of SessionInfo that the handshake sets: the session's ID and join time, its room, user and name, and the start of
+// an SDK client's ID. It is read-only once Router.Join has been called.
 type identity struct {
 	sessionID        uint64 // random; 0 until the client has passed its app's limits
 	joinedAt         int64  // when it passed them, in Unix nanoseconds

@@ -41,7 +41,7 @@ func (p *pendingSocket) attach(t *agentWS) {
 }
 
 // joinRoom passes a WebSocket upgrade to its room, waits for the backend's answer, and returns the session or the refusal. At /agent/, it
-// falls back to an ordinary join without a subprotocol if the agent or the cluster takes no requests.
+// falls back to an ordinary join without a subprotocol if the agent or the cluster is too old to take HTTP requests.
 func (p *pendingSocket) joinRoom(ctx context.Context, plain entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	session, f := p.run(plain)
 	switch {
@@ -211,7 +211,7 @@ func (a *upgradeAnswer) read(message []byte) {
 	}
 }
 
-// refusalOfStatus returns the Refusal for a server that has answered an upgrade with the given HTTP status. Its reason names the status,
+// refusalOfStatus returns the Refusal for a backend that has answered an upgrade with the given HTTP status. Its reason names the status,
 // and its code is CodeTryLater for 429 and from 500 on, and otherwise CodePolicy.
 func refusalOfStatus(status int) *entrance.Refusal {
 	why := &entrance.Refusal{Code: wire.CodePolicy, Reason: fmt.Sprintf("The server refused the connection with status %d", status), ByBackend: true}
@@ -221,7 +221,8 @@ func refusalOfStatus(status int) *entrance.Refusal {
 	return why
 }
 
-// socketOut is the Out of one attempt at an upgrade. Until the backend accepts the upgrade, messages and closes go to the upgradeAnswer.
+// socketOut is the entrance.Out of one attempt at an upgrade. Until the backend accepts the upgrade, its messages and closes go to the
+// upgradeAnswer instead of the client.
 type socketOut struct {
 	agentOut
 	pending atomic.Pointer[upgradeAnswer] // nil once the backend has accepted the upgrade

@@ -109,7 +109,7 @@ func (t *tokenExpiry) set(expires time.Time) {
 
 // check runs for each client once per ping interval. It pings a silent client, and disconnects one that has missed its pings, reads too
 // slowly, or has an expired token. It also sends a changed list of nodes, and a heartbeat to a client that is in the middle of a large
-// message. Unless the node is busy, it sweeps the session and measures its traffic.
+// message. Unless the node is busy, it calls Session.Sweep and passes the client's traffic to the recorder.
 func (c *client) check(now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
@@ -162,7 +162,8 @@ func (c *client) handlePong() {
 	}
 }
 
-// startMeasuring enables the pings that measure a joined client's round trip, if the settings allow them, and tries to queue the first.
+// startMeasuring enables the pings that measure a joined client's round trip, if Config.MeasureRoundTrips is set and its protocol gets
+// pings. It queues the first ping, unless maxIdleProbes clients are already queued.
 func (c *client) startMeasuring() {
 	c.live.queueable.Store(c.srv.cfg.MeasureRoundTrips && !c.live.keepAliveOnly)
 	c.measureIfCheap()

@@ -143,9 +143,9 @@ func (u *upgradeRouter) serveEcho(ctx context.Context) {
 	})
 }
 
-// serveWebSocket completes the upgrade, and adds the client to its room, or closes it if its app is full. A client that offers
-// nativeProtocol, unless that is empty, speaks native frames. For any other client, prepareLegacy sets up how the handshake learns the
-// token and the room.
+// serveWebSocket completes the upgrade, and adds the client to its room, or closes it if its app is full. If the argument nativeProtocol
+// is not empty, a client that offers this subprotocol speaks native frames. For any other client, prepareLegacy sets up how the handshake
+// learns the token and the room.
 func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nativeProtocol string, prepareLegacy func(*handshake, *legacyWS)) {
 	extension := u.acceptDeflate(u.srv.settingsOf(app))
 	isNative, ok := u.switchProtocols(nativeProtocol, extension)
@@ -360,7 +360,7 @@ func (u *upgradeRouter) switchProtocols(protocol, extension string) (negotiated,
 // subprotocol is the WebSocket subprotocol of native clients.
 const subprotocol = "trunkline.v1"
 
-// route classifies the URL of an upgrade request.
+// route is the kind of path that an upgrade request has, which narrows down its protocol.
 type route uint8
 
 const (

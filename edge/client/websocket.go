@@ -99,7 +99,7 @@ func (s *webSocket) handleClose(payload []byte) {
 		s.c.Close(code, "")
 		return
 	}
-	// Record that a native client has given up a silent connection and will resume, if it closes the WebSocket without a code. An SDK
+	// If a native client closes the WebSocket without a code, record that it has given up a silent connection and will resume. An SDK
 	// client that really leaves sends a native Close frame first.
 	s.c.gaveUp.Store(s.c.transport.isNative() && len(payload) == 0 && s.c.leaveCode == 0)
 	s.c.closeWithLabel(code, "", labelClient)

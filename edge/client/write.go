@@ -48,9 +48,10 @@ func (c *client) deliver(payload []byte, m *memory.Shared, unreliable bool) {
 	c.w.Release(b)
 }
 
-// offerUnreliable sends an unreliable message as a datagram if it can. Otherwise it returns true, so that the message goes on the stream,
-// unless it drops the message: if a simulated network loses it, if more than unreliableDropThreshold bytes are unsent, or if it would wait
-// too long in the kernel. queued is the size of the Writer's buffer. The caller holds the Writer's lock.
+// offerUnreliable sends an unreliable message as a datagram, or drops it, and returns false. If it does neither, it returns true, and the
+// caller sends the message on the stream. It drops a message that cannot be a datagram if a simulated network loses it, if more than
+// unreliableDropThreshold bytes are unsent, or if it would wait too long in the kernel. queued is the size of the Writer's buffer. The
+// caller holds the Writer's lock.
 func (c *client) offerUnreliable(payload []byte, queued int) (usesStream bool) {
 	sent := c.transport.sendDatagram(payload)
 	if sent {
@@ -224,7 +225,7 @@ func (n *native) queueControl(f wire.Frame) {
 }
 
 // requestRepeat asks the client to resend its messages, starting at sequence number next, and makes the connection's reader expect that
-// number. The reader expects it even if the client is closed, because the reader may still have later messages.
+// number. It does the latter even if the client is closed, so that the reader does not forward later messages that it has buffered.
 func (n *native) requestRepeat(next uint64) {
 	n.repeatFrom.Store(next)
 	n.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})
