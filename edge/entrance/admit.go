@@ -92,7 +92,7 @@ type AppSettings struct {
 	MaxBodyFlag string
 	// MaxAgentMessage is the size limit of a plain WebSocket client's message to a server behind an agent, in bytes.
 	MaxAgentMessage int
-	// Compression allows permessage-deflate, also where no server behind an agent has accepted it.
+	// Compression lets the node accept permessage-deflate. Without it, a WebSocket is compressed only if the backend has accepted that.
 	Compression bool
 }
 
@@ -172,7 +172,7 @@ func (a *Admitter) VerifyCached(cache *TokenCache, token string) (Claims, error)
 }
 
 // VerifyRenewal verifies a token that extends a session, and returns its expiry. It fails unless the token is valid for the session's app,
-// user and room, and also for a token for all rooms if the app requires tokens for a single room.
+// user and room. It also fails if the token is for all rooms while the app requires tokens for a single room.
 func (a *Admitter) VerifyRenewal(token []byte, app wire.AppID, user string, room wire.RoomID) (expires time.Time, err error) {
 	claims, err := a.Auth.Verify(token)
 	if err != nil {
@@ -250,8 +250,8 @@ func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal
 	return maxMessage, nil
 }
 
-// Admit checks a client's verified claims at one of the node's own entrances, and returns an Admission with the app's size limit. It
-// refuses an app that the node does not serve, and a token for all rooms if the app's routes require tokens for a single room.
+// Admit checks the verified claims of a client that has not come by an app's own host, and returns an Admission with the app's size limit.
+// It refuses an app that the node does not serve, and a token for all rooms if the app's routes require tokens for a single room.
 func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) { return a.AdmitAt(nil, claims) }
 
 // AdmitAt returns the Admission of a client that has come by a route of an app's own host, or by none if route is nil. It refuses an app
@@ -274,7 +274,7 @@ func (a *Admitter) lacksRoom(claims *Claims) bool {
 }
 
 // FindRoom returns the app's room with the given name or ID, or a refusal if text is neither. If the app's rooms have hosts of their own
-// and text is the ID of the token's room, the name is taken from the token, because many names cannot be part of a host name.
+// and text is the ID of the token's room, the result gets the name in the token, because many names cannot be part of a host name.
 func (a *Admission) FindRoom(text string) (Room, *Refusal) {
 	room, err := ParseRoom(a.App, text)
 	if err != nil {

@@ -54,7 +54,7 @@ type JoinRequest struct {
 	RTT       time.Duration
 	Version   string // version of the client program, if known
 
-	// Request is an encoded wire.RequestHead, or nil. The session keeps the slice.
+	// Request is the encoded wire.RequestHead of an HTTP request or upgrade, and nil for any other join. The session keeps the slice.
 	Request []byte
 	// Fate is the state machine that decides whether a failed request is repeated, and is set together with Request. The router uses it
 	// until Attempt.Cancel or Session.Leave, or until an upgrade is answered.
@@ -98,7 +98,7 @@ type Session interface {
 	QueueDatagram(payload []byte) Flusher
 	// Received passes on to the backend a native client's confirmation of the messages up to seq. Like Down, it needs a flush.
 	Received(seq uint64)
-	// RoundTripChanged passes the client's round trip to the backend: the first measurement, and then each notable change or
+	// RoundTripChanged passes the client's round-trip time to the backend: the first measurement, and then each notable change or
 	// wire.RoundTripSilent. The calls come one at a time, from any goroutine, and may follow Leave.
 	RoundTripChanged(micros uint32)
 	// AckNow asks the backend to acknowledge message seq promptly, because a native client waits for that acknowledgement.
@@ -124,7 +124,7 @@ type Session interface {
 // ErrConnectionLost is returned by Session.Down if a heartbeat to an SDK client fails while Down blocks.
 var ErrConnectionLost = errors.New("the client's connection is lost")
 
-// Flusher is a connection with queued messages.
+// Flusher is the interface of a connection on which messages are queued. Flush writes them.
 type Flusher = interface{ Flush() }
 
 // Out is the sending side of a client's connection. It queues frames until Flush is called. Its methods never block and are
@@ -143,8 +143,8 @@ type Out interface {
 	// Lost notifies a native client that its messages in the range [from, to) were lost. It also acknowledges all earlier
 	// messages.
 	Lost(from, to uint64)
-	// Gap notifies a native client that the messages to it in the range [from, next) are lost. If the range is empty, earlier
-	// messages may be lost. The next message gets the number next.
+	// Gap notifies a native client that the messages to it in the range [from, next) are lost. An empty range means that an unknown number
+	// of earlier messages may be lost. The next message gets the number next.
 	Gap(from, next uint64)
 	// RequestAck asks a native client to confirm the messages queued so far. The reply arrives as Session.Received.
 	RequestAck()
