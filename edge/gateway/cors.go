@@ -18,7 +18,8 @@ const (
 
 var wildcard = []string{"*"}
 
-// allow sets the CORS headers that let origin's pages read a response with credentials, or all pages without them if origin is empty.
+// allow sets the CORS headers that let origin's pages read a response, even one to a request with credentials. If origin is empty, they
+// let any page read it, but only without credentials.
 func allow(header http.Header, origin string) {
 	if origin == "" {
 		header[allowOrigin] = wildcard
