@@ -10,9 +10,9 @@ import (
 type (
 	// Config has the timeouts and limits of a Router.
 	Config = env.Config
-	// UnknownRate limits the rate of joins to rooms that are not in the table.
+	// UnknownRate has the limits for each address, user and app on the rate of joins to rooms that are not in the table.
 	UnknownRate = env.UnknownRate
-	// Placer commits changes to the table.
+	// Placer is the interface through which a Router proposes changes to the table.
 	Placer = env.Placer
 )
 

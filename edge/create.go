@@ -139,8 +139,8 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 	}
 }
 
-// lobbyHome returns the region that a Hathora client has sent for a new lobby, for use as the room's home. Such clients must always send a
-// region, so lobbyHome returns "" instead if the cluster has no node there, or if the app's rooms follow their players.
+// lobbyHome returns the region that a Hathora client has sent for a new lobby, for use as the room's home. It returns "" instead if the
+// cluster has no node there, or if the app has set FollowPlayers, because such clients must send a region even if they have no preference.
 func (c *roomCreator) lobbyHome(id wire.AppID, region string) string {
 	if region == "" {
 		return ""
@@ -265,9 +265,9 @@ func (c *roomCreator) confirmPending(ctx context.Context, n newRoom, version str
 	return c.env.Placer.Confirm(ctx, n.app, n.Room, n.Epoch)
 }
 
-// removePending removes the row and reminder of a room whose create has failed, in a cluster that is too old for Placer.Abandon. It uses
-// Rest if the room has a reminder, and Release if it has none or Rest is stale. Unlike Remove, both also delete a confirmed row, which is
-// needed because a confirmation can commit even if it returns an error.
+// removePending removes the row and reminder of a room whose create has failed, in a cluster that is too old for Placer.Abandon. It calls
+// Placer.Rest if the room has a reminder, and Placer.Release if it has none or Rest fails with ErrStale. Unlike Remove, both also delete a
+// confirmed row, which is needed because a confirmation can commit even if it returns an error.
 func (c *roomCreator) removePending(ctx context.Context, n newRoom) error {
 	_, reminded := c.env.Table.Reminder(n.app, n.Room)
 	if b, known := c.env.Table.Backend(n.Backend); known && reminded {

@@ -121,7 +121,7 @@ func (f *createFailures) noteAnswer(err error) {
 	}
 }
 
-// causeOr returns the most informative answer of a backend, or fallback if no backend has been reached.
+// causeOr returns the error for the most informative refusal so far, or fallback if no backend has been reached.
 func (f *createFailures) causeOr(fallback error) error {
 	if f.cause == nil {
 		return fallback

@@ -14,8 +14,8 @@ var refusalDroppedOut = &entrance.Refusal{Code: wire.CodeRestart, Reason: "The n
 type Gate = env.Gate
 
 // TakesClientsOf reports whether the node accepts and keeps the clients of a room. Usually the Gate decides, which turns clients away from
-// a node that has dropped out of its cluster. If the app serves without a quorum, the node holds its permit, and the room's backend has a
-// responsive tunnel to this node, the answer is yes, because that backend may be unable to reach another node.
+// a node that has dropped out of its cluster. The exception is a room whose app serves without a quorum. The answer for it is true while
+// the node holds the app's permit and the room's backend has a responsive tunnel here, as that backend may be unable to reach another node.
 func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	t := r.owner.Tunnel(row.Backend)
@@ -28,9 +28,9 @@ func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 	return r.env.Gate.TakesClient(row.Node)
 }
 
-// Strands reports whether a room's clients get no answers on this node until it is back in its cluster, because its lease has expired.
-// With peerIsRenewed, it also reports true if the room's backend has lost its tunnel here. That backend has probably registered at a peer,
-// which this node cannot learn.
+// Strands reports whether a room's clients get no answers on this node until it is back in its cluster, because the node has no permit for
+// the app. If peerIsRenewed is set, it also reports true if the table has the room's backend on this node, but its tunnel is gone. That
+// backend has probably registered at a peer, which this node cannot learn.
 func (r *Router) Strands(app wire.AppID, id wire.RoomID, peerIsRenewed bool) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	hasLeft := row.Placed() && row.Node == r.env.Node && r.owner.Tunnel(row.Backend) == nil
