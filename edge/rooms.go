@@ -78,12 +78,14 @@ func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire
 	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
 }
 
-// Ask sends a room an operator's question, and returns the room's answer or a refusal. It loads the room for that if it has a reminder.
+// Ask sends a room an operator's question, and returns the room's answer or a refusal. A room that is not running is loaded for the
+// question only if it has a reminder.
 func (r *Router) Ask(ctx context.Context, app wire.AppID, id wire.RoomID, head wire.RequestHead) (room.Answer, *entrance.Refusal) {
 	return r.rooms.Ask(ctx, room.Key{App: app, ID: id}, head)
 }
 
-// ReportedAlarm returns the alarm that a room has reported to this node, or nil. It is in Unix milliseconds, or 0 for no alarm.
+// ReportedAlarm returns the alarm time that a room has reported to this node, in Unix milliseconds, where 0 means no alarm. It returns nil
+// if the room has reported nothing.
 func (r *Router) ReportedAlarm(app wire.AppID, id wire.RoomID) *int64 {
 	return r.owner.ReportedAlarm(room.Key{App: app, ID: id})
 }

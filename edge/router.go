@@ -57,7 +57,8 @@ type Deps struct {
 	Gate Gate
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
-	// DialLane opens a further connection to a peer, by the same route as main, which DialLink has returned. If nil, DialLink is used.
+	// DialLane opens a further connection to a peer, by the same route as the connection main, which DialLink has returned. If DialLane is
+	// nil, DialLink is used.
 	DialLane func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)

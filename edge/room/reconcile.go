@@ -237,9 +237,10 @@ func (r *Room) startPlacement(q placement.PlaceRequest) {
 	})
 }
 
-// place waits for one of the app's placement slots, and asks the cluster to assign the room to a backend. If again is true, the room may
-// ask again at once. A result of (false, nil) means that the clients keep waiting for a backend. It returns a refusal at the app's limit of
-// rooms, and after any other failure unless the room has sessions, which retry after a pause. The caller must not hold the room's lock.
+// place waits for one of the app's placement slots, and asks the cluster to assign the room to a backend. It returns (true, nil) if the
+// room may ask again at once: after a success, or after a failure and a pause if the room has sessions. (false, nil) means that the clients
+// keep waiting for a backend. It returns a refusal at the app's limit of rooms, and after a failure in a room without sessions. The caller
+// must not hold the room's lock.
 func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.PlaceRequest) (again bool, refusal *entrance.Refusal) {
 	select {
 	case slots <- struct{}{}:

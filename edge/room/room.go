@@ -93,11 +93,12 @@ type Path interface {
 	Ready() bool
 	// Stale reports whether the room must replace the path.
 	Stale(row Row) bool
-	// Open announces a session or a request to the backend. previous is a session's last channel in the same epoch, or nil.
+	// Open announces a session or a request to the backend, and returns its new channel. previous is a session's last channel in the same
+	// epoch, or nil.
 	Open(e Endpoint, previous Channel) Channel
 	// StreamsBodies reports whether the owner node knows wire.RequestStreamed.
 	StreamsBodies() bool
-	// Isolator returns what serializes the resending of messages that may have crashed a previous backend.
+	// Isolator returns the path's Isolator, which resends one at a time the messages that may have crashed a previous backend.
 	// The path must be ready.
 	Isolator() *Isolator
 	// ShuttingDown reports whether the backend has announced a graceful shutdown.
@@ -110,7 +111,7 @@ type Path interface {
 
 // A HostedRoom is the room's state on the owner node, which serves its sessions from all nodes. Callers hold the room's lock.
 type HostedRoom interface {
-	// Stale reports whether the room is no longer assigned to its backend, or the backend has moved to another node.
+	// Stale reports whether row no longer assigns the room to the backend that hosts it here, or that backend has moved to another node.
 	Stale(row Row) bool
 	// Idle reports whether the hosted room has no hosted sessions and no local path, and is not being loaded.
 	Idle() bool
@@ -145,7 +146,7 @@ type Room struct {
 	lingers  bool               // a request has begun recently; set while the room is in Registry.lingering
 	removed  bool               // the room has left the registry; nothing joins it any more, and reconcile does nothing
 
-	// Each client is in one of the three lists.
+	// Each client is in exactly one of the lists joining, sessions and requests.
 	joining  []newcomer // the callers without a channel, oldest first
 	sessions []*Session // in any order; each is at the position in its field index
 	requests []*Request // likewise
@@ -163,7 +164,7 @@ type Room struct {
 	backoff    pathRetry // delays the next path after the owner node has rejected one
 	outage     outage    // times the wait for a backend, and has the room's only timer
 
-	// Both lists are empty outside Update.
+	// flushes and deferred are empty outside Update.
 	flushes  []Flusher // flushed after Update unlocks the room
 	deferred []func()  // called after those flushes
 }

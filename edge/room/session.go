@@ -149,8 +149,8 @@ func (s *Session) tellRoundTrip() {
 }
 
 // IsMovable reports whether the client could resume at another node without loss: its room is not waiting, the backend has accepted the
-// open session, and both agree on the message numbers. It takes the room's lock, so that a gap which the backend's sequence number has
-// revealed is queued for the client before IsMovable returns. It implements entrance.Session.
+// open session, and client and backend agree on the message numbers. It takes the room's lock, so that a gap which the backend's sequence
+// number has revealed is queued for the client before IsMovable returns. It implements entrance.Session.
 func (s *Session) IsMovable() (movable bool) {
 	s.room.Update(func() {
 		runs := s.room.outage.Told() == wire.NotWaiting
@@ -234,8 +234,8 @@ func (s *Session) remove(why *entrance.Refusal) {
 	}
 }
 
-// chargeHead counts an upgraded WebSocket's request head against the memory budget if it exceeds unchargedSize, or releases it if sign is
-// -1. A WebSocket keeps its request head for the room's next backend.
+// chargeHead charges an upgraded WebSocket's request head to the memory budget if sign is 1, and releases it if sign is -1. A head up to
+// unchargedSize is free. A WebSocket keeps its request head for the room's next backend.
 func (s *Session) chargeHead(sign int) {
 	if size := len(s.Info.Join); s.Info.Kind == tunnel.Upgrade && size > unchargedSize {
 		s.out.Charge(sign * size)

@@ -41,7 +41,7 @@ func (c *caller) requiredVersion() string {
 	return named.text
 }
 
-// checkVersion returns a refusal if the client requires another version than the backend in row has.
+// checkVersion returns a wire.CodeBackendVersion refusal if the client requires a version that the backend in row lacks, and else nil.
 func (c *caller) checkVersion(row Row) *entrance.Refusal {
 	required := c.requiredVersion()
 	if required == "" || required == row.Version {
@@ -103,8 +103,8 @@ func chooseVersion(sessions, newcomers []string, kept KeptVersion, hasBackend fu
 		}
 	}
 
-	// No newcomer's version has a backend. If the room has sessions, or a newcomer takes any version, choose the kept version, so that
-	// such a join does not block them. Otherwise choose the first newcomer's version.
+	// No newcomer's version has a backend. If the room has sessions, or a newcomer takes any version, choose the kept version, so that a
+	// newcomer's unavailable version does not block those clients. Otherwise choose the first newcomer's version.
 	othersWait := len(sessions) > 0 || slices.Contains(newcomers, "")
 	if othersWait {
 		return kept.Version
@@ -153,7 +153,8 @@ func (v *Versions) init(e *env.Env) {
 }
 
 // Kept returns the version that a room without a backend has required and still waits for. It returns the zero value if the room requires
-// none, has a backend, or has waited for Config.Hold while no backend had that version. A newcomer may still require another version.
+// none, has a backend, or has waited for Config.Hold while no backend had that version. Unless the result has ForPlayers, a newcomer may
+// still require another version.
 func (v *Versions) Kept(key Key) KeptVersion {
 	table := v.env.Table
 	hold := v.env.Config.Hold

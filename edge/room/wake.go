@@ -46,8 +46,8 @@ func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *entrance.Ref
 	return q.Info.Epoch, why
 }
 
-// wakeResult is the entrance.Responder of a wake. It takes the response's head or the request's end, whichever comes first. Nil
-// stands for success.
+// wakeResult is a channel that serves as the entrance.Responder of a wake. It gets nil if the backend answers with status 204, and a
+// refusal for any other answer or if the request ends first.
 type wakeResult chan *entrance.Refusal
 
 func (w wakeResult) Deliver(message []byte) {
