@@ -35,8 +35,10 @@ func CallerOf(r *http.Request) Caller {
 }
 
 // authorize authenticates the sender of a request, and returns an error unless the sender may make it. Otherwise it returns the request
-// with its Caller, and limited to the sender's app if there is one. Plain health checks and public routes need no credentials. On every
-// route, it rejects a browser's cross-origin write or live stream, and a Host other than loopback if the node has no admin token.
+// with its Caller, and limited to the sender's app if there is one. Plain health checks and public routes need no credentials.
+//
+// Two checks apply to every route. A browser's cross-origin write or live stream is rejected. And if the node has no admin token, the
+// Host header must name loopback.
 func (s *Server) authorize(r *http.Request) (*http.Request, error) {
 	route := s.routeOf(r)
 	switch {
@@ -83,7 +85,7 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	token := *s.token.Load()
 	bearer := bearerToken(r)
 
-	// The admin token is also accepted after trimming, because a script may send the bytes of the token file with their byte order mark.
+	// The bearer token is also compared after trimming it, because a script may send the token file's bytes with their byte order mark.
 	if token != "" && (secretsEqual(bearer, token) || secretsEqual(wire.Secret(usertext.Trim(string(bearer))), token)) {
 		return Caller{}, nil
 	}

@@ -178,7 +178,7 @@ func (c *Client) readFailure(resp *http.Response) error {
 
 func appPath(app string) string { return "/v1/apps/" + url.PathEscape(app) }
 
-// queryOf converts parameters to a URL query, and omits those that are empty.
+// queryOf converts a map of parameters to a URL query, and omits the parameters whose value is empty.
 func queryOf(parameters map[string]string) url.Values {
 	values := url.Values{}
 	for name, value := range parameters {
@@ -253,7 +253,8 @@ func (c *Client) RestingRooms(ctx context.Context, app, after string, limit int)
 	return l, err
 }
 
-// FindRoom returns where a room is placed. It searches one app, or all apps if app is empty, so there may be several results.
+// FindRoom looks up a room by its name or ID, and returns it with its backend. An empty app searches all apps, and gives one result for
+// each app that has the room.
 func (c *Client) FindRoom(ctx context.Context, app, room string) ([]RoomLocation, error) {
 	var l RoomLocationList
 	err := c.do(ctx, http.MethodGet, roomPath(room), appFilter(app), nil, &l)

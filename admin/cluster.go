@@ -106,7 +106,8 @@ type Peers struct {
 	Peers  []Peer `json:"peers"`
 }
 
-// Peer is one server in the Raft configuration, with its node, its address, whether it votes or leads, and its contact with the leader.
+// Peer is one server in the Raft configuration: its node and address, whether it votes or leads, and the time since its last contact with
+// the leader.
 type Peer struct {
 	ServerID      string `json:"serverId"` // combines the node ID and the log index at which the node joined
 	NodeID        string `json:"nodeId"`
@@ -201,8 +202,8 @@ type NodeTunnel struct {
 	CanRedirect bool   `json:"canRedirect"` // false for a legacy backend and for an SDK of release 0.1.0
 }
 
-// Summarize computes from the nodes' reports how many committed entries each node has yet to apply (Lag), and which pairs of responding
-// nodes have a link that is down. Those pairs, and the ones whose link is relayed, become Unreachable.
+// Summarize fills in two parts of c from the nodes' reports in c.Nodes. A responding node's Lag becomes the number of committed entries
+// that it has yet to apply. Unreachable becomes the pairs of nodes whose link is relayed, or is down although both have responded.
 func (c *ClusterStatus) Summarize() {
 	var committed uint64
 	responded := make(map[string]bool)

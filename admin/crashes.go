@@ -19,7 +19,7 @@ type RoomCrash struct {
 	RetryAt time.Time `json:"retryAt,omitzero"`
 }
 
-// RoomSuspect describes a room's handler that was running when a backend crashed, and has not finished since. It may be harmless.
+// RoomSuspect describes a room's handler that was running when a backend crashed, and has not finished since. The handler may be innocent.
 type RoomSuspect struct {
 	Handler string    `json:"handler"` // as in RoomCrash
 	Time    time.Time `json:"time"`    // of the last crash of the room's backend

@@ -13,10 +13,10 @@ import (
 	"unicode"
 )
 
-// csvResult is an endpoint's result that the server can send as CSV instead of JSON. It writes its rows, and supplies the headers.
+// csvResult is the interface of an endpoint's result that can be sent as CSV instead of JSON. It writes the rows, and sets HTTP headers.
 type csvResult interface {
 	WriteCSV(w io.Writer, withHeader bool) error
-	// describeCSV sets the response headers for the fields that have no column, and returns the start of the file name.
+	// describeCSV puts the result's fields that have no column into HTTP headers. It returns a word for the file name, such as "events".
 	describeCSV(http.Header) string
 }
 

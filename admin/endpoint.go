@@ -57,7 +57,7 @@ func (f *Failure) Error() string { return f.Message }
 
 var unknownFieldPattern = regexp.MustCompile(`json: unknown field "(\w+)"`)
 
-// UnknownField returns the field of the request that the node has rejected as unknown, or "".
+// UnknownField returns the name of the request's JSON field that the node has rejected as unknown, or "" for any other failure.
 func (f *Failure) UnknownField() string {
 	if match := unknownFieldPattern.FindStringSubmatch(f.Message); match != nil {
 		return match[1]

@@ -84,7 +84,7 @@ type Event struct {
 // be missing because of sampling, deletion or silent nodes.
 type EventList struct {
 	Events []Event `json:"events"` // oldest first
-	// More reports whether the limit has excluded events: older ones, or later ones if the query has a cursor.
+	// More reports whether further events match beyond the limit. They are newer than Events if the query has a cursor, and otherwise older.
 	More    bool         `json:"more"`
 	Cursor  string       `json:"cursor"` // the value of EventQuery.After for the events that follow
 	Missing []MissingDay `json:"missing"`
@@ -94,8 +94,8 @@ type EventList struct {
 	Silent    []Silence `json:"silent"`
 }
 
-// MissingDay describes a day on which an app's events have exceeded their budget, so that the log has kept only those of a sample of
-// the users or rooms.
+// MissingDay describes a day on which an app's events have exceeded their budget. For that day, the log has kept only the events of a
+// sample of the users or rooms.
 type MissingDay struct {
 	App          string    `json:"appId"`
 	Day          time.Time `json:"day"`

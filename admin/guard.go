@@ -31,8 +31,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mux.ServeHTTP(w, authorized)
 }
 
-// protectConn exempts the connection of an authenticated request from eviction at the port's connection limit, until release is called.
-// Beyond maxAppRequests, the requests of apps are served without that protection, so that they cannot take the operators' share.
+// protectConn keeps the port from closing an authenticated request's connection to make room for a new one, until release is called. At
+// most maxAppRequests requests of apps are protected at once, so that apps cannot take the operators' share. Further ones run unprotected.
 func (s *Server) protectConn(r *http.Request) (release func()) {
 	caller, authenticated := r.Context().Value(callerKey{}).(Caller)
 	if !authenticated {
@@ -55,7 +55,8 @@ func (s *Server) protectConn(r *http.Request) (release func()) {
 	}
 }
 
-// recoverPanic logs a handler's panic and responds with status 500, but panics again with http.ErrAbortHandler. It must be deferred.
+// recoverPanic logs a handler's panic and responds with status 500. If the panic's value is http.ErrAbortHandler, it only panics again. It
+// must be deferred.
 func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 	switch p := recover(); p {
 	case nil:

@@ -37,7 +37,7 @@ type RoomHistory struct {
 	Incomplete  *Incomplete  `json:"incomplete,omitempty"` // nil if no assignment is missing
 }
 
-// Incomplete means that a RoomHistory may lack assignments that ended before a certain time. It has that time and the reason.
+// Incomplete is a RoomHistory's note that it may lack the assignments that ended before a certain time. It has that time and the reason.
 type Incomplete struct {
 	Before time.Time `json:"before"`
 	Reason string    `json:"reason"` // IncompleteRestart or IncompleteLimit
@@ -107,7 +107,7 @@ var causeSentences = map[Cause]string{
 	CauseUnknown:       "no responding node has recorded the cause",
 }
 
-// Sentence explains the cause in plain words. It returns the name of a cause that this version does not know.
+// Sentence explains the cause in plain words. For a cause that this version does not know, it returns the cause's own string.
 func (c Cause) Sentence() string { return cmp.Or(causeSentences[c], string(c)) }
 
 // SentenceFor explains the cause in plain words, as Sentence does. For CauseHandlerFailed, it names the given handler if there is one.

@@ -28,7 +28,7 @@ type LeaderRegionRequest struct {
 	Region string `json:"region"`
 }
 
-// PreferLeaderRegion sets the region that should have the leader. It returns the status before the leadership has moved.
+// PreferLeaderRegion sets the region that should have the Raft leader. It returns the cluster's status without waiting for the move.
 func (c *Client) PreferLeaderRegion(ctx context.Context, region string) (s ClusterStatus, err error) {
 	return s, c.do(ctx, http.MethodPut, "/v1/cluster/leader-region", nil, LeaderRegionRequest{region}, &s)
 }

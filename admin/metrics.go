@@ -36,7 +36,7 @@ var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", 
 // because that metric has few series for each app, and an alert must name the room.
 const roomMetric = "crashing_room"
 
-// collector is the function Config.Collect as a Prometheus collector, which turns the emitted samples into Prometheus metrics.
+// collector is a function type that adapts Config.Collect to a Prometheus collector, by turning the emitted samples into metrics.
 type collector func(Emit)
 
 func newRegistry(version string, collect collector) *prometheus.Registry {
@@ -63,8 +63,8 @@ func (s *Server) metricsHandler() http.Handler {
 // Describe sends no descriptors, so the registry accepts any metric from this collector.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect runs the collector, and sends its samples to Prometheus as counters, gauges and histograms. It drops those that sampleFilter
-// rejects, and finally sends their number by reason.
+// Collect calls Config.Collect, and sends the emitted samples to Prometheus as counters, gauges and histograms. It drops the samples that
+// sampleFilter rejects, and finally sends a metric that counts them by reason.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	s := sampleFilter{seen: map[string]bool{}, perName: map[string]int{}, refused: map[string]int{"labels": 0, "repeated": 0, "excess": 0}}
 	var open histogram

@@ -43,8 +43,8 @@ func (c *Client) MoveRoom(ctx context.Context, app, room string, req MoveRequest
 	return m, c.do(ctx, http.MethodPost, roomPath(room)+"/move", appFilter(app), req, &m)
 }
 
-// Drain stops or resumes the placement of new rooms on a backend. It moves no room. The app is required only if several apps
-// have a backend of that name.
+// Drain stops the placement of new rooms on a backend, or resumes it with req.Cancel, and returns the backend. It moves no room. The app
+// is required only if several apps have a backend of that name.
 func (c *Client) Drain(ctx context.Context, app string, req DrainRequest) (b Backend, err error) {
 	return b, c.do(ctx, http.MethodPost, "/v1/drain", appFilter(app), req, &b)
 }

@@ -29,8 +29,8 @@ type FailedAlarm struct {
 	Since    time.Time `json:"since"` // the first failure
 }
 
-// GiveUpRequest is the body of POST /v1/rooms/{room}/give-up. It names a target, and asks the room to stop trying its first stuck post
-// to that target, or all of them.
+// GiveUpRequest is the body of POST /v1/rooms/{room}/give-up. It asks the room to stop retrying its first stuck post to a target room,
+// or all of its posts to that target.
 type GiveUpRequest struct {
 	Target string `json:"target"`        // a name or an ID
 	All    bool   `json:"all,omitempty"` // all posts to the target, instead of the first

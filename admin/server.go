@@ -65,9 +65,9 @@ type Config struct {
 
 	// AppRoutes lists the patterns in Endpoints that accept an app's secret. The server sets ?app= to that app for such a request.
 	AppRoutes []string
-	// AppBySecret returns the app that has a secret with the given SHA-256 fingerprint.
+	// AppBySecret returns the ID of the app that has a secret with the given SHA-256 fingerprint, or false if no app has one.
 	AppBySecret func(fingerprint wire.AppID) (app wire.AppID, ok bool)
-	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
+	// IsListed reports whether an operator has created the app. If the function is nil, all apps count as created by an operator.
 	IsListed func(app string) bool
 	// HasShare reports whether the app has a share link with the ID that was passed to [Server.SignShare].
 	HasShare func(app, id string) bool
@@ -139,8 +139,8 @@ func (s *Server) SetToken(token wire.Secret) error {
 	return nil
 }
 
-// Run serves the admin API and the metrics listeners until ctx is canceled or a listener fails, and returns that error. In-flight
-// requests then have two seconds to finish.
+// Run serves the admin API and the metrics listeners until ctx is canceled or a listener fails. In-flight requests then have two seconds
+// to finish. Run returns the listener's error, or else ctx.Err().
 func (s *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	s.serve(ctx, g, "admin API", s, s.cfg.Listeners)

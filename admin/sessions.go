@@ -101,7 +101,7 @@ func (c *Client) CloseRoom(ctx context.Context, app, room string) (s ClosedSessi
 	return s, c.do(ctx, http.MethodDelete, roomPath(room), appFilter(app), nil, &s)
 }
 
-// Disconnects lists the recent disconnects and rejected joins of all nodes that match the filter, newest first.
+// Disconnects lists the recent disconnects and rejected joins that match the filter, from all nodes and newest first.
 func (c *Client) Disconnects(ctx context.Context, filter Filter) (l DisconnectList, err error) {
 	return l, c.do(ctx, http.MethodGet, "/v1/disconnects", filter.query(), nil, &l)
 }

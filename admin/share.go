@@ -40,8 +40,8 @@ func (s *Server) SignShare(app, id string, expires time.Time) Share {
 	return Share{Token: token, App: app, Expires: expires}
 }
 
-// callerByShare authenticates the token of a share link, and returns its read-only caller and its expiry. It rejects the cookies of
-// other logins, which have the same format and would gain rights as bearer tokens.
+// callerByShare authenticates the token of a share link, and returns its read-only caller and its expiry. It returns false if token is
+// the cookie of another kind of login, which has the same format and would gain rights as a bearer token.
 func (s *Server) callerByShare(token string) (caller Caller, expires time.Time, ok bool) {
 	caller, expires, ok = s.verifyCookie(token)
 	return caller, expires, ok && caller.ReadOnly

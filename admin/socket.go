@@ -28,8 +28,8 @@ func socketTransport(path string) http.RoundTripper {
 // OnSocket reports whether the client connects to a Unix socket, which browsers cannot reach.
 func (c *Client) OnSocket() bool { return c.onSocket }
 
-// BrowserProxy returns a handler that passes the requests of browsers to the socket, and a copy of c whose links lead to
-// hostPort, where the caller serves that handler. The handler grants no access by itself: a browser needs a login.
+// BrowserProxy returns a handler that passes the requests of browsers to c's Unix socket. The caller must serve it at hostPort. The second
+// result is a copy of c whose login and share URLs lead there. The handler grants no access by itself: a browser needs a login.
 func (c *Client) BrowserProxy(hostPort string) (http.Handler, *Client) {
 	links := *c
 	links.base = &url.URL{Scheme: "http", Host: hostPort}

@@ -212,7 +212,7 @@ type Room struct {
 	// Failing names the step at which the room fails. It is nil unless the room cannot load, or keeps failing without any client input.
 	// Status does not show such failures.
 	Failing *RoomFailure `json:"failing,omitempty"`
-	// Cause says how the backend of a "free" room has ended. With CauseShutdown, nothing has failed.
+	// Cause says how the room's backend has ended, if Status is "free". With CauseShutdown, nothing has failed.
 	Cause Cause `json:"cause,omitempty"`
 
 	Alarm *RoomAlarm `json:"alarm,omitempty"` // nil if the cluster knows of no alarm
@@ -227,13 +227,14 @@ type Room struct {
 	Home RoomHome `json:"home,omitzero"` // zero below feature level 5, and in a cluster with one region unless the room is away
 }
 
-// RoomAlarm says when a room's next alarm or retry is due, whether the cluster will load the room for it, and why that fails if it
-// does.
+// RoomAlarm says when a room's next alarm or retry is due, and whether the cluster will load the room for it. If that load fails, it
+// also has the reason.
 type RoomAlarm struct {
 	// Time is when the alarm is due, or zero if only the room's store knows that. For a loaded room, it is set only in a
 	// RoomExplanation.
 	Time time.Time `json:"time,omitzero"`
-	// Retry is when a resting room tries a failed post or alarm again, or zero. Time is then zero if the room has no other alarm.
+	// Retry is when a resting room tries a failed post or alarm again, or zero if no retry is pending. While Retry is set, Time is zero
+	// unless the room also has another alarm.
 	Retry time.Time `json:"retry,omitzero"`
 	// Reminder reports whether the cluster will load the room for its alarm. That needs feature level 3.
 	Reminder bool `json:"reminder"`
