@@ -223,8 +223,8 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	return nil
 }
 
-// refuseJoin ends the room's use by a session that is refused a process. If the reason is that the agent is stopping, it tries to release
-// the room, so that another agent takes it with the session. It returns the result of Join: nil after a release, and otherwise the refusal.
+// refuseJoin handles a session that is refused a process, and stops counting it as a user of the room. If the agent is stopping, it tries
+// to release the room, so that another agent takes it with the session. It returns nil after a release, and otherwise err, for Join.
 func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
 	defer useOf(room).endRefused()
 	released := a.servers.sendElsewhere(room, err)

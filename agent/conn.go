@@ -123,8 +123,8 @@ func (c *serverConn) writeKeepAlive(m message) error {
 	return c.writeFrame(m.op, m.data)
 }
 
-// writeEnd ends the connection to the server in the same way as the client ended its own. It writes a close frame with the code or
-// without one. If the client sent no close frame, it closes the sending half of the socket, or the whole socket where that is impossible.
+// writeEnd ends the connection to the server in the same way as the client ended its own. If the client sent a close frame, it writes one
+// with the same code and reason, if any. Otherwise it closes the sending half of the socket, or the whole socket where that is impossible.
 func (c *serverConn) writeEnd(code wire.Code, reason string) error {
 	switch {
 	case code.Sendable():
@@ -142,8 +142,8 @@ func (c *serverConn) writeEnd(code wire.Code, reason string) error {
 // flushPing is the payload of the ping in confirmWrites. It is random, so that a client's ping cannot confirm a flush.
 var flushPing = rand.Text()
 
-// confirmWrites reports whether the server has read all written messages before ctx ends. To find out, it sends a ping and waits for
-// the pong, unless nothing was written since the last such ping.
+// confirmWrites sends a ping, and returns true if the pong arrives before ctx ends, which proves that the server has read all written
+// messages. If nothing was written since the last such ping, it returns true at once.
 func (c *serverConn) confirmWrites(ctx context.Context) bool {
 	c.pingMu.Lock()
 	defer c.pingMu.Unlock()

@@ -79,10 +79,12 @@ func hasStatus(err error) bool {
 	return ok
 }
 
-// watchHandshake checks an unanswered handshake after each slowHandshake, and marks the server as down unless it answers others. It returns
-// when the handshake should be given up, because the client has left or other handshakes succeed. Until then it waits, as a paused server
-// answers once it continues. If the client has chosen the path, the server may simply ignore that path. watchHandshake then tests the
-// server with a GET, and gives up only when the client has left, whose node limits the wait.
+// watchHandshake runs beside a dial, and returns when the dial should be given up: the client has left, or the server answers other
+// clients but not this one. After each slowHandshake without any answer, it marks the server as down but keeps waiting, because a paused
+// server answers once it continues.
+//
+// If the client has chosen the path, the server may simply ignore that path. watchHandshake then tests the server with a GET before it
+// marks it as down, and gives up only when the client has left. The client's node limits that wait.
 func (r *relay) watchHandshake(ctx context.Context) {
 	a := r.agent
 	for chans.Sleep(ctx, a.slowHandshake) {

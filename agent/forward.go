@@ -26,8 +26,8 @@ func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
 	return roomURL(a.cfg.ServerURL, name)
 }
 
-// mapPaths returns the translation between the client's and the server's URLs for req. At an app's own host, paths map to the server's
-// root. Elsewhere, the client's X-Forwarded-Prefix maps to server, which is the result of serverURL.
+// mapPaths returns the translation between the client's and the server's URLs for req. server is the result of serverURL. At an app's own
+// host, paths stay as they are. Elsewhere, the path of server replaces the client's prefix, which is in X-Forwarded-Prefix.
 func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
 	m := &pathMap{server: server, roomParams: a.roomParams, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
 	if sdk.RequestFlags(req)&wire.RequestOwnHost != 0 {

@@ -22,7 +22,8 @@ import (
 
 const (
 	hangCheckInterval = 250 * time.Millisecond
-	// probeAfter is how long a server may answer nothing before the agent probes it, or be silent before the agent pings it.
+	// probeAfter is how long a server may owe a response before the agent sends it a probe request. It is also how long all its
+	// connections may be silent before the agent sends a WebSocket ping.
 	probeAfter = 2 * time.Second
 	pongWait   = time.Second
 	// probeTimeout limits one probe. The rooms move after two failed probes in a row at the earliest.
@@ -206,7 +207,7 @@ func (w *hangWatch) run(ctx context.Context) {
 	}
 }
 
-// ping sends a ping on one of the server's WebSockets that has no unanswered ping. No client receives the pong.
+// ping sends a ping on one of the server's WebSockets that has no unanswered ping, if there is one. No client receives the pong.
 func (w *hangWatch) ping() {
 	var conn *serverConn
 	w.mu.Lock()
@@ -238,10 +239,11 @@ func (w *hangWatch) needsProbe() bool {
 	return isLate && !isBusy || isSilent
 }
 
-// probeUntilAnswer probes the server until it reacts or answers anything else, and then reports it as healthy. After each failed probe,
-// it reports the server as failed, so that its rooms move, or only as degraded while hangLimit or a slow upload excuses the silence.
-// The first failure also only degrades it, so that the agents of other paused servers have time to notice their own pauses. A server
-// that still sends messages keeps its rooms too, because it may only be full.
+// probeUntilAnswer probes the server until it reacts to a probe or answers a client, and then reports it as healthy. After each failed
+// probe, it reports the server as failed, so that its rooms move. It reports only degraded in these cases:
+//   - It is the first failed probe. The agents of other paused servers then have time to notice their own pauses.
+//   - The server still sends messages, and so may only be full.
+//   - hangLimit or a slow upload excuses the silence.
 func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 	answers := w.countAnswers()
 	since := time.Now().Add(-probeAfter)

@@ -58,9 +58,9 @@ func (l *hangLimit) reset() {
 	l.timeout = 0
 }
 
-// allows reports whether a server that has been silent since the given time still keeps its rooms. It does for Config.HangWait if that
-// is set. Otherwise it does for the nodes' estimated request timeout, at most defaultHangLimit, and also while a request is open that
-// began before the silence was noticed. Later requests do not count, because a series of them would keep the rooms for ever.
+// allows reports whether a server that has been silent since the given time still keeps its rooms. If Config.HangWait is set, that is
+// the only limit. Otherwise the limit is the nodes' estimated request timeout, at most defaultHangLimit, and is suspended while a request
+// is open that began before the silence was noticed. Later requests do not count, because a series of them would keep the rooms for ever.
 func (l *hangLimit) allows(silentSince time.Time) bool {
 	silence := time.Since(silentSince)
 	if l.fixed > 0 {

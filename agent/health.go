@@ -32,8 +32,8 @@ const (
 )
 
 // serverHealth infers from the sessions' connections whether the server is down. It combines that with hangWatch's verdict, and reports
-// the server as healthy, degraded or failed. It probes only a closed port, because many servers log each connection without a request
-// as an error.
+// the server as healthy, degraded or failed. It probes with TCP connects only while the server's port is closed, because many servers log
+// each connection without a request as an error.
 type serverHealth struct {
 	addr     string                      // the server's host and port; constant, like the next four
 	stopTime time.Duration               // how long requests keep the rooms of a server that refuses connections
@@ -176,8 +176,8 @@ func (h *serverHealth) hasAnswered(d time.Duration) bool {
 	return time.Since(h.answeredAt) < d
 }
 
-// takesNoMessages reports whether the server can no longer read messages: either hangWatch has reported it as failed, or it has failed
-// and has no open connection.
+// takesNoMessages reports whether the server can no longer read messages. That is so if hangWatch has reported it as failed, or if failed
+// dials have made it Failed and it has no open connection.
 func (h *serverHealth) takesNoMessages() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -221,8 +221,9 @@ func (h *serverHealth) setDown() {
 	}
 }
 
-// isInUse reports whether a server that is down still serves clients. A server that has stopped listening counts as making a planned
-// stop: its requests may finish, but its WebSockets and endless streams get only the time of a restart. The caller holds h.mu.
+// isInUse reports whether a server that is down still serves clients, which normally means that it has an open connection. A server
+// that refuses connections counts as making a planned stop. Its open requests then count for stopTime after it went down, and its
+// WebSockets and endless streams only for shortGrace. The caller holds h.mu.
 func (h *serverHealth) isInUse() bool {
 	if !h.refuses {
 		return h.open > 0

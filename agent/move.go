@@ -23,8 +23,9 @@ const (
 
 var errMovedUndelivered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved before its server received all messages; reconnect"}
 
-// delayJoin blocks Join until the shared server has responded to a room's first session, but at most for firstConnectionWait, or until the
-// room's own process is ready. Meanwhile the room can move without loss. It returns false if it has released the room for such a move.
+// delayJoin blocks Join while the room can still move without loss. With a shared server, only a room's first session waits, until the
+// server has responded or firstConnectionWait has passed. With a process for each room, a session waits until the process is ready.
+// delayJoin returns true, unless a move has begun meanwhile and it has released the room.
 func (a *Agent) delayJoin(room *sdk.Room, r *relay) (stays bool) {
 	if a.servers.delaysFirstJoin() {
 		return len(room.Sessions()) > 1 || a.awaitServer(room, r)
@@ -105,8 +106,8 @@ func (o *outages) suspend(client clientKey, since time.Time) {
 	time.AfterFunc(outageTTL, func() { o.waited.CompareAndDelete(client, waited) })
 }
 
-// resume returns the time from which a client's wait for a server counts. That is now, or earlier by the wait that was recorded when
-// the client's room left this agent. It deletes that record.
+// resume returns the time from which a client's wait for a server counts, which is normally now. If a wait was recorded when the client's
+// room left this agent, it deletes that record, and returns now minus that wait.
 func (o *outages) resume(client clientKey) time.Time {
 	waited, ok := o.waited.LoadAndDelete(client)
 	if ok {

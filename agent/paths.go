@@ -39,9 +39,9 @@ func parameterName(pair string) string {
 	return name
 }
 
-// toServer returns the server's URL for the path and query that a client has requested. It appends that path to the path of the agent's
-// URL, and merges the two queries. It keeps the target's bytes, except that net/http needs invalid ones escaped in a path that begins
-// with two slashes.
+// toServer returns the server's URL for target, the path and query that a client has requested. It appends that path to the path of the
+// agent's URL, and merges the two queries. It changes no escaping, except in a path that begins with two slashes, where net/http needs
+// invalid bytes escaped.
 func (m *pathMap) toServer(target string) *url.URL {
 	rest, query, hasQuery := strings.Cut(target, "?")
 	path := m.server.EscapedPath()
@@ -71,7 +71,7 @@ func (m *pathMap) mergeQuery(query string) string {
 	return strings.Join(append(ours, theirs...), "&")
 }
 
-// namesRoom reports whether the server could take a client's parameter for one that names the room.
+// namesRoom reports whether the server could read pair, a NAME=VALUE of a client's query, as one of the parameters with the room's name.
 func (m *pathMap) namesRoom(pair string) bool {
 	return slices.ContainsFunc(m.roomParams, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
 }

@@ -144,9 +144,9 @@ func (p *perRoom) forget(m *match) {
 	}
 }
 
-// sendElsewhere releases a room that the stopping agent has refused, so that another agent gets it, and reports whether it did. It does
-// so if the leader may not know of the stop yet, or if the room's match here has ended. It first waits until the leader knows, and that
-// match's process has exited.
+// sendElsewhere releases a room that the stopping agent has refused, so that another agent gets it, and reports whether it did. It keeps
+// the room if err is not errAgentStopping, or if the leader knows of the stop already and the room has had no match here. Before a release,
+// it waits until the leader knows of the stop, and until the room's process has exited.
 func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
 	if !errors.Is(err, errAgentStopping) {
 		return false
@@ -172,8 +172,8 @@ func (p *perRoom) delaysFirstJoin() bool { return false }
 func (p *perRoom) hangs() bool           { return false }
 func (p *perRoom) takesNoMessages() bool { return false }
 
-// watch reports the agent as degraded while it is stopping or its command counts as broken, and as healthy otherwise. It ends all matches
-// once the agent has had no lease for leaseWait, because their rooms may have moved. It returns when ctx ends.
+// watch reports the agent as degraded while it is stopping or pauses because of a broken command, and as healthy otherwise. It ends all
+// matches once the agent has had no lease for leaseWait, because their rooms may have moved. It returns when ctx ends.
 func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
 	leasedAt := time.Now()
 	for chans.Sleep(ctx, perRoomCheckInterval) {
@@ -214,9 +214,9 @@ func (p *perRoom) endAll(cause error) {
 	}
 }
 
-// finish refuses new matches, waits up to ProcessConfig.FinishWithin for the running ones to end, and then calls stopRetries. After such a
-// wait, it first pauses for closeForwardDelay. It must not call FinishRequests, because the node would then move rooms, and a move cuts
-// their processes' StopTimeout short.
+// finish refuses new matches, waits up to ProcessConfig.FinishWithin for the running ones to end, and finally calls stopRetries. If it has
+// waited for any, it also sleeps for closeForwardDelay, within the same limit. It must not call FinishRequests, because the node would then
+// move rooms, and a move cuts their processes' StopTimeout short.
 func (p *perRoom) finish(ctx context.Context, _ *sdk.Backend, stopRetries func()) {
 	defer stopRetries()
 

@@ -40,8 +40,8 @@ type ProcessConfig struct {
 	// quarters of MaxRooms, and at least MaxRoomsPerUser. The default does not count creates, because a matchmaker sends those of all
 	// users from one address.
 	MaxRoomsPerAddress int
-	// StartsPerMinute limits the rate at which one user or address starts rooms. The default is 30, and counts a create only
-	// against its user.
+	// StartsPerMinute limits the rate at which one user or address starts rooms. The default is 30. A create counts against its address
+	// only if this field is set, and always against its user.
 	StartsPerMinute int
 	// ReadyPath is a path, such as "/healthz", at which a new process must answer a GET with a status from 200 to 399 before it gets
 	// clients. Without it, a process is ready when its port is open, and its first clients wait while it answers 503.
@@ -72,7 +72,7 @@ type ProcessConfig struct {
 // returns. Otherwise it returns at once.
 func Supervise() { supervisor.Main() }
 
-// portInURL matches a URL whose port is the placeholder.
+// portInURL matches a URL that has the placeholder {port} as its port.
 var portInURL = regexp.MustCompile(`^\w+://[^/?#]+:\{port\}([/?#]|$)`)
 
 // withPort returns serverURL with the given port in place of {port}, which is the URL of the process that listens there.

@@ -47,8 +47,8 @@ func (p *perRoom) takeOver(room *sdk.Room) {
 	p.begin(m)
 }
 
-// decline handles a room that failed to start on another agent, and that this one refuses. It passes the room to a third agent, or else
-// ends the match with the refusal.
+// decline handles a room that has come here after a failed start on another agent, but that this agent's limits refuse. It tries to pass
+// the room to a third agent. If none takes it, decline ends the match with m.refusal.
 func (m *match) decline() {
 	hasLeft := startOf(m.room).Decline(m.order())
 	if hasLeft {
@@ -59,8 +59,8 @@ func (m *match) decline() {
 	m.end(m.refusal)
 }
 
-// chooseStartTimeout sets m.startTimeout before each start. While the command is considered broken, the timeout is shorter, and that is
-// logged, unless the room must stay on this agent.
+// chooseStartTimeout sets m.startTimeout before each start, normally to ProcessConfig.StartTimeout. While the command counts as broken, it
+// sets a shorter timeout and logs that. A room that must stay on this agent always gets the full timeout.
 func (m *match) chooseStartTimeout() {
 	full := m.env.cfg.StartTimeout
 	m.startTimeout = full
@@ -72,8 +72,8 @@ func (m *match) chooseStartTimeout() {
 	}
 }
 
-// noteStart is called when a process has got ready. It keeps the time of the match's first such start, tells the room's node, and lets
-// the room try another agent after a later failure. The agent's command no longer counts as broken.
+// noteStart is called when a process has got ready. It keeps the time of the match's first such start, reports the success to the room's
+// node, and lets the room try another agent after a later failure. The agent's command no longer counts as broken.
 func (m *match) noteStart(took time.Duration) {
 	m.mustStay = false
 	if m.firstReady.IsZero() {
@@ -150,8 +150,8 @@ func (v *visit) leave(use *roomUse, ttl time.Duration) {
 }
 
 // awaitStart blocks Join until a process is ready, so that the agent acknowledges no message that another agent may have to deliver. It
-// also returns when the room can no longer move, or the match or the agent stops. If a move begins, it stops the match, releases the
-// room and returns false.
+// then returns true, as it does when the room can no longer move, or the match or the agent stops. If a move begins, it stops the match,
+// releases the room and returns false.
 func (v *visit) awaitStart(moving, stopping <-chan struct{}) (stays bool) {
 	for startOf(v.room).CanMove() && !chans.IsClosed(stopping) {
 		server, changed := v.currentServer()

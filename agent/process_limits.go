@@ -175,7 +175,7 @@ func (l *roomLimits) release(s starter) {
 }
 
 // load implements BackendConfig.Load. It returns 0 until the agent is full, because the cluster counts the rooms itself and without delay.
-// A full agent returns the marker wire.LoadNoPlace, or 1 plus its recently refused rooms as a share of MaxRooms if there are any.
+// A full agent that has refused no room lately returns the marker wire.LoadNoPlace. Otherwise it returns 1 + refusals/MaxRooms.
 func (l *roomLimits) load() float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

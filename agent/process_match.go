@@ -184,9 +184,9 @@ var (
 	memoryReasons = failureReasons{startFailed: errStaysOutOfMemory, keepsFailing: errStaysOutOfMemory, crashed: errOutOfMemory}
 )
 
-// handleExit logs the end of a process, and returns the reason to end the match, or nil if it restarts or has already ended. A failure
-// counts towards the room's ban. After a failed start, the room tries another agent. After a crash, the process restarts unless the room
-// is banned or nobody needs it.
+// handleExit logs the end of a process, and returns the reason to end the match. It returns nil if the process should restart, or if the
+// match has already ended. A failure counts towards the room's ban. After a failed start, the room tries another agent. After a crash, the
+// process restarts unless the room is banned or nobody needs it.
 func (m *match) handleExit(wasReady bool, err error, output string) error {
 	failures := &m.env.failures
 	id := m.room.ID()
@@ -252,8 +252,9 @@ func (m *match) currentServer() (server *upstream, changed <-chan struct{}) {
 	return m.listening, m.changed.Next()
 }
 
-// find waits until the room's process listens, and returns it and whether it differs from last. It fails when the match or ctx ends. If
-// wasRead says that last may have read the caller's request, find does not wait, and fails unless last is still the process.
+// find waits until the room's process listens, and returns it. isNew means that it differs from last, the caller's previous result. find
+// fails when the match or ctx ends. wasRead states that last may have read the caller's request. find then does not wait, and fails unless
+// last is still the room's process.
 func (m *match) find(ctx context.Context, last *upstream, wasRead bool) (server *upstream, isNew bool, err error) {
 	server, err = m.awaitThat(ctx, func(server *upstream) bool { return server != nil || wasRead })
 	if err == nil && wasRead && server != last {

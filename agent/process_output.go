@@ -91,7 +91,7 @@ func (o *processOutput) finish() string {
 	return strings.Join(o.last.all(), "\n")
 }
 
-// lastLines keeps the end of a process's output, and the message of an error whose stack trace is longer than that.
+// lastLines keeps the last keptOutputLines lines of a process's output, and the latest error message even if its stack trace is longer.
 type lastLines struct {
 	tail  []string // at most keptOutputLines, oldest first
 	count int      // of all lines

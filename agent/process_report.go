@@ -115,7 +115,7 @@ func (r *processReports) refusedAsFull(room *sdk.Room) {
 
 // processReport tells the node of the start, readiness, memory and end of each process of one room. It is safe for concurrent use.
 type processReport struct {
-	// The room, its epoch and the destination and options of its reports are constant.
+	// These fields are constant: the destination of the reports, the room and its epoch, and whether output is reported.
 	all        *processReports
 	room       wire.RoomID
 	epoch      wire.Epoch
@@ -152,8 +152,8 @@ func (r *processReport) ready() {
 	r.all.publish(wire.NewsReady, *r.current)
 }
 
-// measured stores the process's memory and reports it to the node. A process that is gone measures 0, and keeps its last figure. Call it
-// between started and ended.
+// measured stores the process's memory and reports it to the node. If bytes is 0, as for a process that is gone, it reports the previous
+// figure again. Call it between started and ended.
 func (r *processReport) measured(bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -24,7 +24,7 @@ type processRun struct {
 	began time.Time
 
 	ctx context.Context // ends when the process exits or is given up, or the match ends
-	// giveUp ends ctx, after which stop kills the process if it still runs, and makes the cause the result of the run. Only the first call
+	// giveUp cancels ctx with a cause. processRun.stop then kills the process if it still runs, and returns that cause. Only the first call
 	// counts.
 	giveUp  context.CancelCauseFunc
 	watches sync.WaitGroup // goroutines that end with ctx
@@ -148,8 +148,9 @@ func (r *processRun) watchBusyFile() {
 	})
 }
 
-// stop ends the process if it still runs after r.ctx has ended: within StopTimeout if the match is over, and at once if the process was
-// given up. It returns the process's failure, or nil after the end of the match or the clean exit of a process that was ready.
+// stop is called after r.ctx has ended. If the match is over, it gives the process StopTimeout to exit, and returns nil. If the process was
+// given up, it kills it at once, and returns the cause. If the process has exited by itself, stop returns its failure. Status 0 is a
+// failure only if the process never got ready.
 func (r *processRun) stop(wasReady bool) error {
 	cause := context.Cause(r.ctx)
 	switch {

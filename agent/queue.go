@@ -81,7 +81,7 @@ func (q *queue) pop() {
 	q.messages = q.messages[1:]
 }
 
-// waitEmpty waits until the queued messages are gone. It returns false if messages remain when ctx ends.
+// waitEmpty waits until all queued messages are written or discarded, and returns true. It returns false if some remain when ctx ends.
 func (q *queue) waitEmpty(ctx context.Context) bool {
 	if err := q.sessionBudget.Acquire(ctx, maxQueuedPerSession); err != nil {
 		_, pending := q.peek()

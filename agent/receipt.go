@@ -18,8 +18,8 @@ import (
 
 var errProcessCrashed = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process crashed before it answered; see the agent's log"}
 
-// crashReason returns the close error for a client whose request s read before it ended. The error says that the process hung, ran out
-// of memory, or else crashed.
+// crashReason returns the close error for a client whose request the process s had read before it ended. The error says that the process
+// hung, ran out of memory, or else crashed.
 func (s *upstream) crashReason() *sdk.CloseError {
 	switch {
 	case s.hang.gaveUp.Load():

@@ -52,7 +52,7 @@ var (
 // relay copies the messages of one session to and from the server, over a WebSocket of its own. It queues the client's messages, and
 // after a broken connection it either reconnects to the server or closes the client.
 type relay struct {
-	// The session, and the settings for its connections to the server, are constant once run has begun.
+	// These fields are constant once run has begun: the session, and the settings for its connections to the server.
 	agent       *Agent
 	session     *sdk.Session
 	roomServer  roomServer  // the result of servers.enter
@@ -63,7 +63,7 @@ type relay struct {
 	usesMarker  bool        // binary messages end with wire.BinaryMarker
 	usesControl bool        // the client's node understands control messages
 
-	// Only the goroutine of run uses the current server, its URL and the state of the handshake.
+	// Only the goroutine of run uses these fields: the current server, its URL and the state of the handshake.
 	server      *upstream // what roomServer has last found; nil before that
 	url         *url.URL  // where the relay dials server; it is replaced, never changed
 	upgrade     upgrade   // the client's handshake, and whether it has been answered
@@ -182,8 +182,8 @@ func (r *relay) closeSession(cause *sdk.CloseError) {
 }
 
 // roomTTL returns how long the room stays loaded after this session has ended, which is normally emptyRoomTTL. It is rejectedRoomTTL if
-// the server never accepted the client. An anonymous session that ended within loginTime gets that time too if it was kicked, and
-// otherwise doubtfulRoomTTL, because many servers check a login only after the upgrade.
+// the server never accepted the client. Many servers check a login only after the upgrade, so an anonymous session that ended within
+// loginTime gets rejectedRoomTTL if it was kicked, and otherwise doubtfulRoomTTL.
 func (r *relay) roomTTL(kicked bool) time.Duration {
 	switch {
 	case r.connectedAt.IsZero():
@@ -208,8 +208,8 @@ func (r *relay) sendHello() {
 	}
 }
 
-// awaitRetry waits for a random time from half of delay up to delay, or until ctx ends. If the server recovers meanwhile, it instead
-// returns a random time of up to recoverySpread after that recovery.
+// awaitRetry sleeps for a random time from half of delay up to delay, or until ctx ends. If the server recovers meanwhile, the rest of that
+// sleep is replaced by a random one of up to recoverySpread.
 func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct{}) {
 	select {
 	case <-time.After(delay/2 + rand.N(delay/2)):
@@ -297,8 +297,8 @@ func (r *relay) findServer() (isNew bool, err error) {
 }
 
 // explainEnd takes the error that has ended an established connection to the server, and returns a *sdk.CloseError if the client must be
-// closed. Any other result makes the agent reconnect to the server. That needs a client that stays connected through restarts, and either
-// a broken connection or a server's close code that announces a restart.
+// closed. Any other result makes the agent reconnect to the server. The agent reconnects only for a client that stays connected through
+// restarts, and only if the connection broke or the server's close code announces a restart.
 func (r *relay) explainEnd(err error) error {
 	closed, deliberate := errors.AsType[*sdk.CloseError](err)
 	if !deliberate && !chans.IsClosed(r.left) {
@@ -370,8 +370,9 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	return readErr
 }
 
-// copyToServer writes the client's queued messages, pings and pongs to conn, until the reader has ended. Once the client has left and the
-// queue is empty, it closes conn as the client closed its own. After a failed write, the message stays queued for the next connection.
+// copyToServer writes the client's queued messages, pings and pongs to conn, until the goroutine that reads conn has ended. Once the client
+// has left and the queue is empty, it closes conn as the client closed its own. After a failed write, it returns the error, and the message
+// stays queued for the next connection.
 func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 	for !r.finished() {
 		if m, ok := r.queue.peek(); ok {

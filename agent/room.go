@@ -24,7 +24,7 @@ const (
 // counts as accepted.
 const loginTime = time.Minute
 
-// roomUse is a Room.Data. It counts the room's sessions and requests, and releases the room when it is no longer needed.
+// roomUse is what the agent keeps in each Room.Data. It counts the room's sessions and requests, and releases the room once it is unused.
 type roomUse struct {
 	timer   *time.Timer  // calls releaseIfIdle; restarted whenever users drops to 0
 	leaving chans.Signal // when a move begins

@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// shared is the one server of all rooms, as both servers and roomServer. Its health is the agent's, so its rooms move if it fails.
-// The fields are constant.
+// shared is the one server that all rooms use. It implements both interfaces, servers and roomServer. The agent reports that server's
+// health as its own, so the rooms move if the server fails. The fields are constant.
 type shared struct {
 	upstream  *upstream        // the server at Config.ServerURL
 	setHealth func(sdk.Health) // tells the cluster
@@ -65,8 +65,8 @@ func (s *shared) delaysFirstJoin() bool { return true }
 func (s *shared) hangs() bool           { return s.upstream.health.hangs() }
 func (s *shared) takesNoMessages() bool { return s.upstream.health.takesNoMessages() }
 
-// watch checks the server's health until ctx ends. It ignores the backend, because changes of the health go through setHealth, also those
-// that sessions and requests cause.
+// watch checks the server's health until ctx ends. It needs no backend argument, because every change of the health goes through
+// s.setHealth, also those that sessions and requests cause.
 func (s *shared) watch(ctx context.Context, _ *sdk.Backend) { s.upstream.watch(ctx) }
 
 // finish waits for the open requests before the agent stops, at most for Backend.FinishWithin. It first calls stopRetries, so that

@@ -34,9 +34,10 @@ var (
 	errUnanswered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room left its server, which may not have finished replying; reconnect"}
 )
 
-// flushAll stops taking messages, and gives all sessions flushTimeout to deliver the acknowledged ones to the server and get its replies.
-// It closes the sessions that fail, and waits until those closes have reached the nodes. The nodes resend all other messages to the next
-// agent. It must run before the tunnel closes, because acknowledgements and close codes travel through the tunnel.
+// flushAll stops taking messages from the nodes. It gives all sessions flushTimeout to deliver the messages that the agent has already
+// acknowledged, and to get the server's replies. It closes the sessions that fail, and then sleeps for closeForwardDelay if any was closed.
+// The nodes resend all other messages to the next agent. flushAll must run before the tunnel closes, because acknowledgements and close
+// codes travel through the tunnel.
 func (a *Agent) flushAll() {
 	a.backend.StopMessages()
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
@@ -76,7 +77,7 @@ func (r *relay) awaitHandlers() <-chan struct{} {
 }
 
 // flush waits until the server has read the session's queued messages and seems to have replied, at most until ctx ends. It closes the
-// session with undelivered if the server has not confirmed all messages, and with errUnanswered if the client could miss a reply. It
+// session with the given error if the server has not confirmed all messages, and with errUnanswered if the client could miss a reply. It
 // reports whether the session is closed for any reason.
 func (r *relay) flush(ctx context.Context, undelivered *sdk.CloseError) (closed bool) {
 	empty := r.queue.waitEmpty(ctx)

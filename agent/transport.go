@@ -33,8 +33,8 @@ func newTransport() *http.Transport {
 	}
 }
 
-// httpConn is an HTTP connection to the server. Its Close cancels a context, and a flag says whether the server may have read a request.
-// It hides most write errors, so that the transport still reads an early response.
+// httpConn is an HTTP connection to the server. It has a context that ends when it is closed, and a flag that says whether the server may
+// have read a request. It hides most write errors, so that the transport still reads an early response.
 type httpConn struct {
 	net.Conn
 	ctx    context.Context // ends with Close

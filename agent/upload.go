@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// maxSocketBuffers exceeds what a connection's buffers hold by default. Once more of an upload has passed, the server must be reading.
+// maxSocketBuffers is more bytes than a connection's socket buffers hold by default. Once the transport has taken more of an upload than
+// that, the server must be reading it.
 const maxSocketBuffers = 8 << 20
 
 // upload wraps a streamed request body for the transport. It keeps when the transport last read a part, and whether a read is waiting for
@@ -28,8 +29,8 @@ type upload struct {
 // isUpload reports whether a request has a body that is not in memory.
 func isUpload(req *http.Request) bool { return req.ContentLength != 0 && req.GetBody == nil }
 
-// roundTrip sends req with the upload as its body, and returns the response. It registers the upload with the hang watch, for which the
-// response and its bytes count as answers. It can be repeated after a failed dial. Call end afterwards.
+// roundTrip sends req with the upload as its body, and returns the response. It registers the upload with the hang watch, and tells the
+// watch when the response and its bytes arrive. It can be called again after a failed dial. Call u.end afterwards.
 func (u *upload) roundTrip(transport *http.Transport, req *http.Request) (*http.Response, error) {
 	req = req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: u.bind}))
 	req.Body = u

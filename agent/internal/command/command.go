@@ -72,8 +72,9 @@ func find(name string) (path string, err error) {
 	return "", cause
 }
 
-// checkEnv returns an error if program is env, and the command in its arguments cannot be found. It checks nothing if PATH is unset, if an
-// option or a new PATH comes before that command, or if a word up to the command has a brace, a dollar sign, a quote or a backslash.
+// checkEnv returns an error if program is the Unix tool env, and the command that it would run cannot be found. It returns nil without a
+// check if PATH is unset, if an option or a new PATH comes before that command, or if a word up to the command has a brace, a dollar sign,
+// a quote or a backslash.
 func checkEnv(program string, args []string) error {
 	if filepath.Base(program) != "env" || os.Getenv("PATH") == "" { // without PATH, env has a default of its own
 		return nil

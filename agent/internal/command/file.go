@@ -18,7 +18,7 @@ import (
 
 const (
 	headSize = 4 << 10
-	// maxInterpreters limits a chain of scripts that are each other's interpreter.
+	// maxInterpreters is how many interpreters inspect follows, because a script's interpreter may itself be a script.
 	maxInterpreters = 4
 	crlfAdvice      = "has Windows line ends (CRLF); convert them to LF, as with dos2unix"
 )

@@ -10,7 +10,7 @@ import (
 
 const (
 	// The pause between two checks of a tree's memory is the time that the tree would need to reach its limit at fastestGrowth, in bytes a
-	// second. The two intervals bound that pause.
+	// second. It is at least minCheckInterval, and at most maxCheckInterval.
 	fastestGrowth    = 2 << 30
 	minCheckInterval = 100 * time.Millisecond
 	maxCheckInterval = time.Second

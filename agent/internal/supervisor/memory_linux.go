@@ -14,8 +14,8 @@ import (
 // measure returns the bytes of anonymous, shared and swapped memory that the processes use together, with each shared page counted once.
 // Its time grows with their memory, because the kernel walks the page tables.
 func measure(pids []int) int64 {
-	// Add up the proportional shares (PSS) of the processes. Those without such a share may all use the same pages, so only the largest of
-	// them is measured, and it is the result if it exceeds that sum.
+	// Add up the proportional shares (PSS) of the processes. The kernel may report no such share for some processes. Those may all use the
+	// same pages, so only the largest of them counts, with its whole size. The result is that size or the sum, whichever is larger.
 	var shares, largestWhole int64
 	for _, pid := range pids {
 		if s, ok := readStat(pid); !ok || usesMemoryOf(pid, s.parent) {

@@ -20,7 +20,8 @@ const (
 	// kernel would kill one innocent program after another while an unrelated process fills the machine.
 	oomScoreRaise = 500
 	maxOOMScore   = 1000
-	// oomSampleInterval is the minimum time for which an OOM kill is remembered, because a large program takes seconds to die.
+	// oomSampleInterval is the time between two readings of the count of OOM kills. A kill is remembered for at least that long, because a
+	// large program takes seconds to die.
 	oomSampleInterval = 5 * time.Second
 )
 
@@ -69,8 +70,8 @@ func readOOMKills(file string) (count int, ok bool) {
 	return 0, false
 }
 
-// watchOOMKills returns a function that samples the kernel's count of OOM kills until ctx ends, and then reports whether the count has
-// risen in the last two samples' time. It cannot tell which process was killed. Only the kernel's log says that, and reading the log
+// watchOOMKills returns a function that samples the kernel's count of OOM kills until ctx ends. The function then reports whether the count
+// has risen since the last sample but one. It cannot tell which process was killed. Only the kernel's log says that, and reading the log
 // needs a privilege.
 func watchOOMKills() func(ctx context.Context) bool {
 	file := oomCounter()

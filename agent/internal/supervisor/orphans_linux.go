@@ -36,8 +36,8 @@ func (o *ownChildren) wait(cmd *exec.Cmd) error {
 	return cmd.Wait()
 }
 
-// reapOthers reaps the exited children that ownChildren does not list, and returns true once no exited child is left. It returns false
-// if a reap fails, or at a listed child, because the kernel shows no further child until os/exec has reaped that one.
+// reapOthers reaps the exited children that ownChildren does not list, and returns true once no exited child is left. It stops and returns
+// false if a reap fails, or if the next exited child is a listed one. The kernel shows no further child until os/exec has reaped that one.
 func (o *ownChildren) reapOthers() (isDone bool) {
 	o.starting.Lock()
 	defer o.starting.Unlock()

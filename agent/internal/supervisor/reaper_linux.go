@@ -18,15 +18,15 @@ import (
 // them all when the program exits or the caller dies.
 
 const (
-	// processName is the supervisor's only argument.
+	// processName is the supervisor's os.Args[0], by which it knows its role. It has no other arguments.
 	processName = "room-supervisor"
-	// reportsFD is the pipe on which the supervisor sends a startReport, and at the end the program's Exit.
+	// reportsFD is the file descriptor of the pipe on which the supervisor sends a startReport, and at the end the program's Exit.
 	reportsFD = 3
 	// statusCannotRun is the supervisor's exit status if it cannot run the program, as in shells.
 	statusCannotRun = 127
 	// killInterval is the longest time between two searches for children to kill. No signal announces an adoption.
 	killInterval = 20 * time.Millisecond
-	// strayInterval is the time between two searches for descendants that are stopping, and whose end sends no signal.
+	// strayInterval is how often a stopping supervisor polls for descendants that it could not adopt, and whose end sends it no SIGCHLD.
 	strayInterval = 100 * time.Millisecond
 )
 
@@ -66,8 +66,8 @@ func supervise() (err error) {
 		return fmt.Errorf("read the command: %w", err)
 	}
 
-	// Make the supervisor a subreaper, so that it adopts orphaned descendants. Without /proc, it cannot find those orphans, but must still
-	// collect them, because a container's first process may not, and a zombie stays a member of the program's group.
+	// Make the supervisor a subreaper, so that it adopts orphaned descendants. That is useful even without /proc, where it cannot list them.
+	// It still reaps them, which a container's first process may not do, and an unreaped zombie would stay in the program's group.
 	subreaperErr := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 	r.adopts = subreaperErr == nil && hasProc()
 
@@ -138,9 +138,9 @@ type reaper struct {
 	terminated   map[int]bool // the children outside the group that have got SIGTERM
 }
 
-// watch reaps children, and passes a stop signal on as SIGTERM. It returns false when the program has ended, and true when abandoned is
-// closed. The caller must then kill the remaining descendants. After a stop signal, watch waits for the descendants too, because the
-// program may be a script that does not wait for its server.
+// watch reaps children, and passes a stop signal on as SIGTERM. It returns false when the program has ended, and true when the channel
+// abandoned is closed. In both cases, the caller must kill the remaining descendants. After a stop signal, watch waits for the descendants
+// too, because the program may be a script that does not wait for its server.
 func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	for isStopping := false; ; {
 		anyRemain := r.reap() || isStopping && r.hasStrays()

@@ -32,7 +32,7 @@ func Main() {
 	hasMain.Store(true)
 }
 
-// IsReady reports whether Main has been called. Otherwise Start would run the caller's own main function a second time.
+// IsReady reports whether Main has been called. Without that call, Start would run the caller's own main function a second time.
 func IsReady() bool { return hasMain.Load() }
 
 // Program describes what Start runs: the executable with its arguments, environment and input, its temporary directory and memory limit.
@@ -117,10 +117,10 @@ func (t *Tree) Memory() int64 {
 	return t.child.memory()
 }
 
-// Exit says how the program has ended. Call it after Done.
+// Exit says how the program has ended. Call it only after the channel of Done is closed.
 func (t *Tree) Exit() Exit { return t.exit }
 
-// Err returns nil if the program has exited with status 0, and otherwise its Exit. Call it after Done.
+// Err returns nil if the program has exited with status 0, and otherwise its Exit as an error. Call it only after Done is closed.
 func (t *Tree) Err() error {
 	if t.exit == (Exit{}) {
 		return nil
