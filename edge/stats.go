@@ -76,13 +76,13 @@ func (r *Router) Traffic() (messages, joins int64) {
 	return int64(s.FramesDown.Load() + s.FramesUp.Load()), int64(s.Joins.Load())
 }
 
-// Requests returns the number of HTTP requests that this node's clients have sent to a room with a backend.
+// Requests returns how many HTTP requests of this node's clients have reached a room with a backend since the node started.
 func (r *Router) Requests() int64 { return int64(r.env.Stats.Requests.Load()) }
 
-// Tunnels returns the number of tunnels on this node.
+// Tunnels returns the number of backends' tunnels that end on this node.
 func (r *Router) Tunnels() int { return len(r.owner.Conns()) }
 
-// Sessions returns the number of sessions on this node.
+// Sessions returns the number of open sessions of this node's clients.
 func (r *Router) Sessions() int { return int(r.env.Stats.Sessions.Load()) }
 
 // Peers returns the link statistics for each peer.
@@ -95,8 +95,8 @@ func (r *Router) Collect(emit metrics.Emit) {
 	r.bridge.Links.Collect(emit)
 }
 
-// Demand counts what waits for a backend of one app.
+// Demand counts the rooms, sessions and creates that wait for a backend of one app.
 type Demand = room.Demand
 
-// Demand returns, for each app, the counts of what waits for one of its backends on this node. It omits the apps for which nothing waits.
+// Demand returns, for each app, the numbers of this node's rooms, sessions and creates that wait for a backend. It omits apps without any.
 func (r *Router) Demand() map[wire.AppID]Demand { return r.rooms.Waiters.Demand() }

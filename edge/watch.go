@@ -107,9 +107,10 @@ func (r *Router) reconcileAll() {
 	}
 }
 
-// reconcileBackend notes a backend's version, closes stale connections to it, updates its rooms, and tells the app's subscribers that its
-// backends have changed. It then notifies a live backend of users who left while it was unreachable, and calls SendSynced for legacy
-// backends. While a superseded tunnel of the backend is still closing, it stops after reconciling the owner node's side.
+// reconcileBackend records that a backend's version is available, closes stale connections to it, updates its rooms, and tells the app's
+// subscribers that its backends have changed. If the backend is live, it then reports to it the users who left while it was unreachable,
+// and, for a legacy backend on a peer, tells that peer that this node has reopened its sessions. While a superseded tunnel of the backend
+// is still closing, it stops after Owner.Reconcile.
 func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 	// Read the backend's table entry before reconciling anything. If the backend moves during this call, SendSynced must not notify the new
 	// owner node before the sessions have reopened there.
@@ -160,8 +161,8 @@ func (c *changedBackends) take() map[wire.BackendID]wire.AppID {
 // waitCheckInterval is the period of watchWaits. It is below room.WaitNoticeDelay, so a wait seen by only one check reaches no client.
 const waitCheckInterval = 250 * time.Millisecond
 
-// watchWaits periodically tells rooms and peers why rooms wait or stall, and sweeps all rooms when this node loses or regains its lease. It
-// polls, because some waits begin without an event: a backend falls silent, or this node's lease expires.
+// watchWaits periodically tells rooms and peers why rooms wait or stall. When this node loses or regains its lease, it sweeps the rooms,
+// which makes them wait or continue. It polls, because some waits begin without an event: a backend falls silent, or the lease expires.
 func (r *Router) watchWaits(ctx context.Context) {
 	for hadLease := true; chans.Sleep(ctx, waitCheckInterval); {
 		r.env.CallWithRecover(func() { r.owner.ReportWaits(r.bridge.AnnounceWait) })

@@ -55,7 +55,7 @@ type rulesFile struct {
 }
 
 // of returns the parsed rules of the _headers file in dir. It parses the file and logs its problems only when the content has changed, and
-// otherwise returns the cached rules. Its errors may be temporary.
+// otherwise returns the cached rules. It returns an error only if reading fails in a way that may be temporary.
 func (f *rulesFile) of(dir folder) (rules, error) {
 	f.mu.Lock()
 	known, knownRules := f.source.settled, f.rules

@@ -57,7 +57,7 @@ func New(cfg Config) *Site {
 }
 
 // Serves reports whether r is a GET or HEAD request for a path of the site. The file need not exist, except at a path that the node uses
-// too, where the site must have an answer.
+// too, where Serves also requires that the site has a file or a page to answer with.
 func (s *Site) Serves(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return false
@@ -132,8 +132,9 @@ func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve applies the rules of _headers, and answers with the file for target. Without such a file, it redirects to a folder's trailing
-// slash, or sends the root's index.html as the fallback page of a single-page app. If it fails, it has written nothing.
+// serve applies the rules of _headers, and answers with the file for target. Without such a file, it redirects a folder that has an
+// index.html to its trailing slash, and answers a navigation with the root's index.html, the fallback page of a single-page app. Otherwise
+// it returns fs.ErrNotExist. If it fails, it has written nothing.
 func (s *Site) serve(w *response, r *http.Request, dir folder, target string) error {
 	if target == "" {
 		redirectToFolder(w, r)

@@ -43,8 +43,8 @@ func isLate(record []byte) bool {
 }
 
 // handleHandshake queues a copy of a packet for the DTLS handshake with its sender. If there is none and the packet begins one, it starts
-// a goroutine that runs the handshake and then serves the client. It drops packets that are malformed or have a late record, and those for
-// which the queue or the number of handshakes is at its limit.
+// a goroutine that runs the handshake and then serves the client. It drops a packet that is malformed, that has a record numbered
+// maxHandshakeRecords or higher, or for which the queue or the number of handshakes is at its limit.
 func (l *listener) handleHandshake(ctx context.Context, from *returnAddr, b []byte) {
 	records := splitRecords(b)
 	if len(records) == 0 || slices.ContainsFunc(records, isLate) {

@@ -16,7 +16,7 @@ import (
 const (
 	// idSize is the size of a connection ID in bytes, in both plain and DTLS mode.
 	idSize = 8
-	// closeTimeout limits how long a listener that stops waits for room in the socket's buffer.
+	// closeTimeout limits how long a stopping listener's last writes may block on a full socket buffer.
 	closeTimeout = time.Second
 )
 
@@ -100,7 +100,7 @@ func (l *listener) handlePacket(ctx context.Context, from *returnAddr, b []byte)
 	}
 }
 
-// deliver passes a datagram to s. If the stream's handler returns a Flusher, deliver lists it once for the flush after this batch.
+// deliver passes a datagram to s. If the stream's handler returns a Flusher, deliver adds that once to those to flush after this batch.
 func (l *listener) deliver(s *Stream, datagram []byte) {
 	if f := s.handleDatagram(datagram); f != nil && !slices.Contains(l.unflushed, f) {
 		l.unflushed = append(l.unflushed, f)

@@ -29,11 +29,11 @@ type Config struct {
 	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the port cancels a random handshake for each new
 	// client.
 	MaxHalfOpen int
-	// WriteTimeout is how long the node waits for an acknowledgement before it closes the connection.
+	// WriteTimeout is how long the node waits for a client to acknowledge stream data before it closes the connection.
 	WriteTimeout time.Duration
 }
 
-// Default returns the default configuration: DTLS, at most 1,000 unfinished handshakes, and 10 seconds for both timeouts.
+// Default returns the default configuration: DTLS, at most 1,000 unfinished handshakes, and 10 seconds for Handshake and WriteTimeout.
 func Default() Config {
 	return Config{Handshake: 10 * time.Second, MaxHalfOpen: 1_000, WriteTimeout: 10 * time.Second}
 }
@@ -44,7 +44,8 @@ type Deps struct {
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// ServeNative is called with each new client's Stream, on a goroutine of its own, to serve it. It may return before the connection ends.
 	ServeNative func(ctx context.Context, s *Stream)
-	// OnPanic receives the value of a recovered panic, before the port closes its connection, if any. If OnPanic is nil, the panic continues.
+	// OnPanic receives the value of a recovered panic. The port then closes the connection that it was serving, if any. If OnPanic is nil,
+	// the panic continues.
 	OnPanic func(p any)
 }
 

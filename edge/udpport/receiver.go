@@ -27,8 +27,8 @@ type receiver struct {
 }
 
 // store buffers b at the given stream offset, and makes the bytes readable that are now contiguous. It drops b if that is a duplicate or
-// does not fit. It returns false in those cases, and also if b arrives out of order or while the stream has a gap. The caller must then
-// send an acknowledgement immediately.
+// does not fit. It returns true only if b was stored in order and the stream had no gap. Otherwise the caller must send an acknowledgement
+// immediately.
 func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 	end := offset + uint64(len(b))
 	if end < offset || end <= r.next || end-r.next > maxAhead || end-r.read > maxUnread {

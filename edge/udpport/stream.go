@@ -29,12 +29,13 @@ const (
 
 var errAckTimeout = errors.New("timed out waiting for an acknowledgement from the client")
 
-// Flusher is a destination that has queued messages, which its Flush sends. It must be comparable, so that a batch flushes it only once.
+// Flusher is anything that has queued messages and sends them on Flush. Its type must be comparable, so that the port can flush it only
+// once after a batch of received packets.
 type Flusher = interface{ Flush() }
 
 // datagramConn carries the datagrams of one Stream to its client. It is safe for concurrent use.
 type datagramConn interface {
-	// queue keeps a copy of datagram for the next flush. The listener flushes after it has delivered datagrams.
+	// queue keeps a copy of datagram for the next flush. The listener itself flushes after each batch of packets that it has received.
 	queue(datagram []byte)
 	flush()
 	// close unregisters the connection from the listener, and sends the queued datagrams. It may be called more than once.
@@ -43,8 +44,8 @@ type datagramConn interface {
 	RemoteAddr() net.Addr
 }
 
-// Stream is a client's connection. It implements net.Conn over the reliable stream, and also carries datagrams. It is safe
-// for concurrent use.
+// Stream is a client's connection over UDP, with or without DTLS. It implements net.Conn as a reliable byte stream, and also carries
+// unreliable datagrams. It is safe for concurrent use.
 type Stream struct {
 	conn        datagramConn
 	ackTimeout  time.Duration

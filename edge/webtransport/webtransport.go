@@ -24,7 +24,7 @@ import (
 const (
 	// ALPN is the protocol name of HTTP/3. Use it as the key for Server.Serve in quicport.Deps.Handlers.
 	ALPN = "h3"
-	// protocol is the subprotocol that a client requests.
+	// protocol is the WebTransport subprotocol by which a client asks for the native protocol.
 	protocol       = "trunkline.v1"
 	maxHeaderBytes = 8 << 10
 )
@@ -35,8 +35,8 @@ type Server struct {
 	serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)
 }
 
-// New returns a Server that calls serve for each client. serve may return before the session ends, and the session must close the stream.
-// window is the receive window per client, in bytes.
+// New returns a Server that calls serve with each client's stream. serve may return while the stream is still in use, and whoever uses the
+// stream must close it. window is the receive window per client, in bytes.
 func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)) *Server {
 	s := &Server{serve: serve}
 	mux := http.NewServeMux()
