@@ -24,7 +24,8 @@ func handlers() sdk.Handlers {
 	return sdk.Handlers{NewRoom: create, Load: load, Join: join, Leave: leave, Message: handleGuess}
 }
 
-// create starts a match with a random secret number, or with the one that the room's creator sends as data. An invalid number fails.
+// create starts a match with a random secret number, or with the one that the room's creator sends as data. It returns an error if that
+// data is no number from 1 to maxNumber.
 func create(r *sdk.Room, _ string, data []byte) error {
 	secret := 1 + rand.IntN(maxNumber)
 	if len(data) > 0 {

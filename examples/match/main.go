@@ -37,7 +37,7 @@ func main() {
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+*port, m))
 }
 
-// ServeHTTP upgrades a request to a WebSocket, adds its player to the match, and treats each text message as a guess until it closes.
+// ServeHTTP upgrades a request to a WebSocket and adds its player to the match. Until she disconnects, each text message is a guess.
 func (m *match) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
 	if err != nil {

@@ -4,7 +4,7 @@ import { z } from "zod";
 type Offer = { id: string; from: string; to: string; give: string; want: string };
 const text = z.string().min(1).max(40);
 
-/** Removes the first entry that matches, and returns it. */
+/** Removes the first entry of the list that matches and returns it, or returns undefined if none does. */
 function take<T>(list: T[], matches: (entry: T) => boolean) {
   const index = list.findIndex(matches);
   return index < 0 ? undefined : list.splice(index, 1)[0];
@@ -31,7 +31,7 @@ export class Bag extends Room {
     this.post(Bag, offer.from).answered(id, yes);
   });
 
-  // Other rooms use these methods to ask for an item, deliver an offer, and settle an answered one. Pages can reach only calls.
+  // Other rooms use these methods to ask for an item, deliver an offer, and settle one. A page can reach only what `call` has made.
   has(item: string) { return this.state.items.includes(item); }
   offered(offer: Offer) { this.state.incoming.push(offer); }
   answered(id: string, yes: boolean) {
