@@ -30,7 +30,7 @@ func Jitter(pause time.Duration) time.Duration {
 }
 
 // Pause holds the length and the end of the latest pause in a series, for a caller that compares times instead of sleeping. The zero value
-// has already ended.
+// is a pause that is already over.
 type Pause struct {
 	Length time.Duration // 0 before the first pause of a series
 	End    time.Time

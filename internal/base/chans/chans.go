@@ -28,7 +28,7 @@ func IsClosed(c <-chan struct{}) bool {
 	}
 }
 
-// Wait blocks until c delivers a value or is closed. It returns false if ctx ends first.
+// Wait blocks until c delivers a value or is closed, and then returns true. It returns false if ctx ends first.
 func Wait[T any](ctx context.Context, c <-chan T) bool {
 	select {
 	case <-c:

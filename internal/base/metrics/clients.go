@@ -50,7 +50,8 @@ type UDP struct {
 	Retransmits atomic.Uint64 `udp_datagrams_repeated_total:"Datagrams retransmitted to UDP clients."`
 }
 
-// API counts the public HTTP API's panics, its rate-limited and unstored logins, its replayed creates, and the idempotency keys in memory.
+// API counts the public HTTP API's panics, the logins that were rate-limited or that an overloaded store did not keep, the creates that
+// were answered from the idempotency cache, and the keys in that cache.
 type API struct {
 	Panics          atomic.Uint64 `http_panics_total:"Panics recovered while serving an HTTP request."`
 	LoginsLimited   atomic.Uint64 `logins_limited_total:"Logins rejected by --limit-logins-per-ip."`

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Table has the gauges of a node's copy of the table: its numbers of rooms, reminders, apps, backends, leases and keys, its last applied
-// index, and the proposals that are queued.
+// Table has the gauges of a node's copy of the table: its numbers of rooms, reminders, apps, backends, node leases and public keys for
+// tokens, its last applied index, and the proposals that are queued.
 type Table struct {
 	Rooms        int    `table_rooms:"Rooms in the table."`
 	Reminders    int    `table_reminders:"Reminders to load a room for its alarm. A resting room has only its reminder in the table." labels:"state=placed"`
@@ -28,7 +28,8 @@ type Proposer struct {
 	CommitTime Histogram     `table_commit_seconds:"Time until a table change is committed and applied on this node."`
 }
 
-// Leader counts what a node has done as the leader: batches written, commands applied or rejected, leases expired, and failovers won.
+// Leader counts what a node has done as the leader: batches written, commands applied or rejected, and node leases expired. It also counts
+// the elections that the node has won without a handover.
 type Leader struct {
 	Batches          atomic.Uint64 `table_batches_total:"Batches of entries written."`
 	Commands         atomic.Uint64 `table_commands_total:"Commands applied."`
@@ -44,7 +45,7 @@ type NodeLease struct {
 	RenewalsFailed atomic.Uint64 `lease_renewals_failed_total:"Failed renewals of this node's lease."`
 }
 
-// Members counts the cluster's nodes by status and in gossip, and the join requests that this node has accepted or rejected.
+// Members counts the known nodes by status, the nodes that gossip knows, and the join requests that this node has accepted or rejected.
 type Members struct {
 	ByStatus      map[string]int `members:"Nodes known to this node, by status." labels:"status"`
 	InGossip      int            `gossip_members:"Nodes known to gossip, including this one."`
@@ -52,7 +53,8 @@ type Members struct {
 	JoinsRejected uint64         `node_joins_rejected_total:"Join requests from other nodes that this node rejected."`
 }
 
-// NodePort counts the connections between nodes: those that are open, and those that were accepted, dialed, cut or rejected, or failed.
+// NodePort counts a node's connections with other nodes: those that are open, accepted, dialed or rejected, the failed dials, and those
+// closed because their node was revoked or removed.
 type NodePort struct {
 	Open       atomic.Int64  `node_port_open:"Open connections with other nodes."`
 	Accepted   atomic.Uint64 `node_port_accepted_total:"Connections accepted at the node port."`

@@ -94,8 +94,8 @@ type TunnelsOfKind struct {
 	Ended     Tally         `tunnel_ended_total:"Closed backend connections, by kind and reason." labels:"reason"`
 }
 
-// Links counts a node's open links in each direction, and its refused connections, failed dials, overflows, late batches and invalid data
-// from peers. It also has a histogram of how long peers take to acknowledge a write.
+// Links counts a node's open links in each direction, its refused connections and failed dials, the batches for flows already closed, and
+// the links closed for a full send buffer or invalid data. It also has a histogram of how long peers take to acknowledge a write.
 type Links struct {
 	Opened      atomic.Int64  `link_streams:"Ordered streams to and from other nodes." labels:"direction=opened"`
 	Accepted    atomic.Int64  `labels:"direction=taken"`

@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// Emit is a function that receives one sample of a metric: its name, its value and its labels. admin.Emit has the rules for them.
+// Emit is a function that receives one sample of a metric: its name, its value and its labels. admin.Emit documents these arguments.
 type Emit = func(name string, value float64, labels ...string)
 
 // Help returns the help text of every metric, by name.

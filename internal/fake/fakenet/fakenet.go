@@ -27,7 +27,7 @@ func HostOf(ctx context.Context) Host {
 	return host
 }
 
-// OS opens real sockets, with the defaults of package net.
+// OS is the Host that opens real sockets, with the defaults of package net.
 var OS Host = osHost{}
 
 type osHost struct{}

@@ -18,7 +18,7 @@ const (
 	lingerTimeout = 5 * time.Second // time allowed to deliver a closed connection's remaining data
 )
 
-// Network creates the sockets of a node.
+// Network is the interface through which a node listens and dials, so that a simulation can wrap its sockets.
 type Network interface {
 	Listen(addr string) (net.Listener, error)
 	ListenPacket(addr string) (net.PacketConn, error)
@@ -134,7 +134,7 @@ func newDelayedConn(nc net.Conn, path func() Path) *delayedConn {
 	return c
 }
 
-// send calls deliver after the current path's delay, and after all earlier deliveries.
+// send calls deliver after the current delay of the simulated network, and after all earlier deliveries. It returns without waiting.
 func (c *delayedConn) send(deliver func()) {
 	c.link.SetPath(c.path())
 	c.link.sendReliably(deliver)

@@ -44,7 +44,8 @@ type Conn struct {
 	readDeadline time.Time
 }
 
-// Rewrap returns a new Conn that puts nc behind the same simulated network as c, or nil if c is nil. It replaces an inactive Conn.
+// Rewrap returns a new Conn that puts nc behind the same simulated network as c, or nil if c is nil. It leaves c unchanged, and is for a
+// caller that replaces c while c is still inactive.
 func (c *Conn) Rewrap(nc net.Conn) *Conn {
 	if c == nil {
 		return nil
@@ -155,7 +156,7 @@ func (c *Conn) writer() net.Conn {
 	return c.Conn
 }
 
-// SetReadDeadline sets the deadline of Read, and of direct reads while c is inactive.
+// SetReadDeadline sets the deadline of Read. While c is inactive, the deadline also applies to direct reads of the wrapped connection.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -142,7 +142,7 @@ func (a *Account) remove() {
 	a.state.Store(accountClosed)
 }
 
-// Charger charges memory to its own account. Connections and StandaloneAccount implement it.
+// Charger is the interface of anything that charges memory to an Account of its own. Connections and StandaloneAccount implement it.
 type Charger interface {
 	// Charge counts n more bytes against the Budget. A negative n releases bytes.
 	Charge(n int)
@@ -160,7 +160,7 @@ type funcOwner func()
 func (funcOwner) Backlog() int64 { return 0 }
 func (f funcOwner) Evict()       { f() }
 
-// Account returns an open StandaloneAccount. onClose runs when the account is evicted, and in each call of Close.
+// Account opens a new StandaloneAccount in the Budget. onClose runs when the account is evicted, and in each call of its Close.
 func (b *Budget) Account(onClose func()) *StandaloneAccount {
 	s := &StandaloneAccount{owner: onClose}
 	s.account.Open(b)

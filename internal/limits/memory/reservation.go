@@ -22,7 +22,7 @@ type Reservation struct {
 	onEvict func()     // nil after Release
 }
 
-// Reserve returns an empty Reservation for a body whose announced length is expected, which is negative if it is unknown.
+// Reserve returns an empty Reservation for a request's body. expected is the body's announced length, or negative if that is unknown.
 //
 // If the Budget evicts the Reservation, it calls onEvict in a new goroutine, and the caller must then free the body promptly.
 // onEvict must not block, and is not called after Release has returned.

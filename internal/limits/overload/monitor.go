@@ -19,9 +19,9 @@ const (
 	busyDelay   = 20 * time.Millisecond
 	busySamples = 4
 	busyFor     = 100 // samples
-	// A sample adds one to the node's lateness for each full overloadDelay, and a sample below overloadDelay subtracts one. From maxLateness
-	// until the lateness is 0 again, the node is overloaded, unless it uses little processor time. One pause of the process, however long,
-	// adds at most maxPerSample.
+	// The node's lateness is a score from 0 to maxLateness. A sample adds one for each full overloadDelay, and a sample below overloadDelay
+	// subtracts one. From maxLateness until the score is 0 again, the node is overloaded, unless it uses little processor time. One sample
+	// adds at most maxPerSample, however long the process has paused.
 	overloadDelay = 100 * time.Millisecond
 	maxPerSample  = 3
 	maxLateness   = 10
@@ -30,7 +30,7 @@ const (
 // noticeInterval is the least time between two equal log lines that the node is busy or waits for a processor, which can recur for hours.
 const noticeInterval = 10 * time.Minute
 
-// Refusal is the reason that an overloaded node gives to a new client.
+// Refusal is the text with which an overloaded node refuses a new client.
 const Refusal = "The node is overloaded. Try again later, or at another node."
 
 // Monitor measures how long the input of connected clients waits for a processor, and decides from that whether the node is busy or

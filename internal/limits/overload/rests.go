@@ -16,8 +16,8 @@ const (
 	// intake gets only about the fraction leastShare of the quota.
 	quotaShare = 0.8
 	leastShare = 0.1
-	// These constants bound the longest pause in admission that the CPU quota may demand. That pause stays well below the kernel's period of
-	// 100 ms by default, and below stuckAfter.
+	// The longest pause in admission that the CPU quota may demand depends on the quota's size, and lies between these two limits. It stays
+	// well below the kernel's period of 100 ms by default, and below stuckAfter.
 	minRestLimit = 10 * time.Millisecond
 	maxRestLimit = 50 * time.Millisecond
 	// quotaRefresh is how often the CPU quota is read again, because a container may be resized.
@@ -34,8 +34,8 @@ type rests struct {
 	end time.Time  // of the last rest
 }
 
-// left returns how much longer the admission of new clients must pause, which is at most 0 if it may go on. workTime after the last pause,
-// it begins a new one if the CPU quota demands that, or if the input of connected clients is late.
+// left returns how much longer the admission of new clients must pause, which is at most 0 if it may go on. If the last pause ended at
+// least workTime ago, left first begins a new one if the CPU quota demands that, or if the input of connected clients is late.
 func (r *rests) left() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

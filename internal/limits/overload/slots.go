@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// stuckAfter is how long all slots may stay taken before they are replaced. Work in a slot should only compute, for a few milliseconds,
-// so work that takes this long must be blocked.
+// stuckAfter is how long goroutines may wait without any slot being released, before the taken slots are replaced with new ones. Work in a
+// slot should only compute, for a few milliseconds, so work that takes this long must be blocked.
 const stuckAfter = 100 * time.Millisecond
 
 // heldPerFresh is how many clients that have waited for a backend may get a slot ahead of one new client's handshake.

@@ -22,15 +22,15 @@ type Place struct {
 	consumer *Consumer // of a spare place, or else ordinary
 }
 
-// ordinary marks a Place that is not spare. Such a place counts against no party, so its real consumer is not stored.
+// ordinary is the placeholder consumer of every Place that is not spare. Such a place counts against no party, so it needs no real one.
 var ordinary = new(Consumer)
 
 // Taken reports whether Acquire has granted this place, and not refused it.
 func (p Place) Taken() bool { return p.consumer != nil }
 
-// Acquire tries to give h one of key's limit places, and returns the zero Place if it cannot. Once only the spare tenth is left, h gets a
-// place only if more are free than its parties have of the spare ones. A limit of 0 means unlimited. h must not name a party to which all
-// of key's consumers belong; see [Consumer.Within].
+// Acquire tries to give the consumer h one of key's places, and returns the zero Place if it cannot. limit is the number of key's places,
+// and 0 means unlimited. Once only the spare tenth is left, h gets a place only if more are free than its parties have of the spare ones.
+// h must not name a party to which all of key's consumers belong; see [Consumer.Within].
 func (p *Places[K]) Acquire(key K, limit int, h Consumer) Place {
 	if p.all.Acquire(key, limit-SpareOf(limit)) {
 		return Place{ordinary}

@@ -35,8 +35,8 @@ func (t *Tally) amount(p party) int64 {
 	return min(*first, *second)
 }
 
-// TakeSpare counts one more place for a consumer if more places are free than its parties, such as its user and its address, use together.
-// It reports whether it did. So a party that already has a place cannot take the last free one.
+// TakeSpare adds one place to each of h's parties, such as its user and its address, if the number of free places exceeds the sum of those
+// parties' amounts. It reports whether it did. So a party that already has a place cannot take the last free one.
 func (t *Tally) TakeSpare(h Consumer, free int) bool {
 	var used int64
 	for _, p := range h {

@@ -9,7 +9,7 @@ import (
 
 // App holds the rules that an app's routes impose on its clients at every entrance. The zero value describes an app without routes.
 type App struct {
-	// Exclusive closes /room/ and /agent/ to the app's clients.
+	// Exclusive closes the node's URL paths /room/ and /agent/ to the app's clients.
 	Exclusive bool
 	// NeedsRoomTokens is set if any of the app's routes accepts only tokens for one room. The node's own entrances then refuse tokens for
 	// all rooms too, but the app's other routes do not. See [Route.NeedsRoomTokens].
@@ -17,7 +17,7 @@ type App struct {
 	// RoomRules has the app's ID, followed by the rules of all its routes, one on each line. It is the wire.JoinBody.RoomRules of a client
 	// whose token is for one room, and must not be modified.
 	RoomRules []byte
-	// HasTooManyRules reports that the rules exceed wire.MaxRoomRules. An agent then refuses all such clients.
+	// HasTooManyRules is set if the rules exceed wire.MaxRoomRules. An agent then refuses every client whose token is for one room.
 	HasTooManyRules bool
 
 	routes []*Route

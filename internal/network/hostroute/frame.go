@@ -18,7 +18,7 @@ import (
 const (
 	// MaxFrameAncestors is the maximum number of origins that one route may allow to show its rooms in a frame.
 	MaxFrameAncestors = 16
-	// maxOrigin is the maximum size of an origin in bytes. With frameMark, it fits into a stored rule.
+	// maxOrigin is the maximum size of an origin in bytes. Together with the prefix frameMark, such an origin fits into a stored rule.
 	maxOrigin = 200
 )
 
@@ -54,14 +54,14 @@ func parseFrameAncestors(texts []string, wildcard string) (origins []string, err
 	return origins, nil
 }
 
-// TakesOrigin reports whether a wildcard matches the host of an origin in [Route.FrameAncestors].
+// TakesOrigin reports whether a wildcard such as *.example.com matches the host of origin, which is an entry of [Route.FrameAncestors].
 func TakesOrigin(wildcard, origin string) bool {
 	_, host, _ := strings.Cut(origin, "://")
 	return Takes(wildcard, HostOf(host))
 }
 
-// parseOrigin validates an origin, and returns it in the form in which browsers send it. A name with a dot may lack its scheme, which is
-// then https, unless it is an IP address or under localhost. Its errors omit any password or query of the text.
+// parseOrigin validates an origin, and returns it in the form in which browsers send it. A missing scheme means https, but is an error for
+// an IP address, a name without a dot, and a name under localhost. Its errors omit any password or query of the text.
 func parseOrigin(text string) (string, error) {
 	if strings.Contains(text, "@") { // the text may have a password, so the error omits it
 		return "", fmt.Errorf("invalid origin: remove the part that ends with %q", "@")

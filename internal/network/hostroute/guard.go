@@ -70,7 +70,7 @@ func (h headerRule) findsOther(r *guardedRequest) bool {
 	return r.isOther(strings.Join(values, ", ")) // as a server joins a repeated header
 }
 
-// foldHeader returns a header's name as CGI and similar interfaces see it: in upper case, with underscores for other characters.
+// foldHeader returns a header's name as CGI sees it: in upper case, with an underscore for each character that is no letter or digit.
 func foldHeader(name string) string {
 	return strings.Map(func(c rune) rune {
 		if 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' {
@@ -102,8 +102,8 @@ func (p *pathRule) findsOther(r *guardedRequest) bool {
 	return p.matches(segments) && r.isOther(segments[position]) && !r.isFixed(position)
 }
 
-// firstSegments decodes up to n segments of the path, and reports whether all servers agree on them. They may not if a segment is empty, or
-// has a character at which some servers end it and is not the name of the token's room. It then returns no segments.
+// firstSegments decodes up to n segments of the path, and reports whether all servers agree on them. It returns nil and false if a segment
+// is empty, or has a character at which some servers end a segment. The name of the token's own room may have such characters.
 func (r *guardedRequest) firstSegments(n int) (segments []string, plain bool) {
 	for rest := strings.TrimPrefix(r.path, "/"); rest != "" && len(segments) < n; {
 		var segment string
@@ -130,7 +130,7 @@ func (r *guardedRequest) isFixed(position int) bool {
 	})
 }
 
-// matches reports whether a path's segments fit the rule. It ignores letter case, as Express and ASP.NET do.
+// matches reports whether segments are as many as the rule's, and equal its literal ones. It ignores case, as Express and ASP.NET do.
 func (p *pathRule) matches(segments []string) bool {
 	return slices.EqualFunc(p.segments, segments, func(want, got string) bool { return isPlaceholder(want) || strings.EqualFold(want, got) })
 }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/idna"
 )
 
-// MaxHost is the maximum size of a host name in bytes. The name of a certificate's record in the table contains it twice.
+// MaxHost is the maximum size of a host name in bytes. The name of a certificate's record in the table must have space for it twice.
 const MaxHost = 90
 
 // ParseHost validates a host name, and returns the form in which browsers send it: lowercase ASCII, without a trailing dot. It also accepts

@@ -40,8 +40,8 @@ type Route struct {
 }
 
 // New validates and parses a stored route, whose rules have the forms path:/parties/*/{room}, query:NAME and header:NAME, or are only
-// [HostRule]. The stored rules may also carry the route's exclusive mark and frame ancestors. If defaultRoom is not empty, it takes the
-// requests that match no rule.
+// [HostRule]. The stored rules may also carry the route's exclusive mark and frame ancestors. Requests that match no rule go to
+// defaultRoom, unless that is empty.
 func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) (*Route, error) {
 	spec := SpecOfRules(stored)
 	rules, exclusive := spec.Rules, spec.Exclusive
@@ -82,7 +82,7 @@ func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) 
 // Room returns the name of a request's room that the first matching rule finds, or else the default room. ok is false if there is neither.
 // Path and query are percent-encoded, and the query has no "?". The function header must ignore the case of its argument.
 //
-// The caller checks the name with wire.RoomOf. It is empty, and thus invalid, if the request has a malformed name or several,
+// The caller checks the name with wire.RoomOf. The name is empty, and thus invalid, if the request has a malformed name or several,
 // because the app's server might then choose another room than the node.
 func (r *Route) Room(path, query string, header func(name string) string) (name string, ok bool) {
 	for _, rule := range r.rules {

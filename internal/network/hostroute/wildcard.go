@@ -89,8 +89,8 @@ func LabelsOf(room wire.RoomID, name string) []string {
 	return []string{room.String()}
 }
 
-// NeedsRoomTokens reports whether the route refuses tokens for all rooms, which any visitor can get as a guest. It does if each room has a
-// host of its own, and the node, not the app's server, checks logins.
+// NeedsRoomTokens reports whether the route accepts only tokens for one room, and not those valid in every room, which any visitor can get
+// as a guest. It does if each room has a host of its own, and the node, not the app's server, checks logins.
 func (r *Route) NeedsRoomTokens() bool { return r.HostPerRoom && !r.ServerLogin }
 
 // RoomOfHost returns the first label of a Host header as the room's name. It returns ErrRoomLabel unless that label is valid and the rest

@@ -3,10 +3,10 @@ package loop
 import "time"
 
 const (
-	// collectFor is the least time from the start of one turn to that of the next, while many sockets are active.
+	// collectFor is the least time from the start of a loop's turn to that of its next, while many sockets are active.
 	collectFor = 500 * time.Microsecond
-	// Many sockets are active if minActive different ones have had events within one activityPeriod, which makes two for each turn. A few
-	// clients that each wait for a reply never count as many, because waiting for more of their input would only slow them down.
+	// Many sockets are active if minActive different ones have had events within one activityPeriod, which is two sockets for each collectFor.
+	// A few clients that each wait for a reply never count as many, because waiting for more of their input would only slow them down.
 	activityPeriod = 20 * collectFor
 	minActive      = 40
 )

@@ -140,8 +140,8 @@ func (g *Group) grow() {
 	}
 }
 
-// retire removes a loop that has found no work, and reports whether it has. The last loop stays until Close, and its removal then closes
-// the Group's epoll instance and eventfd.
+// retire removes a loop that has found no work and returns true, or returns false for the last loop, which stays until Close. Removing the
+// last loop also closes the Group's epoll instance and eventfd.
 func (g *Group) retire(l *loop) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -18,7 +18,7 @@ const (
 	longTurn = 2 * time.Millisecond
 	// shortWait is how long the last loop waits for input before it gives up its processor, and waits on without a timeout.
 	shortWait = 10 * time.Millisecond
-	// timerSlack is what the kernel adds to a sleep by default.
+	// timerSlack is the time by which Linux may prolong a sleep by default.
 	timerSlack = 50 * time.Microsecond
 )
 
@@ -85,7 +85,7 @@ func (l *loop) run() {
 }
 
 // handle applies an epoll event to its socket, and runs the socket's reader if that is parked. It uses a new goroutine for the reader if
-// the watchdog has already freed the loop in this turn. It reports whether the caller still owns the loop.
+// the watchdog has already found a stuck reader in this turn. It reports whether the calling goroutine still owns the loop.
 func (l *loop) handle(e event) bool {
 	resume := e.socket.notify(e.flags)
 	if resume == nil {
@@ -140,8 +140,8 @@ func (l *loop) leaveLocked() {
 	go l.run()
 }
 
-// touch lists f once for a flush at the end of the turn, adds size to the turn's queued bytes, and returns true. Unless the loop is running
-// the reader of s, it does nothing and returns false.
+// touch adds f once to the connections to flush at the end of the turn, adds size to the turn's queued bytes, and returns true. Unless the
+// loop is running the reader of s, it does nothing and returns false.
 func (l *loop) touch(s *Socket, f Flusher, size int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -174,8 +174,9 @@ func (l *loop) flush(f Flusher) {
 	f.Flush()
 }
 
-// pace starts another event loop if the last turn has taken longer than longTurn. After a short turn with many active sockets, the only
-// loop sleeps instead, so that more input gathers. Replies are not delayed, because other goroutines read the tunnels and links.
+// pace starts another event loop if the last turn has taken longer than longTurn. If the turn was short, many sockets are active and no
+// other loop runs, it sleeps for the rest of collectFor, so that more input gathers. Replies are not delayed, because other goroutines
+// read the tunnels and links.
 func (l *loop) pace() {
 	if len(l.ready) == 0 {
 		return

@@ -23,8 +23,8 @@ import (
 const (
 	// maxResponse limits the head of a proxy's response, in bytes.
 	maxResponse = 16 << 10
-	// slowFailure is how long a direct dial must take to fail for later calls of DialDirectFirst to try the proxy at the same time, instead of
-	// waiting for that failure.
+	// slowFailure is the duration from which a failed direct dial counts as slow. Later calls of DialDirectFirst then try the proxy at the
+	// same time, instead of waiting for the direct dial to fail.
 	slowFailure = 250 * time.Millisecond
 )
 
@@ -32,7 +32,7 @@ const (
 type Dialer struct {
 	// Direct opens a TCP connection, to a proxy or to the destination.
 	Direct func(ctx context.Context, addr string) (net.Conn, error)
-	// Env has the variables HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
+	// Env has the values of the environment variables HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
 	Env httpproxy.Config
 	// TLS has the root certificates that verify a proxy with the scheme https. Only its RootCAs are used.
 	TLS *tls.Config
@@ -51,7 +51,7 @@ func (d *Dialer) Dial(ctx context.Context, addr string, secure bool) (net.Conn, 
 }
 
 // DialDirectFirst connects to addr for TLS, and tries the proxy of HTTPS_PROXY, if one applies, only if the direct dial fails. Once a
-// direct dial has failed slowly, later calls try both at once, and prefer the direct connection. Once one has succeeded, the Dialer's later
+// direct dial has failed slowly, later calls try both at once, and prefer the direct connection. Once a direct dial has succeeded, later
 // calls never try the proxy, so that a node's outage costs no further time.
 func (d *Dialer) DialDirectFirst(ctx context.Context, addr string) (net.Conn, error) {
 	variable, value := d.setting(addr, true)

@@ -130,9 +130,9 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 	return rd.finishRead(got, err)
 }
 
-// finishRead returns false if a read has found nothing and the caller must wait for input. After any other read without data, it stores the
-// error for Fill. In both cases it recycles an empty buffer. An error that arrives together with data is ignored, because the next read
-// will return that error again.
+// finishRead returns false if a read has found nothing and the caller must wait for input, and otherwise true. After any other read
+// without data, it stores the error for Fill. After every read without data, it recycles an empty buffer. An error that arrives together
+// with data is ignored, because the next read will return that error again.
 func (rd *Reader) finishRead(n int, err error) bool {
 	if n > 0 {
 		return true

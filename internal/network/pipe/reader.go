@@ -70,7 +70,7 @@ func (rd *Reader) Append(p []byte) {
 	}
 }
 
-// Truncate drops all but the first n unread bytes. The buffer stays valid.
+// Truncate drops all but the first n unread bytes. Unlike Discard, it never recycles the buffer, so slices of it stay valid.
 func (rd *Reader) Truncate(n int) { rd.w = rd.r + n }
 
 // readBlocking reads once into the buffer, from a connection without a file descriptor or from its simulated network. It first leaves any
@@ -158,8 +158,8 @@ func (c *Conn) TakeSlot(slots *overload.Slots) {
 	c.slot = slots.Take()
 }
 
-// ReleaseSlot returns the overload slot that TakeSlot has taken for the connection, and reports whether there was one. Only the goroutine
-// that reads the connection may call it.
+// ReleaseSlot gives back the overload slot that TakeSlot has taken for the connection, and reports whether there was one. Only the
+// goroutine that reads the connection may call it.
 func (c *Conn) ReleaseSlot() (hadSlot bool) {
 	if c.slot == 0 {
 		return false

@@ -10,8 +10,8 @@ import (
 // This file lets 'trunkline dev' put a bad network in front of an open connection. Until that network has a delay or loss, the
 // connection keeps its fast path, so that dev runs the same code as a production node.
 
-// Simulate adds the delay and loss of network to the connection. Only the reader may call it, after any PeekByte, and it must set the
-// read deadline again. Until Simulate returns, other goroutines may only call Close.
+// Simulate adds the delay and loss of network to the connection. Only the reading goroutine may call it, after any PeekByte, and must then
+// set the read deadline again. Until Simulate returns, other goroutines may only call Close.
 func (c *Conn) Simulate(network *netsim.LastMile) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

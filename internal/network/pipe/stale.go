@@ -10,7 +10,7 @@ const (
 	minCatchUp = 250 * time.Millisecond
 	// strictTime is how long the filter stays strict after a drop. A strict filter gives the connection no time to catch up.
 	strictTime = 5 * time.Second
-	// decisionTime is how long a decision is reused, so that the messages of one tick pass or are dropped together.
+	// decisionTime is how long the filter reuses its decision to drop or pass, so that the messages of one tick share their fate.
 	decisionTime = 20 * time.Millisecond
 	// uncheckedBytes is how many bytes the filter lets pass between two checks of the kernel's queue, while the connection keeps up.
 	uncheckedBytes = 8 << 10

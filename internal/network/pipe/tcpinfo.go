@@ -47,7 +47,8 @@ func (c *Conn) transportStats() Stats {
 // RTT returns the connection's round-trip time from Stats. If that is unknown, it returns the simulated one, or else 0.
 func (c *Conn) RTT() time.Duration { return cmp.Or(c.Stats().RTT, c.simulated.RoundTrip()) }
 
-// PeerHasLeft reports whether the TCP connection is no longer established, even behind unread input. It is false except for TCP on Linux.
+// PeerHasLeft reports whether the TCP connection is no longer established, even if some of its input is still unread. It is always false
+// except for TCP on Linux.
 func (c *Conn) PeerHasLeft() bool {
 	tc, ok := c.Conn.(syscall.Conn)
 	if !ok {

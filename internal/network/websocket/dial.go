@@ -24,8 +24,8 @@ import (
 const (
 	// maxResponse limits the bytes that a client reads of a server's response before the first frame, including interim responses.
 	maxResponse = 256 << 10
-	// maxRefusal limits the size of a Refusal's body, and refusalWait the time for reading it. Many servers state no length, and leave the
-	// connection open.
+	// maxRefusal limits the size of a Refusal's body, and refusalWait the time for reading it. Many servers send no Content-Length, and leave
+	// the connection open.
 	maxRefusal  = 16 << 10
 	refusalWait = 500 * time.Millisecond
 	// acceptSuffix is the constant of RFC 6455 §1.3 that is appended to the client's key to compute Sec-WebSocket-Accept.
@@ -60,11 +60,11 @@ type Options struct {
 	Header   http.Header
 	Host     string // replaces the URL's host in the header Host
 	Protocol string // the subprotocols to offer, separated by commas
-	// Extensions are the extensions to offer. The caller must then check those in Conn.Header.
+	// Extensions is the value of Sec-WebSocket-Extensions to offer. The caller must then check the server's choice in Conn.Header.
 	Extensions string
 	TLS        *tls.Config
 	Addr       string // replaces the host and the port that are dialed, but not the name that TLS verifies
-	// ConnectTimeout, if set, limits the TCP connect, but not the wait for the server.
+	// ConnectTimeout, if set, limits the TCP connect, but not the TLS and WebSocket handshakes.
 	ConnectTimeout time.Duration
 	// Dial, if set, opens the TCP connection, without ConnectTimeout.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)

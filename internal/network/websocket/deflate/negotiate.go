@@ -7,7 +7,7 @@ import (
 	"github.com/gobwas/ws/wsflate"
 )
 
-// Header is the header that negotiates the extension.
+// Header is the name of the HTTP header in which client and server negotiate permessage-deflate.
 const Header = "Sec-WebSocket-Extensions"
 
 // Offer is the value of Header with which a client offers permessage-deflate, in two variants. The first, which it prefers, asks that the
